@@ -71,6 +71,10 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let shard_set = ShardSet::join(&shard_sets)?;
     shard_sets.iter().try_for_each(|(shard_set, folder)| check_program(shard_set, folder))?;
 
+    // `join` has rejected an empty list.
+    let (first_set, first_folder) = shard_sets[0];
+    let first_number = first_set.shards.first().copied().unwrap_or_default();
+
     let targets = shard_set.spec.targets()?;
     let bugs = shard_set.spec.bugs.iter().map(|id| target::parse_bug(id)).collect::<Result<Vec<_>, _>>()?;
     let monitor = Monitor::listen(arguments.limits)?;
@@ -102,10 +106,23 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
                 results.add_unreadable(error.to_string());
             }
         }
-        results.add_unfinished(missing_shards.into_iter(), shard_count, "is missing");
+        let missing = missing_shards
+            .into_iter()
+            .map(|number| (number, folder_of_shard(number, first_number, first_folder)));
+        results.add_unfinished(missing, shard_count, "is missing");
         results.write_failure_reports(&RunSettings::stopped_by(&monitor.stop), &monitor);
     });
     Ok(results.finish(monitor.reason().as_ref()))
+}
+
+/// A folder for the missing shard `number`. It is named like the folder of another shard, so that the same
+/// pattern finds both.
+fn folder_of_shard(number: u32, other_number: u32, other: &Path) -> PathBuf {
+    let name = other.file_name().unwrap_or_default().to_string_lossy();
+    other.with_file_name(match name.split_once(&other_number.to_string()) {
+        Some((before, after)) => format!("{before}{number}{after}"),
+        None => format!("{name}-{number}"),
+    })
 }
 
 /// Rejects a shard that tested another external program than this call names. Failing seeds are run again for

@@ -306,7 +306,8 @@ fn assert_bad_merges_are_reported(folder: &Path, shard_1: &str, shard_3: &str) {
     for shard in [2, 4] {
         let is_missing = |failure: &&Value| failure["saw"] == format!("shard {shard} of 4 is missing");
         let repeat = failures.iter().find(is_missing).and_then(|failure| failure["repeat"].as_str());
-        assert!(repeat.is_some_and(|repeat| repeat.ends_with(&format!(" --shard {shard}/4"))), "{summary:#}");
+        let options = format!(" --out {} --shard {shard}/4", shard_1.replace('1', &shard.to_string()));
+        assert!(repeat.is_some_and(|repeat| repeat.ends_with(&options)), "{summary:#}");
     }
     for (arguments, expected) in [
         (&["merge", shard_1, shard_1][..], "duplicates shard 1"),

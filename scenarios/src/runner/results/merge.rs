@@ -6,6 +6,7 @@ use super::failures::ShrinkResult;
 use super::saved::{MinimalCases, Saved};
 use crate::runner::explanation::Explanation;
 use crate::support::Result;
+use crate::support::invocation::quote;
 use crate::support::simulate::RunSettings;
 use crate::support::target::error_with_path;
 use groundhog_reports::input::read_text;
@@ -54,11 +55,8 @@ impl Results<'_> {
         other_results.backlog.merge(saved.backlog);
         drop(other_results);
         if !saved.is_over {
-            self.add_unfinished(
-                saved.shard_set.shards.iter().copied(),
-                saved.shard_set.shard_count,
-                "was killed",
-            );
+            let shards = saved.shard_set.shards.iter().map(|number| (*number, folder.to_owned()));
+            self.add_unfinished(shards, saved.shard_set.shard_count, "was killed");
         }
         self.add_minimal_cases(saved.minimal, folder);
     }
@@ -82,14 +80,15 @@ impl Results<'_> {
         self.other_results().add_failures(vec![Failure::new(Exit::Wrong, "files", error)]);
     }
 
-    /// Reports missing or incomplete shards, each with the command that repeats it.
-    pub fn add_unfinished(&self, shards: impl Iterator<Item = u32>, shard_count: u32, why: &str) {
+    /// Reports missing or incomplete shards, each with the command that repeats it into its folder.
+    pub fn add_unfinished(&self, shards: impl Iterator<Item = (u32, PathBuf)>, shard_count: u32, why: &str) {
         // `--shard` must come before the arguments that name an external program, which end the command line.
         let program = self.shard_set.as_ref().map_or("", |shard_set| &shard_set.program);
         let options = self.repeat_all_command.strip_suffix(program).unwrap_or(&self.repeat_all_command);
-        let failure = |number| {
+        let failure = |(number, folder): (u32, PathBuf)| {
             let description = format!("shard {number} of {shard_count} {why}");
-            let repeat = format!("{options} --shard {number}/{shard_count}{program}");
+            let out = quote(&folder.to_string_lossy());
+            let repeat = format!("{options} --out {out} --shard {number}/{shard_count}{program}");
             Failure::new(Exit::Incomplete, "night", description).repeat(repeat)
         };
         self.other_results().add_failures(shards.map(failure).collect());
