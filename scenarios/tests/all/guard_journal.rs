@@ -98,6 +98,14 @@ fn store_lists_clears_and_checks_a_journal() {
     let path = folder.join("guard/records.journal");
     let mut bytes = std::fs::read(&path).unwrap();
     bytes[0] ^= 1;
-    std::fs::write(path, bytes).unwrap();
+    std::fs::write(&path, bytes).unwrap();
     assert_eq!(run_in(folder, "store check guard", exit::FAILED)["journal"]["incomplete"], true);
+
+    // The lease is lost with the journal.
+    std::fs::remove_file(path).unwrap();
+    let checked = stdout(&groundhog_in(folder, &["store", "check", "guard"]));
+    assert!(checked.contains("records.journal is missing"), "{checked}");
+    let cleared = groundhog_in(folder, &["store", "clear", "guard", "lease", "--yes"]);
+    assert!(stdout(&cleared).contains("removed 1 record"), "{cleared:?}");
+    assert_eq!(run_in(folder, "store check guard", exit::FAILED)["bad"], json!([]));
 }

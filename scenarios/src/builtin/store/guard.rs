@@ -13,7 +13,7 @@ use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::identity::Did;
 use groundhog_engine::store::BadReason;
 use groundhog_engine::store::inspect::StoreContents;
-use groundhog_engine::store::name::{FileName, record_name};
+use groundhog_engine::store::name::{FileName, JOURNAL, record_name};
 use groundhog_reports::{Exit, Failure, count, counted};
 use serde_json::{Value, json};
 use std::path::Path;
@@ -27,7 +27,7 @@ const CLEAR_LEASE_WARNING: &str = "This node's sequences restart at 1. Each peer
     Giving the node a new key avoids that.";
 
 const INCOMPLETE_JOURNAL: &str = "the journal has lost changes to unknown peers; every peer is quarantined after each \
-    start, until a commit follows a whole quarantine. This needs no repair";
+    start, until a commit follows a whole quarantine. The peers' records need no repair";
 
 /// The note to print if the records are too damaged to show whether the store belongs to streams or a guard.
 pub fn unidentified_note() -> String {
@@ -99,18 +99,20 @@ pub fn check(store: &Store, foreign: &[String], is_json: bool) -> Exit {
     print_failures(&failures, is_json)
 }
 
-/// Clears one record, or every record of one peer. Without `is_confirmed`, only prints what that would cost.
+/// Clears one record, the lease, or every record of one peer. Without `is_confirmed`, only prints what that would cost.
 pub fn clear(store: &Store, path: &Path, target: &str, is_confirmed: bool) -> Result<Exit> {
     let files = store.contents();
     let mut records = inspect(files);
-    if let Some(peer) = Did::parse(target) {
+    if target == "lease" {
+        records.retain(|record| record.is_lease);
+    } else if let Some(peer) = Did::parse(target) {
         let peer_record = record_name(&peer_key(&peer));
         // A damaged record may not name its peer, so match the file name as well.
         records.retain(|record| record.peer == Some(peer) || record.record == peer_record);
     } else if let FileName::Record(name) = FileName::parse(target) {
         records.retain(|record| record.record == name);
     } else {
-        let expected = "40 lower-case hex digits for a record, or 0x and 40 hex digits for a peer";
+        let expected = "`lease`, 40 lower-case hex digits for a record, or 0x and 40 hex digits for a peer";
         return Err(format!("invalid name {target:?}: expected {expected}").into());
     }
     let Some(first) = records.first() else {
@@ -133,7 +135,11 @@ pub fn clear(store: &Store, path: &Path, target: &str, is_confirmed: bool) -> Re
 /// Describes the journal, if the store is one.
 fn print_journal(store: &Store) {
     let Some(journal) = store.journal() else { return };
-    text::out(&format!("the records are in a journal of {}\n", counted(journal.file_bytes, "byte")));
+    if journal.file_bytes == 0 {
+        text::out(&format!("{JOURNAL} is missing or empty\n"));
+    } else {
+        text::out(&format!("the records are in a journal of {}\n", counted(journal.file_bytes, "byte")));
+    }
     if journal.has_torn_tail {
         text::out("its last write was interrupted; opening the store drops it\n");
     }
@@ -161,10 +167,10 @@ const fn regime_name(regime: Regime) -> &'static str {
 const fn effect(record: &Inspected, defect: Defect) -> &'static str {
     match (record.is_lease, defect) {
         (true, Defect::Store(BadReason::Unreadable(_))) => {
-            "the node sends nothing until it can read the record"
+            "the node sends nothing until it can read its lease"
         }
         (true, _) => {
-            "the node sends nothing until the record is cleared. Give it a new key then: under the old one, \
+            "the node sends nothing until `groundhog store clear DIR lease`. Give it a new key then: under the old one, \
              clearing the record or restoring a backup reuses sequences, which peers refuse as replays"
         }
         (false, Defect::Unsupported) => "the peer is refused until the record is cleared",

@@ -47,14 +47,14 @@ pub struct Inspect {
     after_help = "A stream is named by the file name of its record, or by its origin, destination, class and table:\n\n  \
     groundhog store clear DIR 1f3a...\n  \
     groundhog store clear DIR 0x01ab... 0x77fe... application receiver --yes\n\n\
-    In a guard's store, name a record or a peer:\n\n  \
+    In a guard's store, name a record, a peer or `lease`:\n\n  \
     groundhog store clear DIR 0x01ab... --yes"
 )]
 pub struct Clear {
     /// The store's directory.
     #[arg(value_name = "DIR")]
     directory: PathBuf,
-    /// The record's file name, the stream's origin account, or a guard's peer.
+    /// The record's file name, the stream's origin account, a guard's peer, or `lease`.
     #[arg(value_name = "RECORD|ORIGIN")]
     first: String,
     /// The stream's destination account.
@@ -123,7 +123,7 @@ fn run_on_guard_store(action: &StoreCommand, store: &Store) -> Result<Exit> {
             Ok(guard::check(store, &directory::foreign_files(path), arguments.json))
         }
         StoreCommand::Clear(Clear { destination: Some(_), .. }) => {
-            Err("this is a guard's store, which has no streams; name a record or one peer".into())
+            Err("this is a guard's store, which has no streams; name a record, one peer or `lease`".into())
         }
         StoreCommand::Clear(arguments) => guard::clear(store, path, &arguments.first, arguments.yes),
     }
