@@ -245,7 +245,7 @@ fn tables_logfmt_and_wrapped_lines_give_the_same_verdicts() {
         // Rows without their empty last cells.
         CSV.replace(",,,,", "\n#2500,restart").replace(",true", ""),
         CSV.replace(",7,", ",\"a\nb\",").replace(",true", ""),
-        "from,at_ms,do,sequence,stamp_ms,observed\n#7,1000,receive,41,1000\n,2000,power-loss\n\
+        "# from,at_ms,do,sequence,stamp_ms,observed\n#7,1000,receive,41,1000\n,2000,power-loss\n\
          #7,9000,receive,41,1000\n#7,9000,receive,42,9000\n"
             .to_owned(),
         // NUL bytes that are longer than a line may be, and in concatenated files.
@@ -271,6 +271,8 @@ fn tables_logfmt_and_wrapped_lines_give_the_same_verdicts() {
         assert_eq!(answer_fields(&output, "verdict"), VERDICTS, "{log}: {output:?}");
         assert!(output.status.success() && !stderr(&output).contains("warning"), "{output:?}");
     }
+    let null_cells = judge(&["guard", "--strict"], &CSV.replace(",,,,", ",-,-,NULL,-"));
+    assert_eq!(answer_fields(&null_cells, "verdict"), VERDICTS, "{null_cells:?}");
     // An answer has the number of the line on which its row starts.
     let two_line_cells = judge(&["guard"], &CSV.replace(",7,", ",\"a\nb\","));
     assert_eq!(answer_fields(&two_line_cells, "line"), [2, 4, 5, 7]);
@@ -379,6 +381,7 @@ fn an_error_about_the_whole_log_names_no_line() {
     for (options, log, expected) in [
         (&[][..], CSV.replace("at_ms,do", "when,what"), "error: missing fields `do` and `at_ms`"),
         (&[], CSV.lines().next().unwrap().to_owned(), "error: the table has a header but no rows"),
+        (&[], CSV.split_once('\n').unwrap().1.to_owned(), "error: the table has no header"),
         (&["--field", "observed=result"], LOG.to_owned(), "error: no record has the path"),
     ] {
         let output = judge(&[&["guard"], options].concat(), &log);

@@ -52,7 +52,7 @@ impl Fields {
 
     /// Adds a field if the record lacks it and `value` returns one. Returns whether it was added.
     pub fn insert_if_absent(&mut self, name: &'static str, value: impl FnOnce() -> Option<String>) -> bool {
-        if self.extra().any(|other| keywords::is_same(other, name)) {
+        if self.unused.iter().any(|(other, _)| keywords::is_same(other, name)) {
             return false;
         }
         let Some(value) = value() else { return false };
@@ -87,12 +87,18 @@ impl Fields {
         if matching.next().is_some() {
             return Err(Error::duplicate_field(name));
         }
-        let is_null = |value: &Value| match value {
-            Value::String(word) => self.null_words.contains(word) && !NAMES.contains(&name),
-            _ => value.is_null(),
-        };
-        self.known.push((name, value.filter(|value| !is_null(value))));
+        drop(matching);
+        let is_name = |value: &Value| value.is_string() && NAMES.contains(&name);
+        let value = value.filter(|value| is_name(value) || !self.is_null(value));
+        self.known.push((name, value));
         Ok(())
+    }
+
+    fn is_null(&self, value: &Value) -> bool {
+        match value {
+            Value::String(word) => self.null_words.contains(word),
+            _ => value.is_null(),
+        }
     }
 
     /// A field that has been claimed.
@@ -110,9 +116,9 @@ impl Fields {
         self.known.iter().map(|(name, _)| *name)
     }
 
-    /// The names of the fields that have not been claimed.
+    /// The names of the fields that have a value, but have not been claimed.
     pub fn extra(&self) -> impl Iterator<Item = &str> {
-        self.unused.iter().map(|(name, _)| &**name)
+        self.unused.iter().filter(|(_, value)| !self.is_null(value)).map(|(name, _)| &**name)
     }
 
     /// The names and ids that the record uses.

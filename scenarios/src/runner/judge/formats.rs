@@ -103,6 +103,9 @@ impl<'a> LineFormats<'a> {
             Some(_) => Some("the table has a header but no rows".to_owned()),
             // A single name could be any line of text, so it is no evidence of fields.
             None if names.len() <= 1 => None,
+            None if names.iter().any(|name| self.schema.is_action(name)) => {
+                Some("the table has no header; add one that names its columns".to_owned())
+            }
             None => Some(format!("missing fields `do` and `at_ms`{}", missing_field_hint(names))),
         }
     }
@@ -132,15 +135,15 @@ impl<'a> LineFormats<'a> {
 
     /// Remembers a comment that may be a header, and starts its table if `line` is one of its rows.
     fn follow_commented_header(&mut self, line: &str) {
-        if is_blank_or_comment(line) {
+        if let Some(index) =
+            self.commented_headers.iter_mut().position(|table| table.describes(line, self.schema))
+        {
+            self.table = Some(self.commented_headers.swap_remove(index));
+        } else if is_blank_or_comment(line) {
             let headers = Table::with_commented_header(line, self.schema);
             if !headers.is_empty() {
                 self.commented_headers = headers;
             }
-        } else if let Some(index) =
-            self.commented_headers.iter_mut().position(|table| table.describes(line, self.schema))
-        {
-            self.table = Some(self.commented_headers.swap_remove(index));
         }
     }
 

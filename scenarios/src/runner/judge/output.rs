@@ -96,7 +96,7 @@ impl<'a> AnswerWriter<'a> {
             let found = quoted(observed);
             let expected = self.verdicts.join("`, `");
             let cause = format!(
-                "`observed`: unknown verdict {found}, expected `accept`, `reject` or one of `{expected}`"
+                "`observed`: unknown verdict {found}, expected a word such as `ok` or `reject`, or one of `{expected}`"
             );
             let malformed = Answer { also: answer.also, ..Answer::malformed(&cause) };
             diagnostics.unknown_verdicts.add(record.line, cause);

@@ -128,9 +128,17 @@ impl Table {
         self.cell(cells, "at_ms", schema).is_some_and(|cell| !cell.is_empty() && spellings::is_digits(cell))
     }
 
+    /// A name in the first column may start like a comment, so a line with an action and a time is none.
+    fn is_comment(&self, line: &str, cells: &[String], schema: &Schema<'_>) -> bool {
+        is_blank_or_comment(line) && !(self.has_action(cells, schema) && self.has_numeric_time(cells, schema))
+    }
+
     /// Whether `line` has an action in the column `do`, or else a cell for each column and a number in `at_ms`.
     pub fn describes(&mut self, line: &str, schema: &Schema<'_>) -> bool {
         let cells = self.splitter.cells(line).unwrap_or_else(|| self.splitter.literal_cells(line));
+        if self.is_comment(line, &cells, schema) {
+            return false;
+        }
         (cells.len() > 1 && self.has_action(&cells, schema))
             || (cells.len() == self.columns.len() && self.has_numeric_time(&cells, schema))
     }
@@ -178,10 +186,7 @@ impl Table {
         if is_empty_or_rule || cells == self.columns || row == self.header {
             return Ok(None);
         }
-        // A name in the first column may start like a comment.
-        let is_comment = is_blank_or_comment(row)
-            && !(self.has_action(&cells, schema) && self.has_numeric_time(&cells, schema));
-        let is_short_row = self.is_short(&cells, schema) && !is_comment;
+        let is_short_row = self.is_short(&cells, schema) && !self.is_comment(row, &cells, schema);
         if !self.fits(&cells) && !is_short_row {
             let width = self.columns.len();
             return Err(format!("the header has {width} columns, but this row has {}", cells.len()));
