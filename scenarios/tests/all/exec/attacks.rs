@@ -163,6 +163,14 @@ fn a_pass_ends_with_what_it_did_not_test() {
 
 #[test]
 #[ignore = "needs strace"]
+fn two_nodes_without_a_server_are_not_blamed_for_their_disks() {
+    let line = "exec --seeds 1 --set guarantee.scope=group --no-shrink -- sh markers.sh sync";
+    let text = Project::new().assert_run(line, exit::FAILED, "the nodes share no storage");
+    assert!(!text.contains("lost power"), "{text}");
+}
+
+#[test]
+#[ignore = "needs strace"]
 fn a_sweep_and_the_html_report_also_list_what_was_not_tested() {
     let project = Project::new();
     let text = project.assert_run(

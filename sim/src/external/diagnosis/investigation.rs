@@ -117,7 +117,16 @@ impl Investigation {
         let mut diagnosis = at_server.unwrap_or_else(|| self.diagnosis_at_node(violation));
         // A refusal can be judged late, at the decision of another node.
         let incident = event.incident.filter(|incident| Some(incident.violating.node) == violation.node);
-        if let Some(incident) = incident
+        if let Some(Incident { earlier: Some(earlier), violating, .. }) = incident
+            && earlier.node != violating.node
+            && self.server_use.server.is_none()
+        {
+            let advice = format!(
+                "{} accepted it first, and the nodes share no storage without --server",
+                earlier.node
+            );
+            diagnosis = Diagnosis { crashes: vec![advice], is_only_advice: true, ..Diagnosis::default() };
+        } else if let Some(incident) = incident
             && incident.is_overlap()
             && !diagnosis.blames_race_or_fault()
         {
