@@ -83,7 +83,7 @@ fn excused<'t>(scenarios: impl IntoIterator<Item = &'t Totals>) -> Option<String
     Some(format!("{total}: {by_deviation}"))
 }
 
-/// A sentence about the undelivered messages that the latency metric `id` excludes.
+/// Describes the messages that the latency metric `id` excludes.
 pub(crate) fn excluded_messages_note(totals: &Totals, id: &str) -> Option<String> {
     let (offered, delivered) = match id {
         "latency" => (totals.intended, totals.dispatched),
@@ -92,10 +92,18 @@ pub(crate) fn excluded_messages_note(totals: &Totals, id: &str) -> Option<String
         }
         _ => return None,
     };
-    Some(match offered.saturating_sub(delivered) {
-        0 => "No message is excluded.".to_owned(),
-        missing => format!("Excludes {} of {}.", counted(missing, "undelivered message"), count(offered)),
-    })
+    let mut sentences = Vec::new();
+    if offered > delivered {
+        let undelivered = counted(offered - delivered, "undelivered message");
+        sentences.push(format!("Excludes {undelivered} of {}.", count(offered)));
+    }
+    let Shape::Latency(by_class) = &totals.figures.get(id)?.figure.shape else { return None };
+    let samples: u64 = by_class.values().map(|latency| latency.from_intended.len()).sum();
+    if delivered > samples {
+        sentences
+            .push(format!("Excludes {} with an intended wait.", counted(delivered - samples, "message")));
+    }
+    Some(if sentences.is_empty() { "No message is excluded.".to_owned() } else { sentences.join(" ") })
 }
 
 pub(crate) fn capitalised(label: &str) -> String {

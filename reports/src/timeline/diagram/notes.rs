@@ -22,7 +22,7 @@ impl Diagram {
     ) -> String {
         let mut notes = self.legend(diagram);
         if let Some(server) = self.rows.server {
-            notes.push(format!("n{} is the server.", server.0));
+            notes.push(format!("n{} is the server node.", server.0));
         }
         notes.extend(node_list_note("Disk operations not shown", hidden_disks));
         notes.extend(node_list_note("Nodes not shown", nodes_without_column));

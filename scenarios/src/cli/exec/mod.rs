@@ -45,7 +45,7 @@ const DEFAULT_SEEDS: &str = "20";
 
 /// The note that `size` prints for an external program.
 const CPU_ASSUMPTION: &str = "Only the program's file operations are timed. Its own CPU time counts as exec.cpu_us for each \
-    request, which is 0 by default.";
+    request, or as 0 if that is not set.";
 
 #[derive(Args)]
 #[group(skip)]

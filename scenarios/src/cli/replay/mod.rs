@@ -188,7 +188,7 @@ fn replay(
         } else {
             unprinted_diagram = Some(diagram);
         }
-        print_diagram_summary(&outcome);
+        print_diagram_summary(&outcome, arguments.all);
         (outcome, explanations)
     } else {
         let printer = Printer::new(filter, names, until, arguments.max_listed_events(plan), arguments.json);
@@ -254,11 +254,11 @@ fn draw_diagram(
     Ok((outcome, explanations, diagram.story(&outcome_in_window, text::width())))
 }
 
-fn print_diagram_summary(outcome: &Outcome) {
+fn print_diagram_summary(outcome: &Outcome, is_whole_run: bool) {
     // A run that was cut short has no verdict.
     let verdict = if outcome.has_passed() { "No invariant was violated. " } else { "" };
-    let advice = "Use --list for one line per event, or --columns --all for the whole run.";
-    let hint = wrapped(&format!("{verdict}{advice}"), text::width(), 0);
+    let advice = if is_whole_run { "" } else { ", or --columns --all for the whole run" };
+    let hint = wrapped(&format!("{verdict}Use --list for one line per event{advice}."), text::width(), 0);
     text::out(&format!("{hint}\n{}", footer(outcome)));
 }
 
