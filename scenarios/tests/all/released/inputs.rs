@@ -2,14 +2,15 @@
 //! regression and minimal cases, `exec` programs and request files.
 
 use super::{
-    FIFTH_RELEASE, Fixtures, LATER_RELEASES, RELEASES_WITH_CASES, SECOND_RELEASE, THIRD_RELEASE, assert_keeps,
+    FIFTH_RELEASE, Fixtures, LATER_RELEASES, RELEASES_WITH_CASES, SECOND_RELEASE, SIXTH_RELEASE,
+    THIRD_RELEASE, assert_keeps,
 };
 use crate::common::{exit, stdout, stdout_json};
 use groundhog_sim::plan::Plan;
 
 #[test]
 fn plans_of_every_protection_keep_their_values_and_pass() {
-    for fixtures in LATER_RELEASES.into_iter().chain([FIFTH_RELEASE]).map(Fixtures::copy_of) {
+    for fixtures in LATER_RELEASES.into_iter().chain([FIFTH_RELEASE, SIXTH_RELEASE]).map(Fixtures::copy_of) {
         let mut files = fixtures.files("plans");
         if fixtures.path("run").exists() {
             files.push("run/plan.json".to_owned());
@@ -49,7 +50,7 @@ fn a_regression_case_and_a_minimal_case_still_show_their_bugs() {
 
 #[test]
 fn minimal_cases_of_every_protection_still_show_their_bugs() {
-    for fixtures in RELEASES_WITH_CASES.map(Fixtures::copy_of) {
+    for fixtures in RELEASES_WITH_CASES.into_iter().chain([SIXTH_RELEASE]).map(Fixtures::copy_of) {
         for file in fixtures.files("cases") {
             let result = stdout_json(&fixtures.run(&format!("run {file} --no-shrink --json"), exit::FAILED));
             // `shows` is the invariant that a minimal case violates.
@@ -67,6 +68,12 @@ fn a_profile_sets_the_machines_of_a_plan() {
     // These are the latencies in the released profile.
     assert_eq!(plan["profile"]["disk_latency"]["flush_ns"], 278_000);
     assert_eq!(plan["groundhog_disk_model"]["flush"]["p99_ns"], 1_063_000);
+}
+
+#[test]
+fn a_plan_that_fitted_its_disk_still_does() {
+    let fixtures = Fixtures::copy_of(SIXTH_RELEASE);
+    fixtures.run("run plans/small-disk.json --require undelivered==0", exit::SUCCESS);
 }
 
 #[test]
@@ -94,14 +101,19 @@ fn a_client_of_exec_protocol_1_passes_and_its_minimal_case_still_fails() {
 
 #[test]
 #[ignore = "needs strace and python3"]
-fn request_files_pass_and_a_minimal_case_of_an_http_service_still_fails() {
-    let fixtures = Fixtures::copy_of(FIFTH_RELEASE);
+fn request_files_pass_and_minimal_cases_of_http_services_still_fail() {
     let service = "--answer-timeout 2m -- python3 -S exec/service.py {listen}";
-    for file in fixtures.files("requests") {
-        let exec = format!("exec --scenario scenarios/http.toml --seed 0 --http {file} {service} fsync");
-        fixtures.run(&exec, exit::SUCCESS);
+    for (release, case, request, invariant) in [
+        (FIFTH_RELEASE, "http-acted-once", "every-key", "program/acted-once"),
+        (SIXTH_RELEASE, "http-not-lost", "command", "exec/not-lost"),
+    ] {
+        let fixtures = Fixtures::copy_of(release);
+        for file in fixtures.files("requests") {
+            let exec = format!("exec --scenario scenarios/http.toml --seed 0 --http {file} {service} fsync");
+            fixtures.run(&exec, exit::SUCCESS);
+        }
+        let replay = format!("replay exec/{case}.json --http requests/{request}.toml {service}");
+        let failure = stdout(&fixtures.run(&format!("{replay} no-fsync"), exit::FAILED));
+        assert!(failure.contains(invariant), "{failure}");
     }
-    let replay = format!("replay exec/http-acted-once.json --http requests/every-key.toml {service}");
-    let failure = stdout(&fixtures.run(&format!("{replay} no-fsync"), exit::FAILED));
-    assert!(failure.contains("program/acted-once"), "{failure}");
 }
