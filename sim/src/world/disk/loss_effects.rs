@@ -4,6 +4,9 @@
 //! Each path whose *version* (its content, or its absence) differs gets an [`Effect`]. The disk's `history`
 //! stores the effects, and attributes each new one to its current `origin`: a time, a boot and a fault.
 //!
+//! Equal versions do not prove that nothing happened, because faults can leave two files equally damaged. A
+//! path that ends up with another file therefore keeps the damage of the file that it had.
+//!
 //! After a power failure, the effect's cause depends on why the lost change was not durable: the program had
 //! not flushed it, its flush had failed, or there was a [`FalsePromise`], such as a lying flush.
 //!
@@ -11,10 +14,11 @@
 //! missing path, until the program durably writes that file again. A file's lasting effects are its *damage*.
 
 use super::history::{EffectOrigin, FalsePromise};
-use super::{Disk, EntryId};
+use super::{Disk, EntryId, InodeId};
 use crate::ledger::effects::{Effect, EffectCause, EffectKind, FileChange, FileVersion};
 use crate::sorted::SortedMap;
 use crate::units::FaultId;
+use bytes::Bytes;
 use groundhog_engine::host::disk::DiskPath;
 
 /// A change that was not durable.
@@ -35,6 +39,8 @@ struct PendingChange {
 struct PathState {
     inode_number: Option<u64>,
     version: FileVersion,
+    /// The content of an unreadable file, which readers see once its bad sectors have healed.
+    hidden_content: Option<Bytes>,
     /// The effects of earlier faults that still persist in the file.
     damage: Vec<Effect>,
     name_changes: Vec<PendingChange>,
@@ -44,6 +50,7 @@ struct PathState {
 static ABSENT_PATH: PathState = PathState {
     inode_number: None,
     version: FileVersion::Absent,
+    hidden_content: None,
     damage: Vec::new(),
     name_changes: Vec::new(),
 };
@@ -111,10 +118,10 @@ impl Disk {
         crash_origin: EffectOrigin,
     ) {
         let state = &before[path];
-        let remaining = self.version_at(path.as_str());
-        if remaining == state.version {
-            return;
+        if !self.has_other_content(path, state) {
+            return self.keep_damage(path, state);
         }
+        let remaining = self.version_at(path.as_str());
         // If several changes were undone, blame one with a false promise, because the program could rely on
         // it. Otherwise blame the last one.
         let undone = self.undone_changes(path, before, unflushed);
@@ -154,7 +161,11 @@ impl Disk {
             .iter()
             .map(|effect| effect.path.clone())
             .collect();
-        for path in self.changed_paths(&before).into_iter().filter(|path| !damaged.contains(path)) {
+        let is_changed = |path: &DiskPath, state: &PathState| {
+            let is_other_file = self.inode_number_at(path) != state.inode_number;
+            !damaged.contains(path) && (is_other_file || self.has_other_content(path, state))
+        };
+        for path in self.paths_where(&before, is_changed) {
             let kind =
                 if self.inode_at(&path).is_some() { EffectKind::Replaced } else { EffectKind::Removed };
             self.record_loss(&path, before.get(&path).unwrap_or(&ABSENT_PATH), EffectCause::Operator, kind);
@@ -171,7 +182,7 @@ impl Disk {
             self.history.last_effect_number.max(replaced.history.last_effect_number);
         let before = replaced.path_states(|_| true);
         self.keep_unrepaired_effects(&replaced, &before);
-        for path in self.changed_paths(&before) {
+        for path in self.paths_where(&before, |path, state| self.has_other_content(path, state)) {
             let state = before.get(&path).unwrap_or(&ABSENT_PATH);
             self.record_loss(&path, state, EffectCause::Backup, EffectKind::RolledBack);
         }
@@ -189,9 +200,18 @@ impl Disk {
                 self.history.missing_paths.insert(path.clone(), effect.clone());
             }
         }
-        for (path, state) in before.iter().filter(|(_, state)| !state.damage.is_empty()) {
-            if self.version_at(path.as_str()) == state.version {
-                state.damage.iter().for_each(|effect| self.make_effect_lasting(path, effect.clone()));
+        for (path, state) in before.iter() {
+            if !self.has_other_content(path, state) {
+                self.keep_damage(path, state);
+            }
+        }
+    }
+
+    /// Attaches the damage that a path had `before` to its present file, which has the same content.
+    fn keep_damage(&mut self, path: &DiskPath, before: &PathState) {
+        for effect in &before.damage {
+            if self.visible_damage(path).iter().all(|present| present.number != effect.number) {
+                self.make_effect_lasting(path, effect.clone());
             }
         }
     }
@@ -228,15 +248,31 @@ impl Disk {
         }
     }
 
-    /// The paths whose content differs from `before`, sorted.
-    fn changed_paths(&self, before: &PathStates) -> Vec<DiskPath> {
+    /// The paths that exist or existed `before` and that `is_wanted` accepts with their earlier state, sorted.
+    fn paths_where(
+        &self,
+        before: &PathStates,
+        is_wanted: impl Fn(&DiskPath, &PathState) -> bool,
+    ) -> Vec<DiskPath> {
         let new = self.name_index.keys().filter(|path| !before.contains_key(*path));
-        let mut changed: Vec<DiskPath> = before.keys().chain(new).cloned().collect();
-        changed.retain(|path| {
-            self.version_at(path.as_str()) != before.get(path).unwrap_or(&ABSENT_PATH).version
-        });
-        changed.sort_unstable();
-        changed
+        let mut paths: Vec<DiskPath> = before.keys().chain(new).cloned().collect();
+        paths.retain(|path| is_wanted(path, before.get(path).unwrap_or(&ABSENT_PATH)));
+        paths.sort_unstable();
+        paths
+    }
+
+    fn has_other_content(&self, path: &DiskPath, before: &PathState) -> bool {
+        let inode = self.inode_at(path);
+        self.version_of(inode) != before.version || self.hidden_content(inode) != before.hidden_content
+    }
+
+    fn hidden_content(&self, inode: Option<InodeId>) -> Option<Bytes> {
+        let content = self.inodes[inode?].file.as_ref()?;
+        (!content.is_readable()).then(|| content.visible.comparable())
+    }
+
+    fn inode_number_at(&self, path: &DiskPath) -> Option<u64> {
+        self.inode_at(path).map(|inode| self.inodes[inode].number)
     }
 
     /// Whether a power failure can change an entry or the content of its file.
@@ -267,6 +303,7 @@ impl Disk {
             PathState {
                 inode_number: entry.visible.map(|inode| self.inodes[inode].number),
                 version: self.version_of(entry.visible),
+                hidden_content: self.hidden_content(entry.visible),
                 damage: entry.visible.map_or_else(Vec::new, |inode| self.damage_of(inode, path)),
                 name_changes: name_changes.collect(),
             }
@@ -304,8 +341,7 @@ impl Disk {
     ) -> Vec<PendingChange> {
         let ancestors = std::iter::successors(path.parent(), DiskPath::parent);
         let is_lost = |directory: &DiskPath| {
-            let visible = self.inode_at(directory).map(|inode| self.inodes[inode].number);
-            before.get(directory).is_some_and(|state| state.inode_number != visible)
+            before.get(directory).is_some_and(|state| state.inode_number != self.inode_number_at(directory))
         };
         // If directories above the path were lost, the outermost of them is the explanation.
         if let Some(directory) = ancestors.filter(is_lost).last() {
