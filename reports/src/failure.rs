@@ -221,11 +221,13 @@ pub fn worst_first(failures: &[Failure]) -> Vec<&Failure> {
     sorted
 }
 
-/// Renders failures for a terminal. The worst comes last, where it stays visible.
+/// Renders failures for a terminal. The worst comes last, where it stays visible. Only slowdowns follow a
+/// violation, because it may have caused them.
 pub fn block(failures: &[Failure], width: usize, colour: bool) -> String {
     let mut sorted: Vec<&Failure> = failures.iter().collect();
+    let has_violation = exit(failures) >= Exit::Broken;
     // Stable, so that equally bad ones keep their order.
-    sorted.sort_by_key(|failure| failure.exit);
+    sorted.sort_by_key(|failure| (has_violation && failure.exit == Exit::Slow, failure.exit));
     sorted.into_iter().map(|failure| failure.render(width, colour)).collect()
 }
 
@@ -302,5 +304,12 @@ mod tests {
         // The order is `Uncovered`, `Incomplete`, `Broken`. The first and the last both print as `FAILED`.
         let headings: Vec<&str> = text.lines().filter(|line| !line.starts_with(' ')).collect();
         assert!(headings[1].starts_with("INCOMPLETE") && headings[2].starts_with("FAILED"), "{text}");
+    }
+
+    #[test]
+    fn a_violation_comes_before_a_slowdown() {
+        let failures = [Failure::new(Exit::Slow, "slowdown", "late"), failure(Exit::Broken)];
+        let text = block(&failures, 80, false);
+        assert!(text.starts_with("FAILED   streams/") && text.ends_with("slowdown   late\n"), "{text}");
     }
 }

@@ -41,13 +41,14 @@ pub fn print_with_statistics(failures: &[Failure], json: bool, print_statistics:
     print_with_diagram(failures, json, diagram.filter(|diagram| fits(diagram, text::width())))
 }
 
-/// Prints the failures. The [featured violation](featured_violation) follows all that are no worse, and is
-/// preceded by its case and `diagram`.
+/// Prints the failures. The [featured violation](featured_violation) follows all that are no worse, except
+/// for slowdowns. It is preceded by its case and `diagram`.
 pub fn print_with_diagram(failures: &[Failure], json: bool, diagram: Option<&SequenceDiagram>) -> Exit {
     let mut failures = failures.to_vec();
     if !json && let Some(index) = featured_violation(&failures) {
         let mut featured = failures.remove(index);
-        let others: Vec<_> = failures.extract_if(.., |failure| failure.exit <= Exit::Broken).collect();
+        let comes_before = |failure: &mut Failure| failure.exit <= Exit::Broken && failure.exit != Exit::Slow;
+        let others: Vec<_> = failures.extract_if(.., comes_before).collect();
         print_failures(&others, json);
         text::out(&take_case(&mut featured, diagram, text::width()));
         failures.push(featured);

@@ -169,6 +169,8 @@ impl Results<'_> {
                 failure.repeat = Some(command.clone());
             }
         }
+        // Violations come first, whichever phase found them.
+        failures.sort_by_key(|failure| failure.exit < Exit::Broken);
         failures::withhold_baseline_updates(&mut failures);
         // A command that found no failure passes only if it has checked something.
         let has_ended = !matches!(state, State::Running);
