@@ -9,6 +9,7 @@ mod measured;
 mod render;
 mod scenario;
 mod thresholds;
+mod trend;
 
 pub use measured::{CompareError, Measured, measured};
 pub use scenario::ScenarioPair;

@@ -37,6 +37,11 @@ pub(crate) fn latency_key(id: &str, class: &str, percentile: &str) -> String {
     format!("{id} {class} {percentile}")
 }
 
+/// The keys of a scenario's `figures` that come from the fixed seeds of its baseline, unlike all others.
+pub(crate) const BASELINE_P50: &str = "baseline latency p50";
+pub(crate) const BASELINE_P99: &str = "baseline latency p99";
+pub(crate) const BASELINE_THROUGHPUT: &str = "baseline messages per minute";
+
 /// Formats a value from a scenario's `figures`: as a duration if its key ends in a percentile such as `p99`,
 /// and otherwise as a count.
 pub fn figure_words(figure: &str, value: u64) -> String {

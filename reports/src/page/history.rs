@@ -4,7 +4,7 @@
 
 use super::elements::{page, section, verdict_line};
 use super::headline::{self, Headline};
-use super::scenarios;
+use super::{baseline_trend, scenarios};
 use crate::failure::Exit;
 use crate::format::{count, counted, simulated};
 use crate::history::{FailurePeriod, NightlyRun, ScenarioResults, figure_words as format_metric};
@@ -124,11 +124,11 @@ fn failure_periods(nights: &[NightlyRun]) -> Section {
         .with_note("The first bad commit is the first one with the failure after the last one without it.")
 }
 
-/// Charts of seeds, failures and coverage points, with one value for each nightly run.
+/// Charts of seeds, failures, coverage points, latency and throughput, with one value for each nightly run.
 pub(super) fn trends(nights: &[NightlyRun], charts: &mut Charts) -> Markup {
     let series = |name: &'static str, value_of: fn(&NightlyRun) -> u64| NightlySeries {
         name,
-        values: nights.iter().map(value_of).collect(),
+        values: nights.iter().map(value_of).map(Some).collect(),
     };
     let seeds = series("seeds", |night| sum_of(night.scenarios.values(), |results| results.seeds));
     let failed_seeds =
@@ -139,9 +139,10 @@ pub(super) fn trends(nights: &[NightlyRun], charts: &mut Charts) -> Markup {
     let required = series("required", |night| night.coverage.len() as u64);
     let days: Vec<&str> = nights.iter().map(NightlyRun::day).collect();
     html! {
-        (charts.add(&plot::by_night("Seeds per nightly run", &days, &[seeds])))
-        (charts.add(&plot::by_night("Failures per nightly run", &days, &[failed_seeds, distinct_failures])))
-        (charts.add(&plot::by_night("Coverage points per nightly run", &days, &[reached, required])))
+        (charts.add(&plot::by_night("Seeds per nightly run", &days, &[seeds], count)))
+        (charts.add(&plot::by_night("Failures per nightly run", &days, &[failed_seeds, distinct_failures], count)))
+        (charts.add(&plot::by_night("Coverage points per nightly run", &days, &[reached, required], count)))
+        (baseline_trend::render(nights, charts))
     }
 }
 

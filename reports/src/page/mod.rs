@@ -4,6 +4,7 @@
 //! The rest of a report is a list of chapters. Every chart in it is also added to [`Charts`], which collects
 //! them as SVG files.
 
+mod baseline_trend;
 mod chapters;
 mod diagram;
 mod elements;

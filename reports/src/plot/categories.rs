@@ -1,6 +1,7 @@
 //! Charts over evenly spaced categories, such as dates or loads. The category with index `n` is at coordinate
 //! `n`.
 
+use super::fault_labels::{FaultLabel, MAX_ROWS};
 use super::theme::{Colour, FAILED};
 use super::{Axis, Line, Marker, Plot, Tick, Y_TICKS, to_f64};
 use crate::curves::Sizing;
@@ -10,7 +11,7 @@ use std::collections::BTreeSet;
 /// The horizontal axis starts 0.4 before the first category, to keep markers off the edge.
 const X_START: f64 = -0.4;
 
-/// The height of a chart of nightly runs, in pixels. All of them fit on one screen.
+/// The height of a chart of nightly runs, in pixels. Several fit on one screen.
 const TREND_HEIGHT: u32 = 110;
 
 /// The horizontal axis ends 0.4 after the last category, whose coordinate is `categories - 1`.
@@ -18,9 +19,9 @@ fn x_end(categories: usize) -> f64 {
     to_f64(categories as u64) - 0.6
 }
 
-/// A chart of values up to `max_value` over the categories `names`. It labels as many categories as fit.
-/// `x_until` is the end of the horizontal axis.
-fn category_chart(title: &str, names: Vec<String>, x_until: f64, max_value: u64, lines: Vec<Line>) -> Plot {
+/// A chart over the categories `names`. It labels as many categories as fit. `x_until` is the end of the
+/// horizontal axis.
+fn category_chart(title: &str, names: Vec<String>, x_until: f64, y_axis: Axis, lines: Vec<Line>) -> Plot {
     let build_x_axis = move |max_ticks: usize| {
         let stride = names.len().div_ceil(max_ticks).max(1);
         let labelled = names.iter().enumerate().step_by(stride);
@@ -28,26 +29,47 @@ fn category_chart(title: &str, names: Vec<String>, x_until: f64, max_value: u64,
             labelled.map(|(index, name)| Tick { coordinate: to_f64(index as u64), label: name.clone() });
         Axis { from: X_START, until: x_until, ticks: ticks.collect() }
     };
-    Plot { lines, ..Plot::new(title, "", build_x_axis, Axis::linear(max_value, Y_TICKS, count)) }
+    Plot { lines, ..Plot::new(title, "", build_x_axis, y_axis) }
 }
 
-/// A named series with one value for each nightly run.
+/// A named series with one value for each nightly run that measured it.
 pub(crate) struct NightlySeries {
     pub name: &'static str,
-    pub values: Vec<u64>,
+    pub values: Vec<Option<u64>>,
 }
 
-/// A chart with a line for each series. `days` has the date of each nightly run.
-pub(crate) fn by_night(title: &str, days: &[&str], series: &[NightlySeries]) -> Plot {
-    let max_value = series.iter().flat_map(|series| &series.values).max().copied().unwrap_or(0);
+/// A chart with a line for each series. `days` has the date of each nightly run, and `label` formats a value.
+pub(crate) fn by_night(
+    title: &str,
+    days: &[&str],
+    series: &[NightlySeries],
+    label: fn(u64) -> String,
+) -> Plot {
+    let max_value = series.iter().flat_map(|series| &series.values).flatten().max().copied().unwrap_or(0);
     let mut lines = Vec::new();
     for (index, NightlySeries { name, values }) in series.iter().enumerate() {
-        let points: Vec<_> =
-            values.iter().enumerate().map(|(night, value)| (to_f64(night as u64), to_f64(*value))).collect();
+        let point = |(night, value): (u64, &Option<u64>)| Some((to_f64(night), to_f64((*value)?)));
+        let points: Vec<_> = (0..).zip(values).filter_map(point).collect();
         lines.push(Line { dots: points.clone(), ..Line::new(name, Colour::series(index), points) });
     }
     let names = days.iter().map(ToString::to_string).collect();
-    Plot { height: TREND_HEIGHT, ..category_chart(title, names, x_end(days.len()), max_value, lines) }
+    let y_axis = Axis::linear(max_value, Y_TICKS, label);
+    Plot { height: TREND_HEIGHT, ..category_chart(title, names, x_end(days.len()), y_axis, lines) }
+}
+
+impl Plot {
+    /// Labels nightly runs of a [`by_night`] chart with their commits. Each run is given by its index, oldest
+    /// first. Only the latest have room.
+    pub(crate) fn with_commits(self, commits: &[(usize, &str)]) -> Self {
+        let label = |(night, commit): &(usize, &str)| FaultLabel {
+            start_ns: to_f64(*night as u64),
+            kind: (*commit).to_owned(),
+            nodes: Vec::new(),
+            receiver: None,
+        };
+        let latest = &commits[commits.len().saturating_sub(MAX_ROWS)..];
+        Self { fault_labels: latest.iter().map(label).collect(), ..self }
+    }
 }
 
 /// A chart that compares a simulation with a sizing formula at several loads. Each curve has its simulated
@@ -79,6 +101,6 @@ pub(crate) fn sizing(sizing: &Sizing<'_>) -> Plot {
         // The limit is a horizontal line in the colour of a failure.
         lines.push(Line::new(name, FAILED, vec![(X_START, to_f64(limit)), (x_until, to_f64(limit))]));
     }
-    let title = sizing.plotted;
-    category_chart(title, loads.into_iter().map(count).collect(), x_until, max_value, lines)
+    let y_axis = Axis::linear(max_value, Y_TICKS, count);
+    category_chart(sizing.plotted, loads.into_iter().map(count).collect(), x_until, y_axis, lines)
 }

@@ -8,7 +8,7 @@ use groundhog_sim::units::NodeId;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-const MAX_ROWS: usize = 4;
+pub(super) const MAX_ROWS: usize = 4;
 
 /// The start of a fault.
 #[derive(Clone, Debug)]

@@ -4,6 +4,7 @@ use crate::common::{
     TERMINATE, assert_exit, command, exit, groundhog_in, history_verdicts, saved_verdict, send_signal,
     stdout_json,
 };
+use serde_json::{Value, json};
 use std::fs;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -157,4 +158,29 @@ fn replacing_the_executable_does_not_disturb_the_determinism_check() {
     fs::write(&installed, "another version").unwrap();
     history.unlock().unwrap();
     assert_exit(&process.wait_with_output().unwrap(), exit::SUCCESS, "2 of 2 seeds");
+}
+
+#[test]
+fn a_skipped_injected_bug_is_checked_before_any_regression_case_is_repeated() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let history = folder.join("history.jsonl");
+    let previous = json!({
+        "at": "2026-01-01T00:00:00Z", "verdict": "INCOMPLETE", "next_seed": 0, "real_ms": 1, "detected_after": {},
+        "scenarios": {}, "coverage": {}, "failures": [], "backlog": { "self-test": ["panic-keeps-id"] },
+    });
+    fs::write(&history, previous.to_string()).unwrap();
+    let nightly = [NIGHTLY, &["--history", "history.jsonl", "--from", "0"]].concat();
+    let mut process = start_nightly(&mut command(&nightly), folder);
+    // The regression cases are the first row of the report.
+    let summary = folder.join("out/nightly/summary.json");
+    while !fs::read_to_string(&summary).unwrap().contains("regression cases") {
+        assert!(process.try_wait().unwrap().is_none());
+        std::thread::sleep(Duration::from_millis(1));
+    }
+    send_signal(&process, TERMINATE);
+    assert_exit(&process.wait_with_output().unwrap(), exit::INCOMPLETE, "interrupted");
+    let history = fs::read_to_string(history).unwrap();
+    let entry: Value = serde_json::from_str(history.lines().last().unwrap()).unwrap();
+    assert!(entry["detected_after"]["panic-keeps-id"].is_u64(), "{entry}");
 }

@@ -71,6 +71,30 @@ fn a_slowdown_fails_until_the_printed_command_accepts_it() {
 }
 
 #[test]
+fn the_trend_names_the_commits_between_which_latency_changed() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    write_scenario(folder, "steady-a", FAST_FLUSH_US);
+    let update = "baseline update --scenario mine --baselines kept --reason first";
+    assert_exit(&run_line(folder, update), exit::SUCCESS, "wrote 1 baseline");
+    // Each run has other new seeds, which must not show as a step.
+    for (commit, flush_us) in [("one", FAST_FLUSH_US), ("two", FAST_FLUSH_US), ("<three>", 2 * FAST_FLUSH_US)]
+    {
+        write_scenario(folder, "steady-a", flush_us);
+        run_line(
+            folder,
+            &format!("nightly mine --seeds 1 --baselines kept --history h.jsonl --commit {commit}"),
+        );
+    }
+    for name in ["report.html", "nightly.html"] {
+        let html = fs::read_to_string(folder.join("out/nightly").join(name)).unwrap();
+        assert!(html.contains("Latency of steady-a") && html.contains("Throughput of steady-a"), "{name}");
+        assert!(html.contains("two..&lt;three&gt;") && !html.contains("one..two"), "{name}");
+        assert!(!html.contains("<three>"), "{name}");
+    }
+}
+
+#[test]
 fn a_baseline_whose_seeds_violate_an_invariant_does_not_count_as_passed() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
@@ -92,19 +116,20 @@ fn a_run_that_times_out_leaves_its_work_to_the_next_and_blames_no_commit() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let nightly = "nightly handler-rejects registry-flood --for 1ns --from 0";
-    let first_skipped_scenario = |options: &str| {
-        let summary = stdout_json(&run_line(folder, &format!("{nightly} --json {options}")));
-        let failures = summary["failures"].as_array().unwrap();
-        let failure = failures.iter().find(|failure| failure["what"] == "baselines").unwrap();
-        // The description has the form `...: SCENARIO, SCENARIO`.
-        let description = failure["saw"].as_str().unwrap();
-        description.split([':', ',']).nth(1).unwrap().trim().to_owned()
+    let due_phases = |options: &str| {
+        assert_exit(&run_line(folder, &format!("{nightly} {options}")), exit::INCOMPLETE, "time ran out");
+        let history = fs::read_to_string(folder.join("history.jsonl")).unwrap();
+        let entry: Value = serde_json::from_str(history.lines().last().unwrap()).unwrap();
+        entry["backlog"]["order"].as_array().unwrap().clone()
     };
-    // The first run starts with the cheap scenario, and a later run with the other one. A run learns what was
-    // skipped from the same output folder, or else from the history.
-    assert_eq!(first_skipped_scenario("--history history.jsonl"), "registry-flood");
-    assert_eq!(first_skipped_scenario(""), "handler-rejects");
-    assert_eq!(first_skipped_scenario("--history history.jsonl --out other"), "handler-rejects");
+    // A run that finishes nothing moves the head of the queue to its end. It learns the queue from the same
+    // output folder, or else from the history.
+    let mut expected = due_phases("--history history.jsonl");
+    expected.rotate_left(1);
+    assert_eq!(due_phases("--history history.jsonl --out other"), expected);
+    fs::remove_file(folder.join("history.jsonl")).unwrap();
+    expected.rotate_left(1);
+    assert_eq!(due_phases("--history history.jsonl --out other"), expected);
 
     let overview =
         assert_exit(&run_line(folder, "history history.jsonl"), exit::SUCCESS, "timed out or stopped early");

@@ -2,10 +2,10 @@
 //!
 //! The cost of a scenario is the number of simulated events in its baseline.
 
-use crate::runner::backlog::Backlog;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// A scenario's work in one phase.
+#[derive(Clone)]
 pub struct Item {
     /// The scenario's index among the targets of the nightly run.
     pub target: usize,
@@ -24,24 +24,30 @@ impl Item {
     }
 }
 
-/// Sorts the items that were skipped last time to the front, and the others by cost.
-pub fn order(items: &mut [Item], backlog: &Backlog, phase: &str) {
+/// Puts the cheapest items first. One without a baseline counts as the most expensive.
+pub fn sort_by_cost(items: &mut [Item]) {
     items.sort_by_key(|item| item.events.unwrap_or(u64::MAX));
-    backlog.prioritise(phase, items, |item| item.name.clone());
 }
 
 /// The speed of this machine, as the real time that a number of simulated events took. It is measured while
 /// the nightly run tries one seed of each scenario that is not long.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub struct Pace {
     pub time: Duration,
     pub events: u64,
 }
 
 impl Pace {
+    /// Leaves out the long items that will probably not finish by `deadline`.
+    pub fn that_fit(self, mut items: Vec<Item>, deadline: Instant) -> Vec<Item> {
+        let time_left = deadline.saturating_duration_since(Instant::now());
+        items.retain(|item| self.allows(item, time_left));
+        items
+    }
+
     /// Whether to start `item`. A long item that would be stopped halfway wastes time that other work can
     /// use. If no event has been measured yet, every item is allowed.
-    pub fn allows(self, item: &Item, time_left: Duration) -> bool {
+    fn allows(self, item: &Item, time_left: Duration) -> bool {
         !item.is_long() || self.time_for([item]).is_none_or(|expected| expected <= time_left)
     }
 
@@ -62,22 +68,10 @@ mod tests {
     }
 
     #[test]
-    fn skipped_items_come_first_and_then_cheap_ones() {
-        let week = item("week", Some(7_000_000));
-        let mut items = [
-            week,
-            item("file", None),
-            item("costly", Some(90)),
-            item("mid", Some(50)),
-            item("cheap", Some(1)),
-        ];
-        // "week" and "costly" were skipped last time. "file" has no baseline, so it counts as the most
-        // expensive.
-        let mut backlog = Backlog::default();
-        let phase = "seeds";
-        backlog.set(phase, vec!["week".to_owned(), "costly".to_owned()], items.len());
-        order(&mut items, &backlog, phase);
-        assert_eq!(items.map(|item| item.name), ["week", "costly", "cheap", "mid", "file"]);
+    fn cheap_items_come_first_and_those_without_a_baseline_last() {
+        let mut items = [item("file", None), item("costly", Some(90)), item("cheap", Some(1))];
+        sort_by_cost(&mut items);
+        assert_eq!(items.map(|item| item.name), ["cheap", "costly", "file"]);
     }
 
     #[test]

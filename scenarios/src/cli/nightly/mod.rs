@@ -6,6 +6,7 @@
 //! This file claims the output folder and selects this shard's work. `list.rs` builds the seed list,
 //! `resume.rs` decides whether to resume an interrupted run, and [`Worker`] runs the phases.
 
+mod checks;
 mod costs;
 mod list;
 mod phases;
@@ -139,7 +140,10 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     // Skipped work is recorded in two places: the history, from which the seed list has copied it, and the
     // previous results in the output folder.
     let mut backlog = spec.backlog.clone();
-    backlog.merge(backlog_in_output_folder);
+    // A run without a time limit does all the work, and its order must not depend on earlier runs.
+    if spec.seeds.is_none() {
+        backlog.merge(backlog_in_output_folder);
+    }
 
     let ShardWork { corpus, self_test_bugs } = select_shard_work(arguments, &targets)?;
 

@@ -7,7 +7,7 @@
 //!    failures are shrunk between two batches.
 
 use super::costs::{self, Item, Pace};
-use super::phases::Worker;
+use super::phases::{Turn, Worker};
 use crate::cli::random_settings::NightlyPhase;
 use crate::runner::campaign::Campaign;
 use crate::runner::shrinking::Budget;
@@ -17,7 +17,7 @@ use crate::support::target::Target;
 use std::time::{Duration, Instant};
 
 /// The name of the first-seeds phase in the backlog.
-const PHASE: &str = "seeds";
+pub const FIRST_SEEDS: &str = "seeds";
 
 /// One seed in this many is checked for determinism.
 const CHECKED_EVERY: u64 = 20;
@@ -50,36 +50,48 @@ impl Worker<'_> {
         // With `--seeds`, every seed is meant to run, so keep the order of the seed list. The output is then
         // independent of earlier runs.
         if !self.has_seed_count() {
-            costs::order(&mut items, &self.backlog, PHASE);
+            costs::sort_by_cost(&mut items);
             // Long scenarios wait until the others have shown how fast this machine is.
             items.sort_by_key(Item::is_long);
         }
         items
     }
 
-    /// Runs one seed of each scenario before the first long one, and returns the speed at which they ran.
-    /// Without `--seeds` the long ones are last. `run_new_seeds` runs the first seeds that remain.
-    pub fn run_first_seeds(&self, deadline: Instant) -> Pace {
+    /// Runs one seed of each scenario before the first long one. Without `--seeds` the long ones are last.
+    /// `run_new_seeds` runs the first seeds that remain.
+    pub fn run_short_first_seeds(&self, deadline: Instant, pace: &mut Pace) {
+        let short_items = self.first_seed_items().into_iter().take_while(|item| !item.is_long());
+        self.run_first_seeds(short_items.collect(), deadline, pace);
+    }
+
+    /// Runs one seed of each scenario of `turn`, which the previous run did not get to.
+    pub fn run_skipped_first_seeds(&self, turn: Turn<'_>, pace: &mut Pace) {
+        let items = turn.take(&mut self.first_seed_items(), |item| &item.name);
+        self.run_first_seeds(pace.that_fit(items, turn.deadline), turn.deadline, pace);
+    }
+
+    /// Runs one seed of each item, and adds the speed at which they ran to `pace`.
+    fn run_first_seeds(&self, items: Vec<Item>, deadline: Instant, pace: &mut Pace) {
         let total_events =
             || self.results.tally().by_target.iter().map(|target| target.totals.events).sum::<u64>();
         let events_before = total_events();
         let began = Instant::now();
-        let short_items = self.first_seed_items().into_iter().take_while(|item| !item.is_long());
-        let runs: Vec<_> = short_items.map(|item| (self.spec.first_seed, item.target)).collect();
+        let first_runs = items.into_iter().map(|item| (self.spec.first_seed, item.target));
+        let runs: Vec<_> = first_runs.filter(|run| self.is_pending(run)).collect();
         let progress = Progress::new(Some(runs.len() as u64), "first seeds");
-        self.run_seeds(runs.into_iter().filter(|run| self.is_pending(run)), deadline, &progress);
+        self.run_seeds(runs.into_iter(), deadline, &progress);
         progress.finish();
         self.record_scenarios_without_seed();
-        Pace { time: began.elapsed(), events: total_events() - events_before }
+        pace.time += began.elapsed();
+        pace.events += total_events() - events_before;
     }
 
     /// Puts the scenarios that have not finished any seed into the backlog, so that the next nightly run
     /// starts with them.
     fn record_scenarios_without_seed(&self) {
         let mut items = self.first_seed_items();
-        let total = items.len();
         items.retain(|item| self.results.tally().by_target[item.target].totals.seeds == 0);
-        self.results.set_skipped(PHASE, items.into_iter().map(|item| item.name).collect(), total);
+        self.results.set_skipped(FIRST_SEEDS, items.into_iter().map(|item| item.name).collect());
     }
 
     /// False for a seed that an earlier phase, or the attempt that this run resumes, has completed.
@@ -174,12 +186,8 @@ impl Worker<'_> {
     /// Leaves out the long scenarios that will probably not finish by `deadline`. If all are long, all are
     /// kept, because no short scenario could use the time.
     fn first_seed_items_that_fit(&self, deadline: Instant, pace: Pace) -> Vec<Item> {
-        let time_left = deadline.saturating_duration_since(Instant::now());
-        let mut items = self.first_seed_items();
-        if !items.iter().all(Item::is_long) {
-            items.retain(|item| pace.allows(item, time_left));
-        }
-        items
+        let items = self.first_seed_items();
+        if items.iter().all(Item::is_long) { items } else { pace.that_fit(items, deadline) }
     }
 
     fn may_start_seeds(&self, deadline: Instant) -> bool {

@@ -34,6 +34,15 @@ pub struct CorpusResults {
 }
 
 impl CorpusResults {
+    /// Adds the results of other cases.
+    pub fn add(&mut self, other: Self) {
+        self.total += other.total;
+        self.failed += other.failed;
+        self.skipped.extend(other.skipped);
+        self.runs += other.runs;
+        self.failures.extend(other.failures);
+    }
+
     /// The row of this phase in a report.
     pub fn part(&self) -> Part {
         let verdict_of_skipped = if self.skipped.is_empty() { Exit::Passed } else { Exit::Incomplete };

@@ -24,7 +24,7 @@ const BUILT_IN: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/corpus.rs"
 const FOLDER: &str = "scenarios/corpus";
 
 /// Every regression case that a command runs.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Corpus {
     /// In order of name.
     pub cases: Vec<RegressionCase>,

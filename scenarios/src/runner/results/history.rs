@@ -119,9 +119,16 @@ impl Results<'_> {
             ..NightlyRun::default()
         };
         let backlog = other_results.backlog.clone();
+        let trend_metrics = other_results.trend_metrics.clone();
         // `other_results` holds a lock.
         drop(other_results);
         let mut night = nightly_run.of(scenarios, failures, exit(failures));
+        for (scenario, metrics) in trend_metrics {
+            // A scenario without a new seed must not look as if it had run.
+            if let Some(results) = night.scenarios.get_mut(&scenario) {
+                results.figures.extend(metrics);
+            }
+        }
         // Mark each failure with the enabled injected bugs.
         for bug in self.bugs {
             night.failures.iter_mut().for_each(|failure| failure.add_bug(bug.id()));

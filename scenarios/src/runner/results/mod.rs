@@ -41,11 +41,11 @@ use causes::Cause;
 use failures::ShrinkResult;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::timeline::Timeline;
-use groundhog_reports::{Failure, Part, RunFolder};
+use groundhog_reports::{Failure, Measured, Part, RunFolder};
 use groundhog_sim::plan::Plan;
 use history::HistoryTarget;
 use run_identity::ShardSet;
-use saved::MinimalCases;
+use saved::{MinimalCases, TrendMetrics};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -125,6 +125,7 @@ pub struct OtherResults {
     full_run_time: Option<Duration>,
     /// After how many seeds each injected bug was detected.
     detected_after: BTreeMap<String, u64>,
+    trend_metrics: TrendMetrics,
     /// For merged shards, the real time of the slowest.
     run_time: Option<Duration>,
     /// The time that the command had spent before it was resumed.
@@ -265,9 +266,24 @@ impl<'a> Results<'a> {
         self.write_so_far();
     }
 
-    /// Records what a phase with `total` items had no time for. See [`Backlog::set`].
-    pub fn set_skipped(&self, phase: &str, skipped: Vec<String>, total: usize) {
-        self.other_results().backlog.set(phase, skipped, total);
+    /// Records what a phase had no time for.
+    pub fn set_skipped(&self, phase: &str, skipped: Vec<String>) {
+        self.other_results().backlog.set(phase, skipped);
+    }
+
+    /// See [`Backlog::keep_order_of`].
+    pub fn keep_backlog_order_of(&self, previous: &Backlog) {
+        self.other_results().backlog.keep_order_of(previous);
+    }
+
+    /// Keeps the metrics of repeated baselines that the trend of the nightly runs shows.
+    pub fn add_trend_metrics(&self, baselines: &[Measured]) {
+        for baseline in baselines {
+            let metrics = baseline.trend_metrics();
+            if !metrics.is_empty() {
+                self.other_results().trend_metrics.insert(baseline.scenario.clone(), metrics);
+            }
+        }
     }
 
     /// Records the number of seeds that it took to detect an injected bug.
@@ -283,8 +299,7 @@ impl<'a> Results<'a> {
             let why = if signals::is_interrupted() { "interrupted before" } else { "time ran out before" };
             failures.push(corpus::skipped_failure(skipped.len() as u64, why));
         }
-        let total_cases = part.of as usize;
-        self.set_skipped(corpus::PART, skipped, total_cases);
+        self.set_skipped(corpus::PART, skipped);
         self.add_part(part, failures);
     }
 }

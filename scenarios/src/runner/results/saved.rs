@@ -26,6 +26,9 @@ pub const FILE: &str = "night.msgpack";
 /// shrinking preserved. The value is the target and seed of the original run, and the result of shrinking it.
 pub type MinimalCases = BTreeMap<(&'static str, &'static str), (usize, u64, ShrinkResult)>;
 
+/// The latency and throughput of repeated baselines, by scenario and metric.
+pub type TrendMetrics = BTreeMap<String, BTreeMap<String, u64>>;
+
 /// The content of the state file.
 #[derive(Serialize, Deserialize)]
 #[serde(bound(deserialize = "'de: 'static"))]
@@ -45,6 +48,8 @@ pub struct Saved {
     pub(super) minimal: MinimalCases,
     /// After how many seeds the self-test detected each injected bug.
     pub(super) detected_after: BTreeMap<String, u64>,
+    #[serde(default)]
+    pub(super) trend_metrics: TrendMetrics,
     /// The results of the random-settings phase.
     #[serde(default)]
     pub(super) random: RandomTally,
@@ -103,6 +108,7 @@ impl Results<'_> {
             is_over,
             minimal: other_results.minimal.clone(),
             detected_after: other_results.detected_after.clone(),
+            trend_metrics: other_results.trend_metrics.clone(),
             random: other_results.random.clone(),
             backlog: other_results.backlog.clone(),
         };

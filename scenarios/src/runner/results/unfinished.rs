@@ -11,11 +11,6 @@ pub(super) fn is_skipped_work(failure: &Failure, backlog: &Backlog) -> bool {
 }
 
 impl Results<'_> {
-    /// The number of items that `phase` has skipped.
-    pub fn skipped(&self, phase: &str) -> usize {
-        self.other_results().backlog.skipped(phase)
-    }
-
     pub fn set_full_run_time(&self, estimate: Duration) {
         self.other_results().full_run_time = Some(estimate);
     }
@@ -42,6 +37,7 @@ impl Results<'_> {
         };
         let left: Vec<String> = backlog
             .phases()
+            .into_iter()
             .map(|phase| format!("{phase} {}", count(backlog.skipped(phase) as u64)))
             .collect();
         verdict = verdict.detail("left", format!("{}; the next run starts with them", left.join(", ")));
