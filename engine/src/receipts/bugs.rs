@@ -19,4 +19,5 @@ crate::bugs::list! { BUILT_IN_PROTECTION "docs/receipts.md";
     GiveUpNotCounted "give-up-not-counted" "A message that is abandoned after its receipt was sent is not counted.";
     WaitKeptAfterTimeout "wait-kept-after-timeout" "A send that timed out stays in the wait table, which eventually fills up.";
     LateReceiptCounts "late-receipt-counts" "A receipt is accepted after its window has closed, so an attempt both times out and is acknowledged.";
+    CancelRemovesNewerSend "cancel-removes-newer-send" "Dropping a send whose receipt has arrived removes a newer send of the same message from the wait table.";
 }

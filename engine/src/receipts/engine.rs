@@ -16,6 +16,7 @@ use super::events::ReceiptEvent;
 use super::frame::{Frame, NO_RECEIPT};
 use super::rate_limit::RateLimit;
 use super::seen::Seen;
+use super::sending::Waiter;
 use super::waits::Waits;
 use super::{Attempt, Cause, Device, Dropped, Handled, Kind, Message, NotTaken, ReceiptsConfig, Stalled};
 use crate::bugs::Bug;
@@ -28,7 +29,7 @@ use std::num::NonZeroU32;
 use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::Semaphore;
 
 /// The sender of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -117,8 +118,10 @@ pub(super) struct Inner {
 
 /// All mutable state, under one lock.
 pub(super) struct Tables {
-    /// The sends that wait for a receipt, each with the channel that wakes it.
-    pub(super) waits: Waits<oneshot::Sender<()>>,
+    /// The sends that wait for a receipt.
+    pub(super) waits: Waits<Waiter>,
+    /// The serial number of the latest send.
+    pub(super) last_send: u64,
     /// Recently received attempts, for detecting duplicates.
     seen: Seen,
     /// The token bucket for introductions, shared by all senders.
@@ -151,6 +154,7 @@ impl Receipts {
     ) -> Self {
         let tables = Tables {
             waits: Waits::with_attempts(config.waits, attempts, config.bugs),
+            last_send: 0,
             seen: Seen::new(config.seen_capacity, config.bugs),
             introduction_limit: RateLimit::new(config.introductions_per_s, config.introduction_burst),
             deferred: Deferred::new(config),

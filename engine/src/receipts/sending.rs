@@ -7,7 +7,7 @@
 //! writes its frames and sleeps until that deadline, and an arriving receipt wakes it through a oneshot
 //! channel.
 
-use super::engine::{Inner, Receipts, Received};
+use super::engine::{Inner, Receipts, Received, Tables};
 use super::error::{Dropped, SendError};
 use super::events::ReceiptEvent;
 use super::frame::{Attempt, Frame, Kind, Message, MessageId, NO_RECEIPT};
@@ -22,6 +22,26 @@ use tokio::sync::oneshot;
 
 /// Identifies a send in the wait table: its destination and its message.
 type SendKey = (Did, MessageId);
+
+/// A send in the wait table.
+pub(super) struct Waiter {
+    serial: u64,
+    notify: oneshot::Sender<()>,
+}
+
+/// Identifies one call of [`Receipts::send`]. A receipt frees the key before the send's future notices it, so
+/// the entry under that key may already belong to a newer send.
+#[derive(Clone, Copy)]
+struct SendId {
+    key: SendKey,
+    serial: u64,
+}
+
+impl SendId {
+    fn is_waiting(self, tables: &Tables) -> bool {
+        tables.waits.notifier(self.key).is_some_and(|waiter| waiter.serial == self.serial)
+    }
+}
 
 /// The number of the first attempt.
 const FIRST_ATTEMPT: u32 = 1;
@@ -58,9 +78,12 @@ impl Receipts {
         let timing = (inner.config.window(message.kind), jitter);
         let (notify, receipt) = oneshot::channel();
         // Enter the send in the wait table.
-        let first = {
+        let (send, first) = {
             let mut tables = inner.locked();
-            let first = tables.waits.begin(key, timing, notify, inner.host.monotonic_now());
+            tables.last_send += 1;
+            let serial = tables.last_send;
+            let waiter = Waiter { serial, notify };
+            let first = tables.waits.begin(key, timing, waiter, inner.host.monotonic_now());
             let event = match first {
                 Ok(started) => attempt_began(key, started, tables.waits.len()),
                 Err(refusal) => {
@@ -69,10 +92,10 @@ impl Receipts {
             };
             inner.host.report(&event);
             tables.traffic.sends_refused += u64::from(first.is_err());
-            first?
+            (SendId { key, serial }, first?)
         };
-        let cancel_on_drop = CancelOnDrop { inner, key };
-        let result = inner.attempt_until_receipt(to, message, first, receipt).await;
+        let cancel_on_drop = CancelOnDrop { inner, send };
+        let result = inner.attempt_until_receipt(send, message, first, receipt).await;
         // The send completed, so there is nothing to cancel.
         std::mem::forget(cancel_on_drop);
         result
@@ -91,13 +114,16 @@ impl Receipts {
 /// Removes a send from the wait table if its future is dropped.
 struct CancelOnDrop<'a> {
     inner: &'a Inner,
-    key: SendKey,
+    send: SendId,
 }
 
 impl Drop for CancelOnDrop<'_> {
     fn drop(&mut self) {
-        let (peer, message) = self.key;
-        if self.inner.locked().waits.give_up(self.key) {
+        let (peer, message) = self.send.key;
+        let mut tables = self.inner.locked();
+        let owns_entry =
+            self.send.is_waiting(&tables) || self.inner.config.bugs.has(Bug::CancelRemovesNewerSend);
+        if owns_entry && tables.waits.give_up(self.send.key) {
             self.inner.host.report(&ReceiptEvent::Abandoned { peer, message });
         }
     }
@@ -107,8 +133,8 @@ impl Inner {
     /// Completes the send that waits for this receipt.
     pub(super) fn complete_send(&self, attempt: Attempt) -> Result<Received, Dropped> {
         let mut tables = self.locked();
-        let notify = tables.waits.receipt(attempt, self.host.monotonic_now());
-        let notify = notify.ok_or(Dropped::NobodyWaits(attempt))?;
+        let waiter = tables.waits.receipt(attempt, self.host.monotonic_now());
+        let Waiter { notify, .. } = waiter.ok_or(Dropped::NobodyWaits(attempt))?;
         tables.traffic.acknowledged += 1;
         self.host.report(&ReceiptEvent::Acknowledged { attempt });
         // If the caller has just cancelled the send, there is nobody to notify.
@@ -134,12 +160,12 @@ impl Inner {
     /// Writes each attempt, until a receipt arrives or the last window closes.
     async fn attempt_until_receipt(
         &self,
-        to: Did,
+        send: SendId,
         message: Message,
         first_attempt: AttemptStart,
         mut receipt: oneshot::Receiver<()>,
     ) -> Result<Delivery, SendError> {
-        let key = (to, message.id);
+        let (to, _) = send.key;
         let AttemptStart { mut number, closes: mut deadline } = first_attempt;
         let write_attempt = |attempt| {
             let frame = Frame::Message { message: message.clone(), attempt };
@@ -158,7 +184,7 @@ impl Inner {
                 () = self.sleep_until(deadline).fuse() => {}
             }
             // The deadline has been reached: a window or a retry delay has ended.
-            match self.advance_at_deadline(key) {
+            match self.advance_at_deadline(send) {
                 Some(Due::Again(started)) => {
                     number = started.number;
                     deadline = started.closes;
@@ -180,8 +206,12 @@ impl Inner {
 
     /// Closes the window or begins the next attempt, whichever is due, and counts and reports that. Returns
     /// `None` if nothing is due or the send has ended.
-    fn advance_at_deadline(&self, key: SendKey) -> Option<Due> {
+    fn advance_at_deadline(&self, send: SendId) -> Option<Due> {
         let mut tables = self.locked();
+        if !send.is_waiting(&tables) {
+            return None;
+        }
+        let key = send.key;
         let due = tables.waits.due(key, self.host.monotonic_now())?;
         match due {
             Due::Again(_) => tables.traffic.retries += 1,

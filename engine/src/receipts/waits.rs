@@ -192,6 +192,11 @@ impl<T> Waits<T> {
         Some(Due::TimedOut { number, next })
     }
 
+    /// The notifier of the send that is waiting under `key`.
+    pub(super) fn notifier(&self, key: (Did, MessageId)) -> Option<&T> {
+        self.waits.get(&key).map(|wait| &wait.notifier)
+    }
+
     /// Cancels a send. Returns `false` if it had already ended.
     pub fn give_up(&mut self, key: (Did, MessageId)) -> bool {
         self.waits.remove(&key).is_some()

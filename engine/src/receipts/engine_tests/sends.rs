@@ -136,3 +136,20 @@ async fn a_message_without_a_receipt_is_handled_but_never_answered_or_retried() 
     assert_eq!(alice.traffic(), Traffic { sent_unproven: 1, ..Traffic::default() });
     assert_eq!(bob.traffic(), Traffic { recorded: 1, ..Traffic::default() });
 }
+
+#[tokio::test(start_paused = true)]
+async fn dropping_an_acknowledged_send_leaves_a_newer_send_of_its_message_waiting() {
+    let world = World::new();
+    let alice = world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
+    world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
+    let send = || Box::pin(alice.send(BOB, message(Kind::Ordinary, 1), NO_JITTER));
+    let mut first = send();
+    assert!(first.as_mut().now_or_never().is_none());
+    world.advance_ms(1_000).await;
+    assert_eq!(world.count(Acknowledged), 1);
+    let mut second = send();
+    assert!(second.as_mut().now_or_never().is_none());
+    drop(first);
+    assert_eq!(alice.traffic().waiting, 1);
+    assert_eq!(second.await.unwrap(), Delivery::Acknowledged { attempt: 1 });
+}

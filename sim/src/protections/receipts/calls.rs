@@ -229,6 +229,12 @@ impl ObservedReceipts {
         result
     }
 
+    /// Drops the future of an unfinished [`Self::send`] without polling it again.
+    pub fn drop_send(&self, to: Did, id: MessageId, send: impl Future<Output = SendResult>) {
+        drop(send);
+        self.observer.observe(Call::SendEnded { to, id, result: SendResult::Cancelled });
+    }
+
     pub async fn send_without_receipt(&self, to: Did, message: Message) {
         let id = message.id;
         self.observer.observe(Call::SendWithoutReceipt { to, message: message.clone() });

@@ -51,6 +51,7 @@ pub(super) const BUGS: &[(Bug, &str)] = &[
     (Bug::GiveUpNotCounted, AbandonedCounted::ID),
     (Bug::WaitKeptAfterTimeout, SendsEnd::ID),
     (Bug::LateReceiptCounts, Proven::ID),
+    (Bug::CancelRemovesNewerSend, MatchesModel::ID),
 ];
 
 /// The tolerated deviations.

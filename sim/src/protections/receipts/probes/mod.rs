@@ -22,7 +22,8 @@ use crate::protections::probes::{self, numbered_id, one_of};
 use crate::sorted::SortedSet;
 use bytes::Bytes;
 use device::{ProbeDevice, Script};
-use futures_util::future::pending;
+use futures_util::FutureExt;
+use futures_util::future::{FusedFuture, pending};
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::frame::Frame;
 use groundhog_engine::receipts::{Attempt, Jitter, Kind, Message, MessageId, Sender};
@@ -84,6 +85,7 @@ pub(super) async fn run(peer: Peer, config: Config) {
     introduction::check_replies(&prober.peer);
     introduction::check_invitation_limit(&prober.peer);
     backlog::check_limit(&prober.peer).await;
+    prober.resend_acknowledged().await;
     // The flood fills the engine's tables. It comes last, so that an entry which the engine has leaked during
     // the probes makes a table fill early.
     let is_flood_enabled = config.faults.probe_floods == 1;
@@ -197,6 +199,38 @@ impl Prober {
             };
             receipts.send(to, Message { kind, id, body }, jitter, cancellation).await;
         });
+    }
+
+    /// Sends a message again after its receipt has arrived, but before the first send has returned. The first
+    /// send is then dropped or awaited, and neither may affect the second.
+    async fn resend_acknowledged(&mut self) {
+        if !self.config.reads_receipts(self.peer.id()) {
+            return;
+        }
+        for is_first_dropped in [true, false] {
+            let Attempt { peer: to, message: id, number } = self.fresh_attempt(Kind::Ordinary);
+            let receipt = wire::encode(&Frame::Receipt { id, attempt: number });
+            let start_send = || {
+                let message = Message { kind: Kind::Ordinary, id, body: Bytes::new() };
+                let mut send = Box::pin(self.receipts.send(to, message, Jitter::default(), pending()).fuse());
+                // The model checks the result, even if the send ends at once.
+                send.as_mut().now_or_never();
+                send
+            };
+            let first = start_send();
+            self.receive(to, Binding::Proven, &receipt);
+            let second = start_send();
+            if first.is_terminated() || second.is_terminated() {
+                return;
+            }
+            if is_first_dropped {
+                self.receipts.drop_send(to, id, first);
+            } else {
+                first.await;
+            }
+            self.receive(to, Binding::Proven, &receipt);
+            second.await;
+        }
     }
 
     /// Tests messages that ask for no receipt. For each kind, the engine sends one such message, and then

@@ -104,6 +104,8 @@ pub struct SenderModel {
     /// False for a device that cannot read receipts, and so never waits for one.
     reads_receipts: bool,
     sends: SortedMap<SendKey, ActiveSend>,
+    /// Sends that have their receipt and have not returned yet, although a newer send has taken their key.
+    superseded: SortedMap<SendKey, ActiveSend>,
     /// The number of sends in the wait table.
     waiting: usize,
     /// A send that must be refused at once. It is kept outside `sends`, because it may be refused for
@@ -145,14 +147,17 @@ impl SenderModel {
             return Ok(());
         }
         self.waiting += usize::from(needs_wait_table);
-        self.sends.insert(key, ActiveSend { is_in_wait_table: needs_wait_table, ..send });
+        let send = ActiveSend { is_in_wait_table: needs_wait_table, ..send };
+        if let Some(acknowledged) = self.sends.insert(key, send) {
+            self.superseded.insert(key, acknowledged);
+        }
         Ok(())
     }
 
     /// The reason why a new send cannot enter the wait table, or `None` if it can.
     fn wait_table_refusal(&self, config: &Config, key: SendKey) -> Option<WaitRefusal> {
         let (_, message) = key;
-        if self.sends.contains_key(&key) {
+        if self.sends.get(&key).is_some_and(|send| send.is_in_wait_table) {
             Some(WaitRefusal::AlreadyWaiting { message })
         } else if self.waiting == config.waits {
             Some(WaitRefusal::WaitsFull { limit: config.waits })
@@ -251,6 +256,7 @@ impl SenderModel {
         let send = self
             .pending_refusal
             .take()
+            .or_else(|| self.superseded.remove(&key))
             .or_else(|| self.sends.remove(&key))
             .expect("a send ends once, after it began");
         self.waiting -= usize::from(send.is_in_wait_table);
@@ -276,7 +282,7 @@ impl SenderModel {
     /// Checks that no step of any send is overdue.
     pub fn check_progress(&self, now: Duration) -> Result<(), String> {
         self.check_no_refusal_pending()?;
-        let overdue = self.sends.values().find(|send| send.is_overdue(now));
+        let overdue = self.sends.values().chain(self.superseded.values()).find(|send| send.is_overdue(now));
         overdue.map_or(Ok(()), |send| Err(send.describe_missing_step()))
     }
 }
