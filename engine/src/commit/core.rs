@@ -13,6 +13,7 @@ use super::ticket::{Batch, Dependencies, Outcome};
 use super::{BATCH_LIMIT, State};
 use crate::host::Host;
 use crate::host::observe::{BatchNumber, RecordName, TransitionNumber};
+use crate::self_assert;
 use crate::store::{Put, Removal};
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
@@ -142,6 +143,7 @@ impl<S: State> Core<S> {
     pub(super) fn mark_dirty(&mut self, key: S::Key, reason: WriteReason) {
         let gathering_number = self.gathering.batch.number;
         let previous_generation = self.generations.insert(key, gathering_number);
+        self_assert!(previous_generation <= Some(gathering_number), "the generation of {key:?} goes back");
         if previous_generation != Some(gathering_number) {
             self.gathering.dirty.push(DirtyRecord { key, previous_generation, reason });
         }
@@ -184,6 +186,10 @@ impl<S: State> Core<S> {
         &mut self,
         memory_only_undo: impl Iterator<Item = (TransitionNumber, S::Undo)>,
     ) -> Arc<Batch> {
+        self_assert!(
+            !self.gathering.is_empty() || self.gathering.undo.is_empty(),
+            "an empty batch has changes"
+        );
         let pending = if !self.gathering.is_empty() {
             &mut self.gathering
         } else if let Some(in_flight) = &mut self.in_flight {
@@ -209,9 +215,13 @@ impl<S: State> Core<S> {
         }
         assert!(self.in_flight.is_none(), "two batches in flight");
         let mut closing = self.take_gathering();
+        self_assert!(closing.batch.is_pending(), "a batch has an outcome before it is written");
+        self_assert!(closing.transition_count as usize <= BATCH_LIMIT);
         let mut puts = Vec::with_capacity(closing.dirty.len());
         let mut removals = Vec::new();
         for dirty in &closing.dirty {
+            let generation = self.generations.get(&dirty.key);
+            self_assert!(generation == Some(&closing.batch.number), "{:?} has another generation", dirty.key);
             let name = self.state.name(dirty.key);
             let table = self.state.table(dirty.key);
             // A record that is no longer in memory has no encoding, and is removed from the disk.
@@ -231,6 +241,8 @@ impl<S: State> Core<S> {
     /// Marks the batch in flight as durable. Returns it and the names that it removed.
     pub(super) fn mark_durable(&mut self) -> (Arc<Batch>, Vec<RecordName>) {
         let durable = self.in_flight.take().expect("a batch is in flight");
+        self_assert!(durable.batch.is_pending(), "results were released before their batch was durable");
+        self_assert!(durable.batch.number < self.gathering.batch.number);
         // A removed record has no generation, unless a later transition has recreated it.
         for DirtyRecord { key, .. } in &durable.dirty {
             let is_latest_change = self.generations.get(key) == Some(&durable.batch.number);
@@ -263,12 +275,18 @@ impl<S: State> Core<S> {
         transition_count += failed.transition_count;
         batches.insert(0, Arc::clone(&failed.batch));
         self.roll_back(failed, may_be_on_disk);
+        self_assert!(keep_gathering || self.gathering.is_empty(), "a change builds on a failed batch");
         Rollback { batches, transition_count, state_digest: self.state.digest() }
     }
 
     /// Undoes a batch's transitions, newest first, and restores the generations of its records. A record that
     /// was suspect stays suspect, because this batch did not repair it.
     fn roll_back(&mut self, pending: PendingBatch<S>, may_be_on_disk: bool) {
+        self_assert!(pending.batch.is_pending(), "a batch is undone after it got an outcome");
+        self_assert!(
+            pending.undo.is_sorted_by_key(|(transition, _)| transition.0),
+            "the undo log is out of order"
+        );
         for (_, undo) in pending.undo.into_iter().rev() {
             self.state.undo(undo);
         }

@@ -41,8 +41,8 @@ pub use ticket::Ticket;
 use crate::bugs::{Bug, Bugs};
 use crate::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step, Table, TransitionNumber};
 use crate::host::{Host, Unscheduled};
-use crate::locked;
 use crate::store::{Backend, BatchError, FileStore, Record};
+use crate::{locked, self_assert};
 use core::{Core, PendingBatch, Phase, WriteReason};
 use smallvec::SmallVec;
 use std::fmt::Debug;
@@ -326,7 +326,17 @@ impl<S: State> GroupCommit<S> {
             Arc::clone(&core.already_durable)
         } else {
             // The result waits for the latest pending batch: the gathering one, or else the one in flight.
-            core.join_pending(memory_only_undo.into_iter().map(|undo| (transition, undo)))
+            let batch = core.join_pending(memory_only_undo.into_iter().map(|undo| (transition, undo)));
+            let first_uncovered = if batch.is_pending() {
+                BatchNumber(batch.number.0 + 1)
+            } else {
+                core.gathering.batch.number
+            };
+            self_assert!(
+                dependencies.iter().all(|(_, generation)| *generation < first_uncovered),
+                "a result depends on a later batch than it waits for"
+            );
+            batch
         };
         if !staged.is_empty() {
             let step = CommitEvent::Step {

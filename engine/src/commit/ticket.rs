@@ -65,6 +65,11 @@ impl Batch {
         batch
     }
 
+    /// Whether it has no outcome yet.
+    pub(super) fn is_pending(&self) -> bool {
+        self.outcome.get().is_none()
+    }
+
     /// Sets the outcome and wakes the waiters in the order in which they registered. Later calls have no
     /// effect.
     pub(super) fn resolve(&self, outcome: Outcome) {

@@ -11,8 +11,8 @@ use super::ticket::{Batch, Outcome};
 use super::{Shared, State, WRITE_BEHIND_DELAY};
 use crate::bugs::Bug;
 use crate::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step};
-use crate::locked;
 use crate::store::{Backend, BatchError, count_records_by_table};
+use crate::{locked, self_assert};
 use std::sync::Arc;
 
 /// The writer task's state. Dropping it fails all waiting callers and unlocks the directory.
@@ -32,7 +32,17 @@ impl<S: State> Drop for Writer<S> {
 /// Writes batches until the group commit is closed and nothing is pending, or until a transition panics.
 pub(super) async fn run<S: State>(mut writer: Writer<S>) {
     loop {
-        let batch_and_phase = writer.shared.lock().map(|mut core| (core.close_gathering(), core.phase));
+        let batch_and_phase = writer.shared.lock().map(|mut core| {
+            let closed = core.close_gathering();
+            // The next open trusts the records of a failed batch once a later batch is durable.
+            self_assert!(
+                closed.is_none()
+                    || core.suspect_records.is_empty()
+                    || writer.shared.bugs.has(Bug::PartialUndo),
+                "a batch omits the records of a failed one"
+            );
+            (closed, core.phase)
+        });
         // With nothing to write, wait for work or exit. The lock fails if a transition has panicked.
         match batch_and_phase {
             Ok((Some(closed), _)) => writer.write(closed).await,
@@ -75,7 +85,10 @@ impl<S: State> Writer<S> {
                 // The batch is already durable, so callers do not wait for the store's housekeeping.
                 self.store.finish_batch().await;
             }
-            Err(error) => self.undo(error),
+            Err(error) => {
+                self_assert!(error.batch == batch.number);
+                self.undo(error);
+            }
         }
     }
 
@@ -95,6 +108,7 @@ impl<S: State> Writer<S> {
         let Ok(mut core) = self.shared.lock() else { return };
         let (durable_batch, removed) = core.mark_durable();
         drop(core);
+        self_assert!(durable_batch.number == batch, "another batch is released than was written");
         host.observe(CommitEvent::BatchDurable { batch });
         host.observe(CommitEvent::Step { step: Step::BeforeRelease, batch, roles: record_counts });
         durable_batch.resolve(Outcome::Durable { removed });

@@ -1,6 +1,7 @@
 //! Encodes and decodes the blocks of a journal. `docs/reference/journal.md` gives the format.
 
 use crate::host::observe::RecordName;
+use crate::self_assert;
 use crate::store::Record;
 use bytes::{Buf, BufMut, Bytes};
 use std::ops::Range;
@@ -73,12 +74,14 @@ impl Entry {
     fn encode(&self, name: RecordName, out: &mut Vec<u8>) {
         assert!(self.encoded_length() <= MAX_ENTRY_BYTES, "a guard's records are short");
         let (kind, key, value) = self.kind_key_and_value();
+        let start = out.len();
         out.put_u8(kind);
         out.put_slice(&name.0);
         out.put_u8(key.len() as u8);
         out.put_u8(value.len() as u8);
         out.put_slice(key.as_bytes());
         out.put_slice(value);
+        self_assert!(out.len() - start == self.encoded_length());
     }
 
     /// Decodes the entry at the start of `bytes`, and advances past it.
@@ -131,6 +134,7 @@ impl Payloads {
         let mut payloads = Vec::new();
         let mut current = new_payload();
         for (name, entry) in entries {
+            self_assert!(pinned.is_none_or(|(pinned, _)| pinned != name), "the pinned record is not first");
             if current.len() + entry.encoded_length() > PAYLOAD_BYTES {
                 payloads.push(std::mem::replace(&mut current, new_payload()));
             }
@@ -147,6 +151,9 @@ impl Payloads {
 
     /// The bytes of the frame.
     pub(super) fn encode(&self, header: &FrameHeader) -> Vec<u8> {
+        self_assert!(header.blocks.len() == self.block_count(), "a frame's header has the wrong bounds");
+        self_assert!(header.blocks.end <= header.file_blocks, "a frame ends beyond its file");
+        self_assert!(self.block_count() >= MIN_FRAME_BLOCKS, "one lost block would lose the pinned record");
         let mut bytes = Vec::with_capacity(self.0.len() * BLOCK_BYTES);
         for (index, payload) in header.blocks.clone().zip(&self.0) {
             let start = bytes.len();
@@ -158,6 +165,8 @@ impl Payloads {
                 bytes.put_u32_le(u32::try_from(number).expect("a journal is shorter than 2 TiB"));
             }
             bytes.put_u8(header.is_incomplete.into());
+            self_assert!(bytes.len() - start == HEADER_BYTES);
+            self_assert!(payload.len() <= PAYLOAD_BYTES, "the end of a payload would be cut off");
             bytes.put_slice(payload);
             bytes.resize(start + BLOCK_BYTES, END_OF_ENTRIES);
             seal(&mut bytes[start..]);
@@ -168,6 +177,7 @@ impl Payloads {
 
 /// Stores a block's checksum in it.
 pub(super) fn seal(block: &mut [u8]) {
+    self_assert!(block.len() == BLOCK_BYTES);
     let checksum = checksum(block);
     block[CHECKSUM].copy_from_slice(&checksum);
 }

@@ -15,6 +15,7 @@ use super::{Journal, Records};
 use crate::host::Host;
 use crate::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use crate::host::observe::{BatchNumber, RecordName, Step};
+use crate::self_assert;
 use crate::store::bounded::try_run_all;
 use crate::store::claim::Listing;
 use crate::store::name::{JOURNAL_FENCE, marker_path, record_name, record_path, temporary_path};
@@ -29,6 +30,7 @@ pub(super) const FENCE_KEY: &str = "groundhog:journal-import";
 impl Journal {
     /// Adds the records that are stored as files to `records`. A damaged or missing one stays damaged.
     pub(super) async fn import(&self, listing: &mut Listing, records: &mut Records) -> Result<(), OpenError> {
+        self_assert!(!listing.has_journal_marker, "files count only until the marker exists");
         let mut files = FileStore::new(&self.host, self.root.clone(), StoreConfig::default(), self.lock);
         let scan = files.scan(listing).await?.scan;
         let error =
@@ -63,12 +65,14 @@ impl Journal {
                 None => Entry::Damaged(existing.storage_key().or(imported.storage_key()).cloned()),
             },
         };
+        self_assert!(entry.encoded_length() <= MAX_ENTRY_BYTES);
         records.insert(name, entry);
     }
 
     /// Durably writes the fence or the marker. To a release that does not know journals, it is a record with
     /// the last possible batch number, which makes that release refuse the directory.
     pub(super) async fn write_stop_record(&self, storage_key: &str) -> Result<(), DiskError> {
+        self_assert!(storage_key == FENCE_KEY || self.tail.is_some(), "the marker precedes its journal");
         let record = Record { storage_key: storage_key.into(), value: Bytes::new() };
         let name = record_name(storage_key);
         let temporary = temporary_path(&self.root, name, BatchNumber(0));
@@ -81,6 +85,7 @@ impl Journal {
 
     /// Deletes the files of imported records, and the fence. They no longer count, so this needs no flush.
     pub(super) async fn remove_imported(&self, listing: &Listing) -> Result<(), DiskError> {
+        self_assert!(self.tail.is_some(), "files are deleted before their journal is durable");
         let records = listing.records.keys().map(|name| record_path(&self.root, *name));
         let markers = listing.markers.iter().map(|name| marker_path(&self.root, *name));
         let fence = listing.has_journal_fence.then(|| self.root.join(JOURNAL_FENCE));

@@ -19,12 +19,13 @@ mod tests;
 
 pub use open::{JournalContents, clear, read_contents};
 
-use super::name::{JOURNAL, JOURNAL_TEMPORARY};
+use super::name::{JOURNAL, JOURNAL_TEMPORARY, record_name};
 use super::{BatchError, Put, Record, Removal, StoreError, count_records_by_table};
 use crate::bugs::{Bug, Bugs};
 use crate::host::Host;
 use crate::host::disk::{DiskError, DiskPath, FileHandle, OpenOptions};
 use crate::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step};
+use crate::self_assert;
 use crate::units::MonotonicNs;
 use block::{BLANK, BLOCK_BYTES, Entry, FrameHeader, MIN_FRAME_BLOCKS, Payloads};
 use bytes::Bytes;
@@ -115,6 +116,9 @@ impl Journal {
         let written = puts.iter().map(|put| (put.name, Entry::Put(put.record.clone())));
         let removed = removals.iter().map(|removal| (removal.name, Entry::Removal));
         let changes: Records = written.chain(removed).collect();
+        self_assert!(changes.len() == puts.len() + removals.len(), "a batch changes a record twice");
+        self_assert!(puts.iter().all(|put| put.name == record_name(&put.record.storage_key)));
+        self_assert!(self.epoch > 0, "a batch is written before the open has compacted");
         let pinned = self.config.schema.pinned;
         let payloads = self.pack(&changes, changes.get(&pinned).or_else(|| self.records.get(&pinned)));
         let result = match self.tail {
@@ -135,6 +139,7 @@ impl Journal {
             self.close_file();
             return Err(BatchError { batch, landed: true, source: StoreError::Disk(error) });
         }
+        self_assert!(self.tail.is_some(), "a durable batch leaves a file to append to");
         changes.into_iter().for_each(|(name, entry)| apply(&mut self.records, name, entry));
         Ok(())
     }
@@ -169,6 +174,8 @@ impl Journal {
     async fn append(&mut self, tail: Tail, payloads: &Payloads) -> Result<(), DiskError> {
         let Tail { file, next_block, file_blocks } = tail;
         let end = next_block + payloads.block_count();
+        self_assert!(next_block >= MIN_FRAME_BLOCKS, "an append overwrites the first frame");
+        self_assert!(end <= file_blocks, "an append changes the length of the file");
         let is_incomplete = self.is_incomplete();
         let header = FrameHeader { epoch: self.epoch, blocks: next_block..end, file_blocks, is_incomplete };
         let offset = (next_block * BLOCK_BYTES) as u64;
@@ -191,6 +198,7 @@ impl Journal {
         spare_blocks: usize,
         occasion: Occasion,
     ) -> Result<(), DiskError> {
+        self_assert!(records.values().all(|entry| *entry != Entry::Removal), "a removed record is kept");
         self.close_file();
         self.epoch = self.epoch.saturating_add(1);
         let payloads = self.pack(records, records.get(&self.config.schema.pinned));
@@ -207,6 +215,7 @@ impl Journal {
         // With its blank blocks written now, an append changes neither the file's length nor its allocation.
         bytes.resize(file_blocks * BLOCK_BYTES, BLANK);
 
+        self_assert!(self.tail.is_none(), "the file that is replaced can still be appended to");
         let temporary = self.root.join(JOURNAL_TEMPORARY);
         self.write_temporary(&temporary, bytes.into()).await?;
         self.report(occasion, Step::TemporaryFlushed, None);

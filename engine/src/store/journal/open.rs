@@ -8,6 +8,7 @@ use crate::bugs::{Bug, Bugs};
 use crate::host::Host;
 use crate::host::disk::{DiskError, DiskErrorKind, DiskPath, FileHandle};
 use crate::host::observe::{BatchNumber, RecordName, Step};
+use crate::self_assert;
 use crate::store::claim::{Listing, claim, lock_and_list};
 use crate::store::frame::FrameError;
 use crate::store::inspect::StoreContents;
@@ -118,8 +119,13 @@ impl Journal {
             self.write_stop_record(FENCE_KEY).await?;
             listing.has_journal_fence = true;
         }
+        self_assert!(
+            listing.has_journal_marker || listing.has_journal_fence || bugs.has(Bug::JournalUnfenced),
+            "a journal is written while earlier releases can open its directory"
+        );
         self.epoch = epoch;
         self.compact(&records, is_incomplete, self.spare_blocks(), Occasion::Open).await?;
+        self_assert!(self.epoch > epoch || epoch == u64::MAX, "blocks of the earlier file would be replayed");
         self.records = records;
         if !(listing.has_journal_marker && bugs.has(Bug::JournalMarkerTrusted)) {
             self.write_stop_record(MARKER_KEY).await?;

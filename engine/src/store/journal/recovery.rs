@@ -8,6 +8,7 @@ use super::block::{BLOCK_BYTES, Block, Entry, FrameHeader, IntactBlock, MIN_FRAM
 use super::{Records, apply};
 use crate::bugs::{Bug, Bugs};
 use crate::host::observe::RecordName;
+use crate::self_assert;
 
 /// The journal was written in a format that this release does not know.
 #[derive(Debug, PartialEq, Eq)]
@@ -44,6 +45,11 @@ pub(super) fn recover(bytes: &[u8], pinned: RecordName, bugs: Bugs) -> Result<Re
     let acknowledged_end = if has_torn_tail { last_frame.start } else { last_frame.end };
     let acknowledged: Vec<&IntactBlock> =
         blocks.iter().take(acknowledged_end).filter_map(Block::intact).collect();
+    self_assert!(
+        acknowledged.iter().all(|block| block.header.epoch == epoch)
+            || bugs.has(Bug::JournalStaleFramesAccepted),
+        "a block of an earlier file is replayed"
+    );
     let mut records = Records::new();
     for (name, entry) in acknowledged.iter().flat_map(|block| &block.entries) {
         apply(&mut records, *name, entry.clone());
@@ -60,6 +66,7 @@ pub(super) fn recover(bytes: &[u8], pinned: RecordName, bugs: Bugs) -> Result<Re
         apply(&mut records, pinned, entry.clone());
     }
     let is_incomplete = is_incomplete || may_have_lost_frames || acknowledged.len() < acknowledged_end;
+    self_assert!(records.values().all(|entry| *entry != Entry::Removal), "a removed record is kept");
     Ok(Recovered { records, epoch, is_incomplete, has_torn_tail })
 }
 
