@@ -93,6 +93,13 @@ pub struct FaultSpan {
     pub until: SimTime,
 }
 
+impl FaultSpan {
+    /// The kind of a disk error that followed an injected one. It has the id of the fault that caused the
+    /// first error, but no entry of its own in the plan.
+    #[doc(hidden)]
+    pub const SECOND_DISK_ERROR: &'static str = "second-disk-error";
+}
+
 /// The result of one run. The serialised names of its fields are the labels in [`values`](Self::values).
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Outcome {

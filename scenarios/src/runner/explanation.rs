@@ -16,13 +16,14 @@ use groundhog_sim::invariants::Explanation as FaultEffects;
 use groundhog_sim::ledger::event::Event;
 use groundhog_sim::ledger::loss::LossCause;
 use groundhog_sim::ledger::observer::Line;
-use groundhog_sim::outcome::{Outcome, Violation};
+use groundhog_sim::outcome::{FaultSpan, Outcome, Violation};
 use groundhog_sim::plan::{Notation, Plan};
 use groundhog_sim::protection;
 use groundhog_sim::run::RunError;
 use groundhog_sim::units::SimTime;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 /// The width of diagrams and text files. It is fixed so that files do not depend on the terminal.
 pub const TEXT_COLUMNS: usize = 80;
@@ -32,7 +33,7 @@ pub const SETTINGS: &str = "settings";
 pub const MINIMAL_CASE: &str = "minimal case";
 const FIRST_VIOLATED: &str = "first violated";
 
-/// The number of sentences of a plan, and of effects, that a failure lists.
+/// The number of actions of a plan, and of effects, that a failure lists.
 const MAX_SENTENCES: usize = 12;
 
 /// The number of faults that a cause names.
@@ -47,7 +48,9 @@ pub struct Evidence {
     /// For each invariant that has been violated, a copy of the diagram that ends there. `None` if only one
     /// invariant is explained, at whose violation `diagram` itself ends.
     ended_diagrams: Option<BTreeMap<&'static str, Diagram>>,
-    unplanned: UnplannedFaults,
+    link_faults: UnplannedFaults,
+    /// The nodes that an action has stopped.
+    stops: UnplannedFaults,
     /// Present only for an external program.
     investigation: Option<Investigation>,
 }
@@ -57,7 +60,8 @@ impl Evidence {
         Self {
             diagram: timeline::diagram(plan, Until::Invariant(invariant.to_owned()), BTreeSet::new()),
             ended_diagrams: None,
-            unplanned: BTreeMap::new(),
+            link_faults: BTreeMap::new(),
+            stops: BTreeMap::new(),
             investigation: plan.protection.is_external().then(Investigation::default),
         }
     }
@@ -80,8 +84,12 @@ impl Evidence {
             ended_diagrams.values_mut().for_each(|diagram| diagram.take(line, true));
         }
         self.diagram.take(line, true);
-        if let Some(label) = unplanned_fault(line.event) {
-            self.unplanned.entry(label).or_insert(line.at);
+        if let Some(label) = link_fault(line.event) {
+            self.link_faults.entry(label.to_owned()).or_insert(line.at);
+        }
+        // No fault caused this crash, so an action of the plan has stopped the node.
+        if let Event::Died { node, fault: None, .. } = line.event {
+            self.stops.entry(format!("{node} was stopped")).or_insert(line.at);
         }
     }
 
@@ -107,7 +115,8 @@ impl Evidence {
         let first = outcome.violations.first().filter(|first| first.invariant != invariant);
         let first_violation = first.map(|first| (first.invariant, describe(first)));
 
-        let mut cause = cause(on_subject, faults_until(violation.at, plan, outcome, &self.unplanned));
+        let unplanned = self.link_faults.clone().into_iter().chain(self.stops.clone()).collect();
+        let mut cause = cause(on_subject, faults_until(violation.at, plan, outcome, &unplanned));
         let mut small_cases = SmallCases::default();
         let mut is_plain_repetition = false;
         // The diagnosis of an external program can replace or extend the general cause.
@@ -131,10 +140,16 @@ impl Evidence {
         if sentences.is_empty() && is_minimal_case {
             sentences = plan.sentences();
         }
+        if !sentences.is_empty() {
+            sentences.extend(unlisted_faults(violation.at, outcome, &self.link_faults));
+        }
+        // Clock errors come first, and the faults follow the actions.
+        let first_action = plan.initial_clock_faults().len();
         let settings = if is_minimal_case { changed_settings(plan) } else { Vec::new() };
         Some(Explanation {
             description,
             plan: sentences,
+            actions: first_action..first_action + plan.actions.len(),
             settings,
             cause,
             first_violation,
@@ -151,8 +166,11 @@ impl Evidence {
 pub struct Explanation {
     /// The description of the violation, with the message names that the diagram uses.
     pub description: String,
-    /// The plan, one action or fault per sentence. Empty for a long plan that was not shrunk.
+    /// The plan and the other faults that struck, one action or fault per sentence. Empty for a long plan
+    /// that was not shrunk.
     pub plan: Vec<String>,
+    /// The indices of the actions in `plan`, unless it is empty.
+    actions: Range<usize>,
     /// The settings of a minimal case that differ from the defaults. Shrinking keeps only those that the
     /// failure needs.
     pub settings: Vec<String>,
@@ -228,7 +246,12 @@ impl Explanation {
     pub fn add_to(&self, failure: Failure) -> Failure {
         let mut details = Vec::new();
         if !self.plan.is_empty() {
-            details.push((Failure::PLAN, truncated_lines(&self.plan)));
+            // Only actions are left out, so that every fault is listed.
+            let mut lines = self.plan.clone();
+            if !self.actions.is_empty() {
+                lines.splice(self.actions.clone(), [truncated_lines(&self.plan[self.actions.clone()])]);
+            }
+            details.push((Failure::PLAN, lines.join("\n")));
         }
         if !self.settings.is_empty() {
             details.push((SETTINGS, self.settings.join(", ")));
@@ -345,16 +368,24 @@ fn cause(on_subject: &FaultEffects, mut faults: Vec<String>) -> Vec<String> {
     }]
 }
 
-/// The label of a fault that has no entry among the plan's faults: it is a property of a link, or part of an
-/// action.
-fn unplanned_fault(event: &Event<'_>) -> Option<String> {
+/// The label of a fault that has no entry among the plan's faults, because it is a property of a link.
+fn link_fault(event: &Event<'_>) -> Option<&'static str> {
     match *event {
-        Event::FrameDelivered { duplicate: true, .. } => Some("a link duplicated a frame".to_owned()),
-        Event::FrameLost { cause: LossCause::LINK_LOSS, .. } => Some("a link lost a frame".to_owned()),
-        // No fault caused this crash, so an action of the plan has stopped the node.
-        Event::Died { node, fault: None, .. } => Some(format!("{node} was stopped")),
+        Event::FrameDelivered { duplicate: true, .. } => Some("a link duplicated a frame"),
+        Event::FrameLost { cause: LossCause::LINK_LOSS, .. } => Some("a link lost a frame"),
         _ => None,
     }
+}
+
+/// A sentence for each fault that had struck by `at` although the plan does not list it.
+fn unlisted_faults(at: SimTime, outcome: &Outcome, link_faults: &UnplannedFaults) -> Vec<String> {
+    let second_errors = outcome.fault_spans.iter().filter(|span| span.kind == FaultSpan::SECOND_DISK_ERROR);
+    let second_errors = second_errors.map(|span| (span.from, format!("{}, at t={}", span.label, span.from)));
+    let link_faults =
+        link_faults.iter().map(|(label, first)| (*first, format!("{label}, first at t={first}")));
+    let mut faults: Vec<_> = second_errors.chain(link_faults).filter(|(time, _)| *time <= at).collect();
+    faults.sort();
+    faults.into_iter().map(|(_, sentence)| sentence).collect()
 }
 
 /// The distinct labels of the faults that had taken effect by `at`.

@@ -43,6 +43,8 @@ pub struct DiskCallMeta {
     /// The disk fault that has struck it. One that decides its result takes precedence over one that delays
     /// it.
     pub(super) struck_by: Option<FaultId>,
+    /// Whether its error is a [second one](super::second_errors).
+    pub(super) has_second_error: bool,
     /// A crash of the plan that strikes at this operation.
     pub(super) planned_crash: Option<CrashAtOperation>,
 }
@@ -60,6 +62,7 @@ impl DiskCallMeta {
             queued: false,
             effect: DiskEffect { fault: None, slow_factor: 1, held_by_fault: None, is_delayed: false },
             struck_by: None,
+            has_second_error: false,
             planned_crash: None,
         }
     }
@@ -164,7 +167,7 @@ impl World {
         // Execute the operation, and record what it read and what its fault did.
         let answer = self.execute_recorded(key);
         let call = self.disk_calls.meta(key).expect("the slot is open");
-        let DiskCallMeta { life, number, abandoned, struck_by, .. } = *call;
+        let DiskCallMeta { life, number, abandoned, struck_by, has_second_error, .. } = *call;
         if call.effect.is_delayed {
             self.nodes[node.index()].disturbed_at = Some(self.timeline.now());
         }
@@ -174,6 +177,12 @@ impl World {
         let error = answer.as_ref().err().map(|error| error.kind);
         // Name the files in the timeline's line for the next event.
         self.ledger.annotate(|| Annotation::Files(self.disks[node.index()].files_of(&call.request)));
+        if injected
+            && has_second_error
+            && let Some(fault) = struck_by
+        {
+            self.record_second_error(node, operation, fault);
+        }
         if self.crash_at_phase(key, planned_crash, Phase::After) {
             return;
         }

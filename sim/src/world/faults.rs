@@ -10,6 +10,7 @@ use super::disk_faults::ActiveDiskFault;
 use super::fault_triggers::WaitingFaults;
 use super::timeline::QueueEntry;
 use crate::ledger::event::Event;
+use crate::outcome::FaultSpan;
 use crate::plan::{DiskFault, FaultKind, Plan};
 use crate::sorted::SortedSet;
 use crate::units::{FaultId, NodeId, SimTime};
@@ -28,6 +29,8 @@ pub struct ActiveFaults {
     pub(super) without_effect: SortedSet<FaultId>,
     /// The crashes that have reached their start time and now count operations, steps or polls.
     pub(super) crashes: WaitingCrashes,
+    /// The [second disk errors](super::second_errors) that have struck.
+    pub(super) second_errors: Vec<FaultSpan>,
 }
 
 impl ActiveFaults {

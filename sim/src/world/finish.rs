@@ -42,6 +42,8 @@ impl World {
             nondeterminism.alter_outcome(&mut outcome);
         }
         self.report_metrics(&mut outcome);
+        outcome.fault_spans.append(&mut self.faults.second_errors);
+        outcome.fault_spans.sort_by_key(|span| span.from);
         outcome
     }
 

@@ -5,6 +5,7 @@
 
 use super::World;
 use super::disk_calls::DiskCallMeta;
+use crate::outcome::FaultSpan;
 use crate::plan::{Dice, DiskOperation};
 use crate::units::{FaultId, Life, NodeId};
 
@@ -50,6 +51,15 @@ impl World {
         }
         call.effect.fault = Some(call.plain_error().into());
         call.struck_by = Some(error.fault);
+        call.has_second_error = true;
         *waiting = None;
+    }
+
+    /// Lists a second error among the faults of the run's outcome, because the plan does not show it.
+    pub(super) fn record_second_error(&mut self, node: NodeId, operation: DiskOperation, fault: FaultId) {
+        let label = format!("second disk error (failed {}), {node}", operation.id().replace('-', " "));
+        let now = self.now();
+        let kind = FaultSpan::SECOND_DISK_ERROR;
+        self.faults.second_errors.push(FaultSpan { fault, kind, label, from: now, until: now });
     }
 }

@@ -5,6 +5,7 @@ use crate::support::{
     record_passing_run,
 };
 use groundhog_sim::plan::{DiskFault, DiskOperation, FaultKind, Plan};
+use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::{FaultId, NodeId};
 use serde_json::{Value, json};
 
@@ -73,7 +74,11 @@ fn second_errors_follow_an_injected_one_until_the_faults_end() {
 
     let mut fields = serde_json::to_value(&plan).unwrap();
     fields["groundhog_disk_model"] = json!({ "second_error_per_mille": 1_000 });
-    let recorded = record_passing_run(&Plan::from_json(&fields.to_string()).unwrap());
+    let plan = Plan::from_json(&fields.to_string()).unwrap();
+    let recorded = record_passing_run(&plan);
     assert!(recorded.faulty_disk_results() > 1);
+    // The outcome lists the planned fault, and each second error.
+    let spans = run(&plan, RunOptions::default()).unwrap().fault_spans;
+    assert_eq!(spans.len(), recorded.faulty_disk_results());
     assert_eq!(recorded.dispatched_between(QUIESCE_US, 2 * QUIESCE_US), 50);
 }
