@@ -68,14 +68,27 @@ pub async fn clear(host: &Host, root: &DiskPath, name: RecordName) -> Result<Cle
     let (lock, listing) = lock_files(host, root).await?;
     let existing_files =
         Cleared { record: listing.records.contains_key(&name), marker: listing.markers.contains(&name) };
-    let removed = remove_marker_and_record(host, root, name).await;
+    let removed = remove_marker_and_record(host, root, name, existing_files).await;
     host.close(lock);
     removed?;
     Ok(existing_files)
 }
 
 /// Durably removes a record's marker, and then the record. Either may already be missing.
-async fn remove_marker_and_record(host: &Host, root: &DiskPath, name: RecordName) -> Result<(), DiskError> {
+async fn remove_marker_and_record(
+    host: &Host,
+    root: &DiskPath,
+    name: RecordName,
+    existing_files: Cleared,
+) -> Result<(), DiskError> {
+    if existing_files.record && !existing_files.marker {
+        // The flush of the marker's removal may have failed, and no later flush writes that removal. The
+        // marker must therefore be removed again, or a power failure could bring it back without its record.
+        // A full disk must not prevent clearing a record, so an error is ignored.
+        if let Ok(marker) = host.create(&marker_path(root, name)).await {
+            host.close(marker);
+        }
+    }
     for path in [marker_path(root, name), record_path(root, name)] {
         match ignore_not_found(host.remove(&path).await) {
             // The entry may be a directory, which is removed if it is empty.

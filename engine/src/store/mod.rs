@@ -164,6 +164,11 @@ pub struct FileStore {
     used_bytes: u64,
     /// The last durable batch.
     last_durable_batch: BatchNumber,
+    /// The batch that new headers name as durable. It lags behind `last_durable_batch` for as long as the next
+    /// open would otherwise trust a file that is not durable.
+    certified_batch: BatchNumber,
+    /// Whether the open could not read a record, and therefore could not make it durable.
+    has_unread_record: bool,
     /// The number of the first batch of this boot.
     next_batch: BatchNumber,
     /// New records that are durable and still need a marker, which `finish_batch` creates. The `Roles` only

@@ -3,8 +3,15 @@
 //! The open returns a scan, which lists the valid records and the bad ones. Every record in it survives any
 //! crash and has a marker. If the open cannot see the whole store, it fails instead of returning a part.
 //!
-//! A record's header names the batch that wrote it, and the last batch that was durable at that time. From
-//! those headers the open infers which files are *uncertain*: visible, but perhaps not durable.
+//! After a failed directory flush, a file can be *uncertain*: it is visible, but no later flush makes it
+//! durable. The open writes all such files again. Each header names a batch that was durable when its record
+//! was written. If the highest of those is 7, these files are uncertain:
+//!
+//! - The records of batch 8 and later.
+//! - A record without a marker. A failed batch before 7 may have left it, if its removal failed too.
+//! - The markers of batch 7 and later, because a marker is created after its batch is durable.
+//! - The marker of a record whose header names its own batch as durable. Only an open writes such a header,
+//!   before it marks the record, and that open may have failed.
 
 use super::bounded::{run_each, try_run_all};
 use super::claim::{Listing, RecordEntry, claim};
@@ -14,6 +21,7 @@ use crate::bugs::{Bug, Bugs};
 use crate::host::Host;
 use crate::host::disk::{DiskError, DiskErrorKind, DiskPath, EntryKind, FileHandle};
 use crate::host::observe::{BatchNumber, RecordName, Roles, Step};
+use crate::self_assert;
 use bytes::Bytes;
 use indexmap::IndexMap;
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,6 +40,8 @@ pub(super) struct Restored {
     pub(super) scan: Scan,
     /// The latest batch that any record's header reports as durable.
     known_durable: BatchNumber,
+    /// The records whose header names their own batch as durable.
+    marked_by_open: BTreeSet<RecordName>,
 }
 
 impl FileStore {
@@ -42,15 +52,9 @@ impl FileStore {
     /// 2. Flush the directory and every ancestor.
     /// 3. Remove stale temporary files.
     /// 4. Scan the records.
-    /// 5. Rewrite the newest records and their markers.
+    /// 5. Rewrite the records and markers that a failed directory flush may have left visible but not
+    ///    durable. These are the newest ones, and the records without a marker.
     /// 6. Create missing markers, and flush.
-    ///
-    /// Step 5 is needed because the previous boot may have ended after a failed directory flush. The entries
-    /// of the newest files are then visible, but no later flush would make them durable.
-    ///
-    /// The headers show which records are at risk. Each header names the last batch that was durable when
-    /// the record was written. If the highest batch that any header names is 7, then batch 7 and all earlier
-    /// ones are durable. Nothing on disk proves that for batch 8 or later, so their records are rewritten.
     ///
     /// # Errors
     /// [`OpenError`]. The lock is not held after an error, and the next open starts from the beginning.
@@ -82,6 +86,8 @@ impl FileStore {
             bad_records: BTreeSet::new(),
             used_bytes: 0,
             last_durable_batch: BatchNumber(0),
+            certified_batch: BatchNumber(0),
+            has_unread_record: false,
             next_batch: BatchNumber(0),
             unmarked: Vec::new(),
             pending_unlinks: BTreeSet::new(),
@@ -118,10 +124,17 @@ impl FileStore {
             return Err(OpenError::BudgetLowered { root: self.root.clone(), used, capacity });
         }
         let mut restored = self.scan(&mut listing).await?;
-        self.rewrite_uncertain_records(&restored).await?;
+        self.rewrite_uncertain_records(&restored, &listing).await?;
         self.renew_uncertain_markers(&restored, &listing).await?;
         self.create_missing_markers(&listing).await?;
         self.flush_root_and_report().await?;
+        self.has_unread_record =
+            restored.scan.bad.iter().any(|bad| matches!(bad.reason, BadReason::Unreadable(_)));
+        self.certified_batch = if self.has_unread_record {
+            restored.known_durable.min(self.last_durable_batch)
+        } else {
+            self.last_durable_batch
+        };
         if self.bugs.has(Bug::MemoryStoreAfterRestart) {
             restored.scan = Scan::default();
             self.bad_records = BTreeSet::new();
@@ -163,6 +176,15 @@ impl FileStore {
             self.last_durable_batch = newest.generation;
         }
         self.used_bytes = listing.record_bytes();
+        let Scan { records, bad } = &restored.scan;
+        self_assert!(records.is_sorted_by_key(|record| record.name) && bad.is_sorted_by_key(|bad| bad.name));
+        self_assert!(records.len() == self.index.len() && bad.len() == self.bad_records.len());
+        self_assert!(bad.iter().all(|bad| !self.index.contains_key(&bad.name)), "a bad record is served");
+        self_assert!(self.index.values().sum::<u64>() <= self.used_bytes, "a record is not in the budget");
+        self_assert!(
+            records.iter().all(|record| record.generation < self.next_batch),
+            "a batch number is reused"
+        );
         Ok(restored)
     }
 
@@ -199,6 +221,9 @@ impl FileStore {
                 let length = frame::length(&record);
                 let generation = header.generation;
                 restored.known_durable = restored.known_durable.max(header.durable);
+                if header.durable == generation {
+                    restored.marked_by_open.insert(name);
+                }
                 self.index.insert(name, length);
                 listing.records.insert(name, RecordEntry { kind: EntryKind::File, length });
                 restored.scan.records.push(StoredRecord { name, record, generation });
@@ -261,16 +286,24 @@ impl FileStore {
         bytes
     }
 
-    /// Rewrites the records that an earlier boot may have left visible but not durable, which are those newer
-    /// than the last batch known to be durable.
-    async fn rewrite_uncertain_records(&mut self, restored: &Restored) -> Result<(), OpenError> {
-        let records = &restored.scan.records;
-        let uncertain: Vec<&StoredRecord> =
-            records.iter().filter(|record| record.generation > restored.known_durable).collect();
+    /// Rewrites the records that an earlier boot may have left visible but not durable.
+    async fn rewrite_uncertain_records(
+        &mut self,
+        restored: &Restored,
+        listing: &Listing,
+    ) -> Result<(), OpenError> {
+        let is_uncertain = |record: &&StoredRecord| {
+            let may_be_leftover =
+                !listing.markers.contains(&record.name) && !self.bugs.has(Bug::UnmarkedRecordTrusted);
+            record.generation > restored.known_durable || may_be_leftover
+        };
+        let uncertain: Vec<&StoredRecord> = restored.scan.records.iter().filter(is_uncertain).collect();
         let temporary = |name| temporary_path(&self.root, name, self.next_batch);
         let write_jobs = uncertain.iter().map(|record| {
-            // The header must not yet report the record's own batch as durable, because this open may crash.
-            let bytes = frame::encode(record.generation, restored.known_durable, &record.record);
+            // The header must not name a new batch as durable, because this open may crash. Nor may it name a
+            // batch after its own, because that number is used again if the newer records are removed.
+            let durable = restored.known_durable.min(record.generation);
+            let bytes = frame::encode(record.generation, durable, &record.record);
             self.write_temporary(temporary(record.name), bytes)
         });
         try_run_all(&self.host, write_jobs).await?;
@@ -285,14 +318,16 @@ impl FileStore {
         Ok(())
     }
 
-    /// Renames a new file over each marker that may not be durable, so that the next flush covers it. A
-    /// marker is created after its batch is durable, so this includes the markers of the last batch known to
-    /// be durable.
+    /// Renames a new file over each marker that may not be durable, so that the next flush covers it.
     async fn renew_uncertain_markers(&self, restored: &Restored, listing: &Listing) -> Result<(), OpenError> {
-        let records = &restored.scan.records;
-        for record in records.iter().filter(|record| record.generation >= restored.known_durable) {
-            if listing.markers.contains(&record.name) {
-                self.renew_marker(record.name).await?;
+        for &StoredRecord { name, generation, .. } in &restored.scan.records {
+            let is_recent = if self.bugs.has(Bug::DurableBatchMarkersTrusted) {
+                generation > restored.known_durable
+            } else {
+                generation >= restored.known_durable
+            };
+            if listing.markers.contains(&name) && (is_recent || restored.marked_by_open.contains(&name)) {
+                self.renew_marker(name).await?;
                 self.report_open_step(Step::OpenMarked);
             }
         }

@@ -25,6 +25,7 @@ use super::{BatchError, FileStore, Put, Removal, StoreError, frame};
 use crate::bugs::Bug;
 use crate::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use crate::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step};
+use crate::self_assert;
 use bytes::Bytes;
 use std::collections::BTreeSet;
 
@@ -56,7 +57,12 @@ impl FileStore {
         puts: &[Put],
         removals: &[Removal],
     ) -> Result<(), BatchError> {
-        crate::self_assert!(puts.iter().all(|put| put.name == record_name(&put.record.storage_key)));
+        self_assert!(puts.iter().all(|put| put.name == record_name(&put.record.storage_key)));
+        self_assert!(has_distinct_names(puts, removals), "a batch changes a record twice");
+        self_assert!(
+            self.certified_batch <= self.last_durable_batch,
+            "headers name a batch that is not durable"
+        );
         let temporaries: Vec<DiskPath> =
             puts.iter().map(|put| temporary_path(&self.root, put.name, batch)).collect();
         let mut progress = Progress::default();
@@ -70,6 +76,7 @@ impl FileStore {
             return Ok(());
         };
         let may_be_on_disk = progress.has_started_changes;
+        self_assert!(may_be_on_disk || progress.renamed_files == 0, "a failed batch hides a renamed record");
         if may_be_on_disk {
             self.track_failed_batch(puts, removals);
         }
@@ -87,6 +94,10 @@ impl FileStore {
     pub async fn finish_batch(&mut self) {
         self.create_markers().await;
         let to_unlink = std::mem::take(&mut self.pending_unlinks);
+        for name in &to_unlink {
+            self_assert!(!self.index.contains_key(name), "record {name} is unlinked while it is in use");
+            self_assert!(!self.bad_records.contains(name), "the bad record {name} is unlinked");
+        }
         let mut failed_unlinks = BTreeSet::new();
         let unlink = async |name: RecordName| (name, self.host.remove(&self.path_to_unlink_last(name)).await);
         let on_result = |(name, removed)| {
@@ -138,6 +149,10 @@ impl FileStore {
 
         // Change the markers and the records, then make all of it durable with one directory flush.
         progress.has_started_changes = true;
+        self_assert!(
+            puts.iter().all(|put| !self.bad_records.contains(&put.name)),
+            "a bad record is overwritten"
+        );
         let rewritten = self.rewrite_unknown_markers(&removed).await?;
         for name in &removed {
             ignore_not_found(self.host.remove(&self.path_to_unlink_first(*name)).await)?;
@@ -151,7 +166,9 @@ impl FileStore {
             self.unmarked.extend(self.new_records(puts));
             self.create_markers().await;
         }
-        if !self.bugs.has(Bug::NoDirectoryFlush) {
+        if self.bugs.has(Bug::NoDirectoryFlush) {
+            self.unflushed_markers.clear();
+        } else {
             self.flush_root().await.map_err(|error| self.to_store_error(error))?;
         }
         for name in rewritten {
@@ -187,8 +204,8 @@ impl FileStore {
 
     /// Encodes a record, and writes and flushes it as the temporary file `path`.
     async fn write_put(&self, batch: BatchNumber, put: &Put, path: &DiskPath) -> Result<(), DiskError> {
-        // From `last_durable_batch`, the next open learns which records may exist only in the page cache.
-        let bytes = frame::encode(batch, self.last_durable_batch, &put.record);
+        // From `certified_batch`, the next open learns which files may exist only in the page cache.
+        let bytes = frame::encode(batch, self.certified_batch, &put.record);
         self.write_temporary(path.clone(), bytes).await?;
         self.report_step(Step::TemporaryFlushed, batch, Roles::of([put.table]));
         Ok(())
@@ -235,6 +252,11 @@ impl FileStore {
     /// Creates the markers of the unmarked records. The next batch rewrites any whose creation fails.
     async fn create_markers(&mut self) {
         let unmarked = std::mem::take(&mut self.unmarked);
+        self_assert!(
+            unmarked.iter().all(|(name, _)| self.index.contains_key(name))
+                || self.bugs.has(Bug::OneFlushForMarkerAndRecord),
+            "a marker is created before its record is durable"
+        );
         let mut succeeded = Vec::new();
         let mut failed = Vec::new();
         let on_result = |(name, created): (RecordName, Result<(), DiskError>)| {
@@ -296,6 +318,11 @@ impl FileStore {
     /// Updates the index and the used bytes after a batch has become durable.
     fn apply_durable_batch(&mut self, batch: BatchNumber, puts: &[Put], removals: &[Removal]) {
         self.last_durable_batch = batch;
+        // A batch can succeed although the repair of a marker has failed, and an empty one flushes nothing.
+        let are_markers_durable = self.unknown_markers.is_empty() && self.unflushed_markers.is_empty();
+        if are_markers_durable && !self.has_unread_record {
+            self.certified_batch = batch;
+        }
         if !self.bugs.has(Bug::OneFlushForMarkerAndRecord) {
             self.unmarked.extend(self.new_records(puts));
         }
@@ -308,11 +335,16 @@ impl FileStore {
         }
         for removal in removals {
             if let Some(length) = self.index.swap_remove(&removal.name) {
+                self_assert!(
+                    !self.unknown_markers.contains(&removal.name),
+                    "a marker may outlive its record"
+                );
+                self_assert!(length <= self.used_bytes);
                 self.used_bytes -= length;
                 self.pending_unlinks.insert(removal.name);
             }
         }
-        crate::self_assert!(self.used_bytes <= self.capacity_bytes);
+        self_assert!(self.used_bytes <= self.capacity_bytes);
     }
 
     /// Schedules repairs after a batch that failed once it had started to change the directory. Its new
@@ -351,6 +383,11 @@ impl FileStore {
     pub(super) fn report_step(&self, step: Step, batch: BatchNumber, roles: Roles) {
         self.host.observe(CommitEvent::Step { step, batch, roles });
     }
+}
+
+fn has_distinct_names(puts: &[Put], removals: &[Removal]) -> bool {
+    let names = puts.iter().map(|put| put.name).chain(removals.iter().map(|removal| removal.name));
+    names.collect::<BTreeSet<_>>().len() == puts.len() + removals.len()
 }
 
 pub(super) fn ignore_not_found(removed: Result<(), DiskError>) -> Result<(), DiskError> {

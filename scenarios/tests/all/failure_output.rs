@@ -205,3 +205,12 @@ fn one_bug_gives_one_block_in_a_campaign_and_in_a_sweep() {
         }
     }
 }
+
+#[test]
+fn the_plan_lists_a_second_disk_error_that_struck() {
+    let text = replayed_case("unmarked-record-trusted");
+    assert_in_order(
+        &text,
+        &["plan", "flush of a directory", "- second disk error (failed remove), node 2, at"],
+    );
+}

@@ -7,7 +7,7 @@
 //!
 //! If the store is a guard's journal, the images, effects and loaded state of a record are derived from it.
 
-use super::effects::{ClockSpan, Effect, Explanation, FileId, LoadedRecord};
+use super::effects::{ClockSpan, Effect, Explanation, FileId, FileVersion, LoadedRecord};
 use crate::outcome::Violation;
 use crate::plan::Death;
 use crate::units::{Life, NodeId, SimTime};
@@ -49,6 +49,12 @@ pub trait View {
     fn surviving_generations(&self, node: NodeId, record: RecordName, into: &mut Vec<Option<u64>>);
     /// Every distinct image that the record could have after a power failure now.
     fn surviving_images(&self, node: NodeId, record: RecordName) -> Vec<RecordImage>;
+    /// Every distinct version that a file could have after a power failure now. It is empty if the view has
+    /// no such file system.
+    #[doc(hidden)]
+    fn surviving_versions(&self, _node: NodeId, _file: FileId<'_>) -> Vec<FileVersion> {
+        Vec::new()
+    }
     /// The image that a reader sees now.
     fn visible_image(&self, node: NodeId, record: RecordName) -> RecordImage;
     /// Every record name that a reader sees now, with whether its marker is visible, in order.

@@ -56,6 +56,15 @@ impl<'a> DiskView<'a> {
         &self.disks[node.index()]
     }
 
+    fn path_of(&self, file: FileId<'_>) -> DiskPath {
+        match file {
+            FileId::Record(name) => record_path(self.root, name),
+            FileId::Marker(name) => marker_path(self.root, name),
+            FileId::Store => self.root.clone(),
+            FileId::Path(path) => path.clone(),
+        }
+    }
+
     /// The path of a journal. It is text, because a `DiskPath` costs another allocation on a hot path.
     fn journal_path(&self) -> String {
         match self.root.as_str() {
@@ -93,15 +102,17 @@ impl<'a> DiskView<'a> {
     }
 }
 
-/// Parses a file as a record. `content` is `None` if the file is missing and `Some(None)` if it is
-/// unreadable.
-fn parse_record(content: Option<Option<Bytes>>) -> RecordImage {
-    let version = match content {
+/// `content` is `None` if the file is missing and `Some(None)` if it is unreadable.
+fn to_version(content: Option<Option<Bytes>>) -> FileVersion {
+    match content {
         None => FileVersion::Absent,
         Some(None) => FileVersion::Unreadable,
         Some(Some(bytes)) => FileVersion::Content(bytes),
-    };
-    version.record()
+    }
+}
+
+fn parse_record(content: Option<Option<Bytes>>) -> RecordImage {
+    to_version(content).record()
 }
 
 impl View for DiskView<'_> {
@@ -126,6 +137,10 @@ impl View for DiskView<'_> {
             }
         }
         images
+    }
+
+    fn surviving_versions(&self, node: NodeId, file: FileId<'_>) -> Vec<FileVersion> {
+        self.disk(node).surviving(&self.path_of(file)).into_iter().map(to_version).collect()
     }
 
     fn visible_image(&self, node: NodeId, record: RecordName) -> RecordImage {
@@ -193,12 +208,7 @@ impl View for DiskView<'_> {
         if !self.disk(node).has_effects() {
             return Vec::new();
         }
-        let path = match file {
-            FileId::Record(name) => record_path(self.root, name),
-            FileId::Marker(name) => marker_path(self.root, name),
-            FileId::Store => self.root.clone(),
-            FileId::Path(path) => path.clone(),
-        };
+        let path = self.path_of(file);
         // Combine damage of any age that the file still has with the effects that were logged since the given
         // boot.
         let mut effects = self.disk(node).lasting_effects(&path);

@@ -166,6 +166,7 @@ pub(super) fn add_faults(draft: &mut Draft) {
         draft.add_slow_disk(node, span, &mut dice);
     }
     add_read_only_disks(draft);
+    sequences::add_failed_repairs(draft);
 }
 
 /// Adds file systems that turn read-only, each with the crash and restart that make it writable again.

@@ -53,6 +53,10 @@ declare! {
         lost_markers = 0, COUNT
             => "lost-markers" x 3 "A failed directory flush just after markers were created, then good batches, then a power failure.",
             topology: Hubs, exec: Never(NO_DISK_ERRORS);
+        /// Failed directory flushes whose repair fails too, until a process crash ends the incarnation.
+        failed_repairs = 0, COUNT
+            => "failed-repairs" x 3 "A failed directory flush whose repair fails too, then a process crash.",
+            topology: Hubs, exec: Never(NO_DISK_ERRORS);
         /// Operations that fail with an input/output error.
         errors = 0, COUNT => "disk-errors" x 3 "Disk operations that fail with an input/output error.",
             aim: Node, lasts: &[Ms(lasts_ms)], exec: Never(NO_DISK_ERRORS);
@@ -86,7 +90,10 @@ declare! {
             aim: Node, lasts: &[Ms(lasts_ms)], exec: IfTraced;
         /// Share of injected disk errors that are followed by another one in the next few operations, per 1,000.
         second_errors_per_mille = 0, PER_MILLE,
-            needs: &[errors, failing_batches, lost_markers, no_space, failed_flushes, failed_directory_flushes, read_only, stuck],
+            needs: &[
+                errors, failing_batches, lost_markers, failed_repairs, no_space, failed_flushes, failed_directory_flushes, read_only,
+                stuck
+            ],
             no_swarm: DETAIL, exec: Never(NO_DISK_ERRORS);
         /// Duration of a disk fault, in milliseconds.
         lasts_ms = 200, TIME_MS, needs: &[slow], no_swarm: DETAIL;

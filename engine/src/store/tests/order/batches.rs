@@ -8,6 +8,7 @@ use super::{ANY_PATH, store_with_a_and_b, take_log_by_key, write_and_finish};
 use crate::bugs::Bugs;
 use crate::host::disk::DiskErrorKind;
 use crate::host::observe::BatchNumber;
+use crate::store::inspect::clear;
 use crate::store::name::{marker_path, record_name};
 use crate::store::tests::{put, removal, root};
 
@@ -105,4 +106,18 @@ async fn a_failed_flush_gets_a_fresh_temporary() {
     );
     write_and_finish(&mut store, BatchNumber(3), &[put("a", b"three")], &[]).await;
     assert_eq!(take_log_by_key(&machine, &["a"])[..3], ["create a.3.tmp", "write a.3.tmp", "flush a.3.tmp"]);
+}
+
+#[tokio::test]
+async fn a_repeated_clear_removes_the_marker_again() {
+    let (machine, store) = store_with_a_and_b(Bugs::NONE).await;
+    store.close();
+    machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
+    clear(&machine.host(), &root(), record_name("b")).await.expect_err("it fails");
+    machine.take_disk_log();
+    clear(&machine.host(), &root(), record_name("b")).await.expect("cleared");
+    assert_eq!(
+        take_log_by_key(&machine, &["b"])[2..],
+        ["create b.p", "remove b.p", "flush directory root", "remove b", "flush directory root"]
+    );
 }

@@ -4,10 +4,12 @@ use super::{ANY_PATH, open, store_with_a_and_b, take_log_by_key, write_and_finis
 use crate::bugs::Bugs;
 use crate::host::disk::DiskErrorKind;
 use crate::host::observe::BatchNumber;
+use crate::host::test_machine::TestMachine;
 use crate::store::name::{marker_path, record_name};
 use crate::store::tests::{bad_reasons, put, removal, restored_values, root, value_map};
 use crate::store::{BadReason, FileStore, OpenError, StoreConfig};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 #[tokio::test]
 async fn an_open_flushes_first_and_reads_each_record_once() {
@@ -18,7 +20,7 @@ async fn an_open_flushes_first_and_reads_each_record_once() {
     write_and_finish(&mut store, BatchNumber(3), &[put("c", b"four")], &[]).await;
     store.close();
     // Leave the open something to repair: a missing marker and a stale temporary file.
-    machine.delete(&marker_path(&root(), record_name("b")));
+    machine.delete(&marker_path(&root(), record_name("c")));
     machine.put(&root().join(&format!("{}.9.tmp", record_name("c"))), b"stale");
     machine.take_disk_log();
     let (mut store, scan) = open(&machine, Bugs::NONE).await;
@@ -43,13 +45,8 @@ async fn an_open_flushes_first_and_reads_each_record_once() {
         "flush directory root",
     ];
     // A marker is created after its batch's flush, so even the markers of batch 2 may not be durable. The
-    // open renews those of `a` and `c`, in the order of their hashed names, and then creates the missing one.
-    if record_name("a") < record_name("c") {
-        expected.extend(["create a.p.tmp", "rename a.p", "create c.p.tmp", "rename c.p"]);
-    } else {
-        expected.extend(["create c.p.tmp", "rename c.p", "create a.p.tmp", "rename a.p"]);
-    }
-    expected.extend(["create b.p", "flush directory root"]);
+    // open renews that of `a`, and then creates the missing one.
+    expected.extend(["create a.p.tmp", "rename a.p", "create c.p", "flush directory root"]);
     assert_eq!(log_of_open, expected);
 
     // After the open, the store never reads again.
@@ -117,4 +114,70 @@ async fn a_lack_of_resources_fails_the_open_and_leaves_the_records_intact() {
     }
     let (_, scan) = open(&machine, Bugs::NONE).await;
     assert_eq!(restored_values(&scan), value_map(&[("a", b"one"), ("b", b"two")]));
+}
+
+/// Opens and closes the store, and returns the files that the open renamed into place, in order of key.
+async fn files_rewritten_by_open(machine: &Arc<TestMachine>) -> Vec<String> {
+    machine.take_disk_log();
+    let (store, _) = open(machine, Bugs::NONE).await;
+    store.close();
+    let log = take_log_by_key(machine, &["a", "b", "c"]);
+    let mut files: Vec<String> =
+        log.iter().filter_map(|line| line.strip_prefix("rename ")).map(str::to_owned).collect();
+    files.sort();
+    files
+}
+
+#[tokio::test]
+async fn an_open_rewrites_the_leftover_of_an_old_failed_batch() {
+    let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
+    machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
+    store.write_batch(BatchNumber(2), &[put("c", b"failed")], &[]).await.expect_err("it fails");
+    for batch in [3, 4] {
+        machine.fail("remove", &record_name("c").to_string(), DiskErrorKind::Io);
+        write_and_finish(&mut store, BatchNumber(batch), &[put("a", b"three")], &[]).await;
+    }
+    store.close();
+    assert_eq!(files_rewritten_by_open(&machine).await, ["a", "a.p", "c"]);
+    // Nothing shows whether the last flush of that open succeeded, so the marker that it created is uncertain.
+    assert_eq!(files_rewritten_by_open(&machine).await, ["a", "a.p", "c.p"]);
+}
+
+#[tokio::test]
+async fn an_open_renews_an_old_marker_whose_repair_has_failed() {
+    let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
+    machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
+    store.write_batch(BatchNumber(2), &[put("a", b"failed")], &[]).await.expect_err("it fails");
+    for batch in [3, 4] {
+        machine.fail("create", &format!("{}.p.tmp", record_name("b")), DiskErrorKind::Io);
+        write_and_finish(&mut store, BatchNumber(batch), &[put("a", b"three")], &[]).await;
+    }
+    store.close();
+    assert_eq!(files_rewritten_by_open(&machine).await, ["a", "a.p", "b.p"]);
+}
+
+#[tokio::test]
+async fn an_empty_batch_does_not_prove_that_markers_are_durable() {
+    let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
+    write_and_finish(&mut store, BatchNumber(2), &[], &[removal("never there")]).await;
+    machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
+    store.write_batch(BatchNumber(3), &[put("a", b"failed")], &[]).await.expect_err("it fails");
+    store.close();
+    assert_eq!(files_rewritten_by_open(&machine).await, ["a", "a.p", "b.p"]);
+}
+
+#[tokio::test]
+async fn an_uncertain_record_that_one_open_cannot_read_is_rewritten_by_the_next() {
+    let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
+    write_and_finish(&mut store, BatchNumber(2), &[put("a", b"three")], &[]).await;
+    machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
+    store.write_batch(BatchNumber(3), &[put("b", b"failed")], &[]).await.expect_err("it fails");
+    store.close();
+    machine.fail("read", &record_name("b").to_string(), DiskErrorKind::Io);
+    let (mut store, _) = open(&machine, Bugs::NONE).await;
+    for batch in [3, 4] {
+        write_and_finish(&mut store, BatchNumber(batch), &[put("a", b"four")], &[]).await;
+    }
+    store.close();
+    assert_eq!(files_rewritten_by_open(&machine).await, ["a", "a.p", "b", "b.p"]);
 }

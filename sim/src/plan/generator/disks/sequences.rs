@@ -1,8 +1,9 @@
-//! Generates two sequences of faults that target group commit: a batch that fails on a slow disk, and markers
-//! that are lost.
+//! Generates sequences of faults that target group commit: a batch that fails on a slow disk, markers that are
+//! lost, and repairs that fail.
 //!
-//! Both strike a hub, and start at a wave.
+//! All strike a hub, and start at a wave.
 
+use super::ALL_OPERATIONS;
 use crate::plan::generator::{Draft, Hub, Span};
 use crate::plan::keys::DISKS;
 use crate::plan::{Death, Dice, DiskFault, DiskOperation, FaultKind, When};
@@ -80,6 +81,37 @@ pub(super) fn add_lost_markers(draft: &mut Draft) {
         let power_failure_delay_us = dice.between(10_000, 60_000);
         let us = good_wave_us.saturating_add(power_failure_delay_us).min(draft.chaos_us - 1);
         draft.add_crash(When::Time { us }, node, Death::Power, &mut dice);
+    }
+}
+
+/// Fails a directory flush, and then every operation of a kind that the repair needs. A process crash follows,
+/// so the next open finds files that are visible but not durable.
+pub(super) fn add_failed_repairs(draft: &mut Draft) {
+    use DiskOperation::{FlushDirectory, Remove, Rename};
+    for mut dice in draft.each_fault(&DISKS.failed_repairs, "failed-repair") {
+        let Some(hub) = dice.pick(&draft.hubs) else { return };
+        let node = hub.node;
+        let wave_us = dice.pick(&draft.busy_times_us(hub)).copied().unwrap_or(0);
+        let span = draft.span_from(wave_us, draft.roll(&DISKS.lasts_ms, &mut dice));
+        let failed_flush = DiskFault::FailedDirectoryFlush { read_only: false };
+        let mut fail = |fault, operation, skip, count| {
+            draft.fault_within(
+                span,
+                FaultKind::Disk { node, fault, operations: vec![operation], skip, count },
+            );
+        };
+        let skip = dice.below(3) as u32;
+        match dice.weighted(&[(Remove, 2), (FlushDirectory, 2), (Rename, 1)]) {
+            // The first flush succeeds, so that its batch creates markers.
+            FlushDirectory => fail(failed_flush, FlushDirectory, skip + 1, ALL_OPERATIONS),
+            operation => {
+                fail(failed_flush, FlushDirectory, skip, 1);
+                // Every batch renames its records, so some renames must succeed for the flush to be reached.
+                let skip = if operation == Rename { dice.between(1, 8) as u32 } else { 0 };
+                fail(DiskFault::Error, operation, skip, ALL_OPERATIONS);
+            }
+        }
+        draft.add_crash(When::Time { us: span.until_us.saturating_sub(1) }, node, Death::Process, &mut dice);
     }
 }
 

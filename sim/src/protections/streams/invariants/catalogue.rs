@@ -114,8 +114,9 @@ invariants! {
          room.";
     markers::Markers, Outcome, "store/markers",
         "Each record has a marker file, so that a lost record is noticed. The marker is created only after the record is durable, and \
-         is durable itself with the next batch.",
-        detects OneFlushForMarkerAndRecord MarkBeforeFlushAtOpen MarkerTrustedAfterFailedFlush RecordRemovedBeforeMarker;
+         is durable itself with the next batch or open.",
+        detects OneFlushForMarkerAndRecord MarkBeforeFlushAtOpen MarkerTrustedAfterFailedFlush RecordRemovedBeforeMarker
+            UnmarkedRecordTrusted DurableBatchMarkersTrusted;
     bad_records::BadRecords, Outcome, "streams/bad-records",
         "A record that is incomplete, unreadable, misfiled, invalid or missing makes only its own stream unavailable, and is kept as it \
          is. Other streams are not affected, and the store is read only once, when it is opened.",
@@ -149,9 +150,10 @@ invariants! {
          persistence failure, and as nothing else.",
         detects FailedBatchStaysCounted;
     release::Release, Mechanism, "commit/release",
-        "A result is returned only after everything that it depends on is durable. This includes refusals, and reservations that write \
-         nothing themselves.",
-        detects NoFlushBeforeRename NoDirectoryFlush AncestorsNotFlushed FailedFlushRetried EarlyRelease EarlyReleaseOfRefusals;
+        "A result is returned only after everything that it depends on is durable. This includes refusals, reservations that write \
+         nothing themselves, and the records that an open restores.",
+        detects NoFlushBeforeRename NoDirectoryFlush AncestorsNotFlushed FailedFlushRetried EarlyRelease EarlyReleaseOfRefusals
+            UnmarkedRecordTrusted;
     two_batches::TwoBatches, Mechanism, "commit/two-batches",
         "A transition waits for at most two batches: the one that is being written, and its own.";
     undo_digest::UndoDigest, Mechanism, "commit/undo-digest",
@@ -216,13 +218,14 @@ invariants! {
     directory::Directory, Mechanism, "store/directory",
         "After a durable batch without disk errors, the directory holds exactly the records that durable batches wrote, each in its \
          latest version and with its marker. Nothing of a failed batch remains. A clean shutdown writes every pending change. \
-         Batch numbers rise, also across restarts.";
+         Batch numbers rise, also across restarts. A batch's flush makes earlier markers durable, and the removal of its own.",
+        detects MarkerTrustedAfterFailedFlush RecordRemovedBeforeMarker;
     cost::Cost, Mechanism, "commit/cost",
         "A batch writes only changed records, each with one write and one flush, up to 32 at a time by default, and flushes the directory \
          once. It starts as soon as the disk is free, and returns its results as soon as it is durable. A running node reads \
          nothing. A call is refused as overloaded exactly when its batch has 65,536 entries. \
          On a healthy disk, a batch fails only if it exceeds the store's budget. After an undisturbed history, an open \
-         rewrites only the records of the newest batch. It flushes them, and then writes their markers. A repair writes only the \
+         rewrites only unmarked records and those of the newest batch. It flushes them, and then writes their markers. A repair writes only the \
          markers that an error has made uncertain.";
 }
 

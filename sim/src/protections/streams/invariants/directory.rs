@@ -3,11 +3,16 @@
 //! The store is idle when a batch closes, because one writer finishes each batch before it takes the next,
 //! and after a clean shutdown. Its files are *settled* if the latest batch became durable and met no disk
 //! error. That batch must have repaired whatever earlier failures left behind.
+//!
+//! A batch's directory flush must also cover the markers: those of earlier batches then survive any power
+//! failure, and those of the records that it removes survive none.
 
+use super::excuses;
 use super::prelude::*;
-use crate::invariants::FileId;
+use crate::invariants::{FileId, FileVersion};
 use crate::plan::DiskOperation;
 use crate::protections::streams::workload::fault::ParsedFault;
+use crate::sorted::SortedSet;
 use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::Step;
 
@@ -30,6 +35,9 @@ pub struct NodeDirectory {
     writes_until_comparison: usize,
     /// The new records of the latest batch for whose markers the engine has not reported a crash point yet.
     unreported_markers: usize,
+    /// The records whose marker has been created, or may have been removed, since the last flush of a batch
+    /// without errors.
+    unflushed_markers: Vec<RecordName>,
 }
 
 /// Compares each node's directory with a model of its batches.
@@ -54,13 +62,43 @@ impl NodeDirectory {
         for &(record, is_written) in records {
             if is_written {
                 let previous = self.generations.insert(record, batch.0);
-                self.unreported_markers += usize::from(previous.is_none());
+                if previous.is_none() {
+                    self.unreported_markers += 1;
+                    self.unflushed_markers.push(record);
+                }
             } else {
                 self.generations.swap_remove(&record);
             }
         }
         self.is_settled = !self.batch_had_error;
         self.writes_until_comparison = self.writes_until_comparison.saturating_sub(records.len());
+    }
+
+    /// Checks what a power failure could leave of the markers, once the batch in flight has flushed the
+    /// directory.
+    fn check_flushed_markers(&mut self, node: NodeId, now: &Now<'_>, findings: &mut Found) {
+        let records = now.batches.records(node).iter();
+        let removed: SortedSet<RecordName> =
+            records.filter(|(_, is_written)| !is_written).map(|(record, _)| *record).collect();
+        // After an error, the next batch repairs the markers.
+        let due = if self.batch_had_error { Vec::new() } else { std::mem::take(&mut self.unflushed_markers) };
+        let kept = due.iter().filter(|record| !removed.contains(record));
+        for &record in removed.iter().chain(kept).filter(|record| self.generations.contains_key(*record)) {
+            let is_removed = removed.contains(&record);
+            let versions = now.view.surviving_versions(node, FileId::Marker(record));
+            if versions.iter().all(|version| (*version == FileVersion::Absent) == is_removed) {
+                findings.checked();
+            } else if findings.checked_if(!excuses::are_files_affected(node, record, now)) {
+                let consequence =
+                    if is_removed { "keep the marker of the removed" } else { "lose the marker of" };
+                let title = now.record_title(node, record);
+                let description = format!(
+                    "{node} flushed its directory, but a power failure now could {consequence} {title}"
+                );
+                let subject = Subject::in_current_boot(node, record, now);
+                findings.violation_unless_excused(None, node, subject, description);
+            }
+        }
     }
 
     /// Compares the visible files with the model, if they are settled. The store must be idle.
@@ -140,6 +178,11 @@ impl Monitor for Directory {
                         matches!(operation, DiskOperation::Rename | DiskOperation::Remove);
                 }
             }
+            Event::World(World::DiskAnswered { node, operation: DiskOperation::FlushDirectory, .. })
+                if now.ready.contains(&node) =>
+            {
+                self.at(node).check_flushed_markers(node, now, findings);
+            }
             // A shutdown is named as the fault only if the engine has had time to close.
             Event::World(World::Died { node, fault: Some(fault), .. })
                 if matches!(now.plan.parsed_faults.get(&fault), Some(ParsedFault::Shutdown(_))) =>
@@ -153,7 +196,9 @@ impl Monitor for Directory {
             Event::Engine { node, event: Report::Commit(event), .. } => {
                 let directory = self.at(node);
                 match event {
-                    CommitEvent::BatchClosed { batch: BatchNumber(number), .. } => {
+                    CommitEvent::BatchClosed { batch: BatchNumber(number), records, .. } => {
+                        let removals = records.iter().filter(|(_, bytes)| bytes.is_none());
+                        directory.unflushed_markers.extend(removals.map(|(record, _)| *record));
                         // An open finds the records that may not be durable by their batch numbers.
                         let previous = std::mem::replace(&mut directory.latest_batch, number);
                         if number <= previous {

@@ -77,6 +77,14 @@ pub(super) fn marker_or_record_changed(subject: Subject, now: &Now<'_>, excusabl
     Some(deviation_for(&effect, subject.node, now))
 }
 
+/// Whether an unavoidable fault has affected a record, its marker or their directory in the current boot, or
+/// still affects them. What a power failure would leave of the two files is then not up to the engine.
+pub(super) fn are_files_affected(node: NodeId, record: RecordName, now: &Now<'_>) -> bool {
+    let files = [FileId::Record(record), FileId::Marker(record), FileId::Store];
+    let mut effects = files.into_iter().flat_map(|file| now.view.effects_on(node, file, now.life(node)));
+    effects.any(|effect| effect.cause.is_unavoidable())
+}
+
 /// Excuses an unavailable stream, if a fault kept the current boot from restoring its record.
 pub(super) fn damaged_at_open(subject: Subject, now: &Now<'_>) -> Excuse {
     let damage = now.bad_record(subject.node, subject.record)?.damage.as_ref()?;

@@ -1,6 +1,6 @@
 //! Checks `store/markers`.
 //!
-//! - After an open, every record has its marker.
+//! - After an open, every record has its marker, and a power failure could lose neither of them.
 //! - After a power failure, every marker has its record.
 //! - After a power failure, every record that was followed by a later durable batch has its marker. A marker
 //!   is created after its record is durable, so only the next batch's directory flush makes it durable. A
@@ -13,6 +13,7 @@
 
 use super::excuses;
 use super::prelude::*;
+use crate::invariants::{FileId, FileVersion};
 
 /// The epochs from a record being durable until its marker must be: one, for the next batch's directory
 /// flush.
@@ -150,6 +151,30 @@ impl Node {
     }
 }
 
+/// Checks that a power failure just after an open could not separate a restored record from its marker.
+fn check_durable_after_open(node: NodeId, now: &Now<'_>, findings: &mut Found) {
+    let may_be_lost = |file| now.view.surviving_versions(node, file).contains(&FileVersion::Absent);
+    for &record in now.store(node).into_iter().flat_map(|store| store.open.restored.keys()) {
+        let consequence = if may_be_lost(FileId::Record(record)) {
+            "keep the marker and lose"
+        } else if may_be_lost(FileId::Marker(record))
+            && !now.lifespans.may_be_retired(node, now.numbers.of_name(node, record))
+        {
+            "lose the marker of"
+        } else {
+            findings.checked();
+            continue;
+        };
+        if findings.checked_if(!excuses::are_files_affected(node, record, now)) {
+            let title = now.record_title(node, record);
+            let description =
+                format!("{node} opened its store, but a power failure now could {consequence} {title}");
+            let subject = Subject::in_current_boot(node, record, now);
+            findings.violation_unless_excused(None, node, subject, description);
+        }
+    }
+}
+
 /// Whether the file holds a whole record. A missing marker is reported only for such a file.
 fn is_file_complete(now: &Now<'_>, node: NodeId, record: RecordName) -> bool {
     matches!(now.view.visible_image(node, record), RecordImage::Whole { .. })
@@ -179,7 +204,10 @@ impl Monitor for Markers {
                 state.had_error_since_boot = true;
             }
             Event::World(World::Booted { node, .. }) => self.at(*node).had_error_since_boot = false,
-            Event::World(World::Ready { node, .. }) => self.at(*node).check_after_open(*node, now, findings),
+            Event::World(World::Ready { node, .. }) => {
+                self.at(*node).check_after_open(*node, now, findings);
+                check_durable_after_open(*node, now, findings);
+            }
             Event::World(World::PowerLost { node, .. }) => {
                 let state = self.at(*node);
                 state.check_orphan_markers(*node, now, findings);

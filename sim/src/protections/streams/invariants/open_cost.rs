@@ -7,7 +7,8 @@ use groundhog_engine::host::observe::Step;
 /// The opens of one node.
 #[derive(Default)]
 pub(super) struct OpenCost {
-    /// Whether the node has written all its records itself, and none of its batches has failed in any boot.
+    /// Whether the node has written all its records itself, and no batch or creation of a marker has failed
+    /// in any boot.
     has_plain_history: bool,
     /// The number of records that this boot's open has written again.
     rewritten: usize,
@@ -31,6 +32,11 @@ impl OpenCost {
             }
             Event::World(World::DiskAnswered { operation: DiskOperation::FlushDirectory, .. }) => {
                 self.has_unflushed_record = false;
+            }
+            Event::World(World::DiskAnswered {
+                operation: DiskOperation::Create, error: Some(_), ..
+            }) => {
+                self.has_plain_history = false;
             }
             Event::World(World::Ready { .. }) => return self.check_finished(node, now),
             Event::Engine { event: Report::Commit(event), .. } => match event {
@@ -58,18 +64,23 @@ impl OpenCost {
         if marked < rewritten {
             return Err(format!("rewrote {rewritten} records as it opened, but only {marked} markers"));
         }
-        let restored = now.store(node).into_iter().flat_map(|store| store.open.restored.values());
-        let generations: Vec<u64> = restored.map(|record| record.generation).collect();
-        let Some(newest) = generations.iter().max() else {
+        let restored = now.store(node).into_iter().flat_map(|store| &store.open.restored);
+        let generations: Vec<_> = restored.map(|(name, record)| (*name, record.generation)).collect();
+        let Some(newest) = generations.iter().map(|(_, generation)| *generation).max() else {
             self.has_plain_history = true;
             return Ok(());
         };
-        let uncertain = generations.iter().filter(|generation| *generation == newest).count();
+        let is_uncertain = |(name, generation): &&(RecordName, u64)| {
+            *generation == newest || !now.view.loaded_record(node, *name).is_marked
+        };
+        let uncertain = generations.iter().filter(is_uncertain).count();
         let mistake = if self.has_tried_removal {
             "tried to remove the directory of its records".to_owned()
         } else if rewritten > uncertain && self.has_plain_history {
-            // Only a failed batch or a fault can leave older records uncertain.
-            format!("rewrote {rewritten} records as it opened, but its newest batch has {uncertain}")
+            // Only an error or a fault can leave other records uncertain.
+            format!(
+                "rewrote {rewritten} records as it opened, but only {uncertain} are unmarked or of its newest batch"
+            )
         } else {
             return Ok(());
         };

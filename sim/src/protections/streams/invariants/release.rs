@@ -5,6 +5,8 @@
 //! With each result, the engine reports the records that it depends on and the batch that wrote each. Every
 //! version that a power failure could leave must have at least that batch's number as its generation. It
 //! must not be from a batch that failed before the transition ran, because that version was undone.
+//!
+//! The result of an open depends on every record that it has restored.
 
 use super::excuses;
 use super::prelude::*;
@@ -69,6 +71,25 @@ impl Release {
         findings.violation_unless_excused(excuse, node, subject, description);
     }
 
+    /// Checks that the records which an open has restored are durable.
+    fn check_open(&mut self, node: NodeId, now: &Now<'_>, findings: &mut Found) {
+        for (&record, restored) in now.store(node).into_iter().flat_map(|store| &store.open.restored) {
+            let batch = restored.generation;
+            let Some(consequence) = self.possible_loss(node, TransitionNumber(0), record, batch, now) else {
+                findings.checked();
+                continue;
+            };
+            if findings.checked_if(!excuses::are_files_affected(node, record, now)) {
+                let description = format!(
+                    "{node} opened its store before batch {batch} of {} was durable: a power failure now could {consequence}",
+                    now.record_title(node, record)
+                );
+                let subject = Subject::in_current_boot(node, record, now);
+                findings.violation_unless_excused(None, node, subject, description);
+            }
+        }
+    }
+
     /// Whether a batch after `batch` removes the record.
     fn is_removed_after(&mut self, node: NodeId, record: RecordName, batch: u64) -> bool {
         self.retired.at(node).get(&record).is_some_and(|removed_by| removed_by.0 > batch)
@@ -109,7 +130,7 @@ impl Release {
 }
 
 impl Monitor for Release {
-    reads!(World { Booted } Engine { Retired Transition } Commit { BatchFailed Released });
+    reads!(World { Booted Ready } Engine { Retired Transition } Commit { BatchFailed Released });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         let (node, event) = match event {
@@ -117,6 +138,7 @@ impl Monitor for Release {
                 *self.failures.at(*node) = Failures::default();
                 return self.retired.at(*node).clear();
             }
+            Event::World(World::Ready { node, .. }) => return self.check_open(*node, now, findings),
             Event::Engine { node, event, .. } => (*node, event),
             _ => return,
         };
@@ -147,7 +169,7 @@ impl Monitor for Release {
 mod tests {
     use super::*;
     use crate::protections::streams::invariants::fake::{
-        Image, Ledger, RECEIVER, SENDER, first_admission, record, record_of, short_lived,
+        Image, Ledger, RECEIVER, SENDER, first_admission, record, record_of, short_lived, stream,
     };
 
     /// The violations if a result that depends on batch 5 is returned while a power failure could leave any
@@ -195,6 +217,19 @@ mod tests {
             ledger.view.set_surviving(RECEIVER, record(1), &[Image::Generation(5), Image::Generation(6)]);
             ledger.result_released(RECEIVER, transition, &[(record(1), 5)]);
             assert_eq!(ledger.finish().len(), expected_violations, "transition {transition}");
+        }
+    }
+
+    #[test]
+    fn an_open_may_restore_only_durable_versions() {
+        let lease = |generation| Image::Lease { generation, ends: (RECEIVER, SENDER), lease_end: 64 };
+        let record = record_name_of(Table::Sender, &stream(RECEIVER, SENDER));
+        for (oldest_survivor, expected_violations) in [(lease(5), 0), (lease(4), 1), (Image::Absent, 1)] {
+            let mut ledger = Ledger::checking(Release::ID, Ledger::plan());
+            ledger.view.set_durable(RECEIVER, record, lease(5));
+            ledger.view.set_surviving(RECEIVER, record, &[oldest_survivor, lease(5)]);
+            ledger.restarted(RECEIVER);
+            assert_eq!(ledger.finish().len(), expected_violations);
         }
     }
 

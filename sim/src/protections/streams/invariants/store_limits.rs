@@ -42,7 +42,11 @@ fn files_awaiting_removal(node: NodeId, now: &Now<'_>) -> u64 {
 fn added_by_faults(node: NodeId, now: &Now<'_>) -> StoreUse {
     let mut added = StoreUse::default();
     for (record, _) in now.view.visible_records(node) {
-        let effects = now.view.effects_on(node, FileId::Record(record), now.life(node));
+        // An open may have written the added file again, so a file with its value counts in any later boot.
+        let image = now.view.visible_image(node, record);
+        let mut effects = now.view.effects_on(node, FileId::Record(record), Life(0));
+        effects.retain(|effect| effect.left.record() == image);
+        effects.extend(now.view.effects_on(node, FileId::Record(record), now.life(node)));
         let is_addition =
             |effect: &&Effect| effect.cause.is_unavoidable() && effect.lost == FileVersion::Absent;
         if let Some(Effect { left: FileVersion::Content(content), .. }) = effects.iter().rfind(is_addition) {
