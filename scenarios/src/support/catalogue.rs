@@ -74,7 +74,7 @@ pub static CATALOGUE: LazyLock<Vec<Entry>> = LazyLock::new(|| match REGISTERED.g
 const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
     "crash-mid-batch", "lane-interleaving", "skewed-clocks",
     "origin-flood", "connection-rotation", "newcomer-after-rotation", "quota-burst", "replay-storm", "two-allocators",
-    "sender-table-full", "tight-tables", "tight-custody", "malformed-records",
+    "sender-table-full", "spent-backlog", "tight-tables", "tight-custody", "malformed-records",
     "retirement", "bad-records", "operator-clear", "hard-cutover",
     "link-generations", "reference-misses", "chunked-transfers", "hostile-peers", "link-limits",
     "altered-fields", "edge-sequences", "production-defaults", "late-mail", "no-store", "failed-writes",
@@ -85,6 +85,7 @@ const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
     "restart-rejoin", "lossy-flush", "corrupt-row", "skew-at-the-edge", "frozen-snapshot",
     "upgrade-order", "filter-rotation", "slow-shared-flush", "idle-peers", "inherited-records", "short-leases",
     "guard-edges", "guard-defaults", "journal-crashes", "journal-damage", "journal-rollback", "store-reopens",
+    "journal-burst",
     "same-id-everywhere", "registry-full", "registry-flood", "expiry-second", "handler-rejects", "registry-limits",
     "registry-edges",
     "slow-handler", "retry-storm", "lost-receipts", "wait-table-full", "receipts-limits",

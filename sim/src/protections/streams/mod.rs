@@ -102,7 +102,7 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
         .chain([RESOURCES, READY])
         .collect(),
     deviations: invariants::deviations::DEVIATIONS.iter().map(|(_, deviation)| *deviation).collect(),
-    coverage: [coverage::COVERAGE_POINTS, coverage::combined::POINTS].concat(),
+    coverage: [coverage::COVERAGE_POINTS, coverage::combined::POINTS, coverage::limits::POINTS].concat(),
 });
 
 /// An action with its content parsed as an [`Act`].

@@ -88,6 +88,8 @@ pub struct Found {
     /// How often each coverage point was reached. Boxing this array keeps `Found` small, so that the `Found`s
     /// of all monitors, which every event touches, fit into few cache lines.
     reached: Box<[u64; COVERAGE_POINTS.len()]>,
+    /// The same for the points that the released [`CoveragePoint`] has no variant for, by id.
+    reached_by_id: BTreeMap<&'static str, u64>,
 }
 
 impl Found {
@@ -100,6 +102,7 @@ impl Found {
             deviations: BTreeMap::new(),
             cases: CaseCounts::default(),
             reached: Box::new([0; COVERAGE_POINTS.len()]),
+            reached_by_id: BTreeMap::new(),
         }
     }
 
@@ -163,9 +166,15 @@ impl Found {
         self.reached[point as usize] += u64::from(condition);
     }
 
+    /// Counts a coverage point that is not a [`CoveragePoint`].
+    pub(crate) fn reached_id(&mut self, id: &'static str) {
+        *self.reached_by_id.entry(id).or_default() += 1;
+    }
+
     /// How often each coverage point was reached; those never reached are absent.
     pub(super) fn coverage(&self) -> impl Iterator<Item = (&'static str, u64)> {
         let reached = COVERAGE_POINTS.iter().zip(*self.reached).filter(|(_, count)| *count > 0);
-        reached.map(|(point, count)| (point.id, count))
+        let by_id = self.reached_by_id.iter().map(|(id, count)| (*id, *count));
+        reached.map(|(point, count)| (point.id, count)).chain(by_id)
     }
 }

@@ -10,6 +10,7 @@ const QUARANTINED: &str = "guard/made-to-wait";
 const ACCEPTED_AFTER_UPGRADE: &str = "guard/served-after-change";
 // `guard/verdict` and `guard/journal` count these, so `count_coverage` does not.
 pub(super) const ROLLBACK_REFUSED: &str = "guard/rollback-refused";
+pub(super) const ROOM_GROWTH: &str = "limit/journal-room";
 pub(super) const DEFAULT_TABLE_FULL: &str = "guard/default-table-full";
 pub(super) const ROOM_BESIDE_DORMANT: &str = "guard/room-beside-dormant";
 
@@ -55,6 +56,12 @@ pub(in crate::protections::guard) const COVERAGE: &[Point] = &[
         says: "A release that knows only files refused a store in which the import of a journal had begun.",
         scenarios: &["journal-rollback"],
         per_thousand_seeds: 500,
+    },
+    Point {
+        id: ROOM_GROWTH,
+        says: "A batch was so large that its compaction left the most room for appends that it may.",
+        scenarios: &["journal-burst"],
+        per_thousand_seeds: 300,
     },
 ];
 

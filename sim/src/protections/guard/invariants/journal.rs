@@ -14,6 +14,7 @@ use crate::protections::guard::opening::{RollbackRefused, RolledBackBesideJourna
 use crate::recovery::stored_state_subject;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::world::DATA_DIRECTORY;
+use bytes::Bytes;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::observe::{CommitEvent, RecordName};
 use groundhog_engine::store::name::{JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER, record_name};
@@ -123,6 +124,10 @@ impl Acknowledged {
         if image.is_incomplete() != self.quarantine_end_ns.is_some() {
             return Err("stored the wrong state of the quarantine in its journal".to_owned());
         }
+        let path = DiskPath::new(DATA_DIRECTORY).join(JOURNAL);
+        if view.surviving_versions(node, FileId::Path(&path)).len() > 1 {
+            return Err("relied on its journal although a power failure could change it".to_owned());
+        }
         Ok(())
     }
 }
@@ -187,7 +192,13 @@ impl Journals {
                 map.has_served_quarantine = map.quarantine_end_ns.is_some_and(|end_ns| now_ns >= end_ns);
             }
             CommitEvent::BatchDurable { .. } => {
+                let earlier_epoch = map.epoch;
                 let result = map.check_disk(view, node, limits.journal_spare_bytes);
+                let has_most_room =
+                    |file: Bytes| journal_layout::has_most_room(&file, limits.journal_spare_bytes);
+                if map.epoch != earlier_epoch && view.visible_journal(node).is_some_and(has_most_room) {
+                    found.reached(super::coverage::ROOM_GROWTH);
+                }
                 Self::judge(node, result, &[JOURNAL], life, found);
             }
             _ => {}
@@ -209,8 +220,8 @@ impl Journals {
 
 impl Judge for Journals {
     const ID: &'static str = "guard/journal";
-    const STATES: &'static str = "After each commit and each restart, a journal holds exactly the acknowledged records, in the \
-        documented format. Its marker is durable once it is open, and no earlier release can open its directory as files.";
+    const STATES: &'static str = "After each commit and each restart, a journal durably holds exactly the acknowledged records, in \
+        the documented format. Its marker is durable once it is open, and no earlier release can open its directory as files.";
     const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };
     const COUNTS_CASES: bool = true;
 

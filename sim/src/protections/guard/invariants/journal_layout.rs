@@ -56,6 +56,15 @@ pub(super) fn check(file: &[u8], spare_bytes: u32, earlier_epoch: Option<u64>) -
     Ok(first.epoch)
 }
 
+/// Whether the room that the latest compaction left has grown as far as it may.
+pub(super) fn has_most_room(file: &[u8], spare_bytes: u32) -> bool {
+    let most = (spare_bytes as usize).div_ceil(BLOCK_BYTES) * MAX_ROOM_GROWTH;
+    let first_block = intact_blocks(file.get(..BLOCK_BYTES).unwrap_or_default());
+    first_block.first().is_some_and(|first| {
+        first.file_blocks == first.frame.end + most && most > first.frame.end * ROOM_PER_FIRST_FRAME
+    })
+}
+
 fn check_entries(block: &Block<'_>) -> Result<(), Defect> {
     let mut used_bytes = 0;
     for Entry { kind, name, key, value } in block.entries() {

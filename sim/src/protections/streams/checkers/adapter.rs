@@ -146,6 +146,9 @@ impl Checker for MonitorChecker {
                     saw: description.clone(),
                 });
             }
+            AuditResult::Reached { invariant, point } if invariant == self.findings.invariant => {
+                self.findings.reached_id(point);
+            }
             AuditResult::Compared { invariant, count } if invariant == self.findings.invariant => {
                 self.findings.cases.checked += count;
             }

@@ -74,13 +74,15 @@ pub enum AuditResult {
     Mismatch { invariant: &'static str, node: NodeId, description: String },
     /// The number of comparisons in the whole run.
     Compared { invariant: &'static str, count: u64 },
+    /// A reference model has reached a coverage point.
+    Reached { invariant: &'static str, point: &'static str },
 }
 
 /// The comparisons of one run.
 #[derive(Debug)]
 pub struct Audit {
     tallies: [Tally; INVARIANTS.len()],
-    /// The mismatches that the checkers have not taken yet.
+    /// The mismatches and coverage points that the checkers have not taken yet.
     unreported: Mutex<Vec<AuditResult>>,
     /// Lets the checkers poll for mismatches at every event without taking the lock.
     has_unreported: AtomicBool,
@@ -107,7 +109,7 @@ impl Audit {
         self.has_unreported.load(Relaxed)
     }
 
-    /// Takes the mismatches found since the previous call.
+    /// Takes the mismatches and coverage points found since the previous call.
     pub fn take_mismatches(&self) -> Vec<AuditResult> {
         self.has_unreported.store(false, Relaxed);
         std::mem::take(&mut self.unreported.lock().expect("the lock is not poisoned"))
@@ -187,8 +189,16 @@ impl Auditor {
         }
         let node = self.node;
         let description = format!("at {node}, {difference}");
-        let mismatch = AuditResult::Mismatch { invariant: tally.invariant, node, description };
-        self.audit.unreported.lock().expect("the lock is not poisoned").push(mismatch);
+        self.queue(AuditResult::Mismatch { invariant: tally.invariant, node, description });
+    }
+
+    /// Counts a coverage point.
+    pub fn reached(&self, point: &'static str) {
+        self.queue(AuditResult::Reached { invariant: self.tally().invariant, point });
+    }
+
+    fn queue(&self, result: AuditResult) {
+        self.audit.unreported.lock().expect("the lock is not poisoned").push(result);
         self.audit.has_unreported.store(true, Relaxed);
     }
 
@@ -203,9 +213,10 @@ pub fn violated_by(component: Component, history: impl FnOnce(Auditor)) -> Vec<&
     let audit = Audit::new(&InvariantSelection::All);
     history(audit.auditor(component, NodeId(0)));
     let invariant_of = |result: AuditResult| match result {
-        AuditResult::Mismatch { invariant, .. } | AuditResult::Compared { invariant, .. } => invariant,
+        AuditResult::Mismatch { invariant, .. } => Some(invariant),
+        AuditResult::Compared { .. } | AuditResult::Reached { .. } => None,
     };
-    audit.take_mismatches().into_iter().map(invariant_of).collect()
+    audit.take_mismatches().into_iter().filter_map(invariant_of).collect()
 }
 
 #[cfg(test)]

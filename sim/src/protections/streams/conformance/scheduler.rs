@@ -5,6 +5,7 @@
 //! lane has priority for up to [`CONTROL_BURST`] frames in a row, and the other lanes take turns.
 
 use super::Auditor;
+use crate::protections::streams::coverage::limits;
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::lanes::{LanesConfig, Outbound, Outgoing, TransferId};
 use smallvec::SmallVec;
@@ -134,6 +135,9 @@ impl<T> CheckedOutbound<T> {
         if class == Class::Control {
             self.control_streak = self.control_streak.saturating_add(1);
         } else {
+            if self.lanes[Class::Control.index()].may_send(self.window) {
+                self.auditor.reached(limits::CONTROL_BURST);
+            }
             self.control_streak = 0;
             self.last_served = class;
         }

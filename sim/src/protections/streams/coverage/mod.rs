@@ -7,6 +7,7 @@
 //! `Point` here is a point's description and target. In the submodules it is an alias of `CoveragePoint`.
 
 pub(super) mod combined;
+pub(super) mod limits;
 mod restarts;
 mod single_events;
 mod slots;

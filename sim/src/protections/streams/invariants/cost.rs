@@ -11,6 +11,7 @@ use super::budget_refusals::BudgetRefusals;
 use super::open_cost::OpenCost;
 use super::prelude::*;
 use crate::plan::DiskOperation;
+use crate::protections::streams::coverage::limits;
 use crate::protections::streams::model::specified::{BATCH_LIMIT, CONCURRENT_FILES, MAX_RECORD_BYTES};
 use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::Step;
@@ -121,6 +122,7 @@ impl NodeCost {
         };
         if is_overloaded {
             findings.checked();
+            findings.reached_id(limits::CALLS_OF_BATCH);
             if !met_full_batch {
                 return Err(format!(
                     "refused a call as overloaded before its batch had {BATCH_LIMIT} entries"
@@ -238,6 +240,9 @@ impl NodeCost {
                 self.is_ready = true;
                 self.existing
                     .extend(now.store(node).into_iter().flat_map(|store| store.open.restored.keys()));
+                if self.existing.len() as u64 > concurrent_files(&now.plan) {
+                    findings.reached_id(limits::FILES_OF_OPEN);
+                }
             }
             Event::World(World::Intended { message, .. }) => _ = self.reserving_since.insert(message, now.at),
             Event::World(World::DiskAnswered { number, operation, error, .. }) => {
@@ -257,6 +262,10 @@ impl NodeCost {
             Event::Engine { event: Report::Commit(event), .. } => match event {
                 CommitEvent::BatchClosed { records, transitions, .. } => {
                     findings.checked();
+                    let written = records.iter().filter(|(_, bytes)| bytes.is_some()).count();
+                    if written as u64 > concurrent_files(&now.plan) {
+                        findings.reached_id(limits::FILES_OF_BATCH);
+                    }
                     self.budget_refusals.batch_closed(records);
                     self.check_closed_batch(node, records, transitions, now)?;
                 }

@@ -96,6 +96,9 @@ impl Tables {
             _ => {}
         }
         let Some(model) = &mut state.model else { return };
+        if let Report::Own(EngineEvent::Transition { table: Table::Receiver, record, .. }) = report {
+            model.count_leftover_streams(*record, now, findings);
+        }
         let Err(mistake) = model.check(report, now) else { return };
         state.model = None;
         let description = match report {

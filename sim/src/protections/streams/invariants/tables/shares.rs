@@ -41,6 +41,11 @@ pub fn exceeded(
     for stream in contents.spent_streams(wall) {
         *charged.to_mut().entry(stream.introducer).or_default() -= 1;
     }
+    exceeded_by(&charged, introducer, limits)
+}
+
+/// The limit that one more stream of `introducer` would exceed if all of the `charged` streams count.
+pub fn exceeded_by(charged: &Charged, introducer: Introducer, limits: &SlotLimits) -> Option<CapacityLimit> {
     let streams_with_new = charged.get(&introducer).unwrap_or(&0) + 1;
     let SlotLimits { inbox, self_share, pool, .. } = *limits;
     // The inbox and the node's own signalling have fixed shares, and never use the pool.
@@ -60,11 +65,11 @@ pub fn exceeded(
     if pool == 0 {
         return Some(CapacityLimit::Floor { floor });
     }
-    if streams_in_pool(&charged, limits) >= pool {
+    if streams_in_pool(charged, limits) >= pool {
         return Some(CapacityLimit::Pool { pool });
     }
     // The pool is divided among all introducers above their floors, including this one.
-    let other_pool_users = pool_users(&charged, limits).filter(|(other, _)| *other != introducer).count();
+    let other_pool_users = pool_users(charged, limits).filter(|(other, _)| *other != introducer).count();
     let over_floor = other_pool_users as u32 + 1;
     let claim = fair_share(limits, over_floor);
     (streams_with_new > floor + claim).then_some(CapacityLimit::Claim { claim, over_floor })

@@ -6,6 +6,7 @@
 
 use super::ruling::Ruling;
 use super::{Call, Model, UNREQUESTED};
+use crate::protections::streams::coverage::limits;
 use crate::protections::streams::invariants::available::{SPENT, UNAVAILABLE};
 use crate::protections::streams::invariants::counters::NOT_IN_CUSTODY;
 use crate::protections::streams::invariants::prelude::*;
@@ -69,6 +70,29 @@ impl Model {
         }
         self.transition += 1;
         Ok(())
+    }
+
+    /// Counts the coverage points that the current admission reaches by leaving spent streams in the table. Call this
+    /// before its decision is checked.
+    pub fn count_leftover_streams(&self, record: RecordName, now: &Now<'_>, found: &mut Found) {
+        let Some(Call { wall, introducer: Some(introducer), retirements: MAX_RETIREMENTS, .. }) = self.call
+        else {
+            return;
+        };
+        if self.contents.spent_streams(wall).next().is_none() {
+            return;
+        }
+        found.reached_id(limits::RETIREMENTS);
+        if self.contents.receivers.contains_key(&record)
+            || self.exceeded_limit(introducer, wall, now).is_some()
+        {
+            return;
+        }
+        match shares::exceeded_by(&self.contents.charged, introducer, &now.limits) {
+            Some(CapacityLimit::Pool { .. }) => found.reached_id(limits::SPENT_FILL_POOL),
+            Some(CapacityLimit::Claim { .. }) => found.reached_id(limits::SPENT_FILL_CLAIM),
+            _ => {}
+        }
     }
 
     /// An admission must retire every spent stream, up to its limit.
