@@ -1,4 +1,4 @@
-//! Compiles the library that gives external programs their simulated clocks, and servers their random bytes.
+//! Compiles the library that gives external programs their simulated clocks and their random bytes.
 //!
 //! The simulator preloads this C library into their processes. Only the `external` feature needs it.
 

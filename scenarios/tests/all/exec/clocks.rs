@@ -14,9 +14,9 @@ const TTL_SCENARIO: &str = "format = 1\nname = 'ttl'\nnodes = 2\nguarantee.horiz
 const RUN: &str = "exec --scenario ttl.toml --seed 0 --no-shrink";
 
 /// Runs a scenario with one packet and no replay, which even a program that accepts everything passes.
-const ONE_PACKET: &str = "exec --scenario one.toml --seed 0";
+pub(super) const ONE_PACKET: &str = "exec --scenario one.toml --seed 0";
 
-fn project() -> Project {
+pub(super) fn project() -> Project {
     let one_packet_scenario = "format = 1\nname = 'one'\nnodes = 2\nexec.recent_replays = 0\ncrashes.power_per_mille = 0\n\
         load = { bursts = 0, after_quiesce_bursts = 1, messages = 1, replays = 0 }\n";
     Project::new()

@@ -137,3 +137,15 @@ fn the_examples_fail_only_in_their_faulty_modes() {
         "1 NX` -> `OK` is lost; status-500",
     );
 }
+
+#[test]
+#[ignore = "needs strace, redis-server, Debian's gunicorn, python3-flask and python3-redis"]
+fn the_flask_example_repeats_although_gunicorn_sleeps_for_random_times() {
+    let project = project(include_str!("../../../own/exec/webhook.toml"))
+        .with_file("flask_webhook.py", include_str!("../../../own/exec/flask_webhook.py"));
+    let server = "redis-server --port {port} --appendonly yes --appendfsync always";
+    let flask =
+        "env REDIS_URL=redis://127.0.0.1:{port} /usr/bin/gunicorn -b 127.0.0.1:{listen} flask_webhook:app";
+    let line = format!("exec --seed 0 --check --http webhook.toml --server '{server}' -- {flask}");
+    project.assert_run(&line, exit::SUCCESS, "a second process produced identical results");
+}

@@ -58,8 +58,8 @@ def misbehave() -> None:
     elif mode == "symlink":
         os.symlink("journal", "backup")
     elif mode == "random":
-        # The size of this write differs between runs.
-        Path("noise").write_bytes(bytes(1 + os.urandom(1)[0]))
+        # The size of this write differs between runs, because the kernel's UUIDs are not seeded.
+        Path("noise").write_bytes(bytes(1 + int(Path("/proc/sys/kernel/random/uuid").read_text()[:2], 16)))
     elif mode == "mmap":
         with mmap.mmap(journal, 1) as mapping:
             mapping[0] = 1

@@ -18,6 +18,7 @@ mod own_server;
 mod real_servers;
 mod remedies;
 mod shared_server;
+mod starts;
 mod system_calls;
 mod test_suites;
 

@@ -1,4 +1,4 @@
-//! The example replicas for Redis and PostgreSQL get the verdicts that `docs/servers.md` lists, with the real
+//! The example replicas for Redis, PostgreSQL and MariaDB get the verdicts that `docs/servers.md` lists, with the real
 //! servers under `groundhog exec --server`.
 
 use super::Project;
@@ -182,4 +182,29 @@ fn postgres_gets_its_documented_verdicts_and_leaves_no_shared_memory() {
     postgres.assert_run("-c synchronous_commit=off", "seen", exit::FAILED, "program/acted-once");
     postgres.assert_run("", "seen_unlogged", exit::FAILED, "program/acted-once");
     assert_eq!(orphaned_segments(), before);
+}
+
+#[test]
+#[ignore = "exhaustive: takes half a minute; needs strace, Debian's mariadb-server and python3-pymysql"]
+fn exhaustive_mariadb_gets_its_documented_verdicts() {
+    let project = Project::new()
+        .with_file("mariadb_replica.py", include_str!("../../../own/exec/mariadb_replica.py"))
+        .with_file("mariadb_image.sh", include_str!("../../../own/exec/mariadb_image.sh"));
+    let mut create = Command::new("sh");
+    create
+        .args(["mariadb_image.sh", "data"])
+        .env("PATH", "/usr/sbin:/usr/bin:/bin")
+        .current_dir(project.path(""));
+    assert!(create.status().unwrap().success());
+    for (flush_at_commit, code, expected) in
+        [(1, exit::SUCCESS, "PASSED"), (2, exit::FAILED, "program/acted-once")]
+    {
+        let server = format!(
+            r#"sh -c "exec /usr/sbin/mariadbd --defaults-file=my.cnf --datadir=$PWD --port={{port}} --innodb-flush-log-at-trx-commit={flush_at_commit}""#
+        );
+        let line = format!(
+            "exec --seed 1 --no-shrink --image data --server '{server}' -- {PYTHON} mariadb_replica.py {{port}}"
+        );
+        project.assert_run(&line, code, expected);
+    }
 }

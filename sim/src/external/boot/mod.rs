@@ -57,7 +57,7 @@ pub struct Boot {
     pub mirror: Mirror,
     pub config: Config,
     role: Role,
-    is_ready: bool,
+    pub is_ready: bool,
     /// Whether this boot follows a crash, or the gate has refused or broken one of its connections. Either
     /// can explain why the process exits before it is ready.
     pub has_met_fault: bool,
@@ -89,8 +89,7 @@ impl Boot {
         }
         let contents = self.mirror.start();
         let now = self.now();
-        // Only a server needs its random bytes seeded. A program gets a seed in its `open` request.
-        let random_seed = (self.role == Role::Server).then(|| self.peer.random(SEED_PURPOSE));
+        let random_seed = self.peer.random(SEED_PURPOSE);
         let started = self
             .with_session(|session| session.start(program, self.role, ports, now, random_seed, &contents));
         started.map_err(|error| format!("cannot start the program: {error}"))
@@ -100,6 +99,7 @@ impl Boot {
     /// that, for the `not tested` line of the summary.
     pub fn become_ready(&mut self) -> Result<(), String> {
         self.is_ready = true;
+        self.with_process(Process::finish_starting)?;
         if ExternalProgram::installed().is_some_and(|program| !program.has_simulated_clock()) {
             self.peer.observe(&TopicReport::Unavailable(Topic::RealClock));
         } else if self.with_process(|process| process.ignores_clock())? {

@@ -66,7 +66,7 @@ impl Session {
         role: Role,
         ports: Ports,
         now: ClockReading,
-        random_seed: Option<u64>,
+        random_seed: u64,
         contents: &Directory,
     ) -> io::Result<()> {
         let home = match self.home.take() {

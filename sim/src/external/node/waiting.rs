@@ -115,7 +115,11 @@ impl ProgramNode {
             let shortest_jump = pace::shortest_jump(self.elapsed() - self.answered_at);
             return Ok(until_timer.map_or(Wait::Forever, |time| Wait::Simulated(time.max(shortest_jump))));
         };
-        let jump = until_timer.map(|time| time.max(pace::shortest_jump(waited)));
+        // A replica that waits for its server as it starts may poll throughout an outage.
+        let starts_alone = !self.boot.is_ready && self.expectation() == Expectation::Nothing;
+        let shortest_jump =
+            if starts_alone { pace::shortest_starting_jump(waited) } else { pace::shortest_jump(waited) };
+        let jump = until_timer.map(|time| time.max(shortest_jump));
         // Once time has stopped jumping, the steps must use up the real timeout quickly.
         let jump = jump.filter(|_| waited <= pace::LONGEST_JUMPING_WAIT);
         let step = pace::step(waited).min(jump.unwrap_or(Duration::MAX));

@@ -8,7 +8,7 @@ use crate::external::files::directory::Directory;
 use crate::external::files::trace::{self, AllowedPaths, Recorder};
 use crate::external::preload::clock::{ClockReading, SharedClock};
 use crate::external::preload::library::{self, descriptor_path};
-use crate::external::preload::random::SharedGenerator;
+use crate::external::preload::random::SeedFile;
 use crate::external::system::port::Ports;
 use crate::external::system::workspace::{self, NodeDirectory};
 use std::ffi::{OsStr, OsString};
@@ -28,8 +28,8 @@ pub struct Launch<'a> {
     pub ports: &'a Ports,
     /// The node's clocks at the start.
     pub now: ClockReading,
-    /// The seed of a server's random bytes. With `None`, the process gets real random bytes from the kernel.
-    pub random_seed: Option<u64>,
+    /// The seed of the random bytes of its processes.
+    pub random_seed: u64,
 }
 
 /// A command that lacks only its standard streams, and the means to observe it and to set its clocks.
@@ -55,10 +55,10 @@ impl Launch<'_> {
         self.create_directories(contents)?;
         let disk = home.join(DISK);
         let clock = program.has_simulated_clock().then(|| SharedClock::new(home, now)).transpose()?;
-        let generator =
-            random_seed.map(|seed| SharedGenerator::new(home, seed, program.user(role))).transpose()?;
+        // The library that simulates the clocks also seeds the random bytes.
+        let seed_file = clock.is_some().then(|| SeedFile::new(home, random_seed)).transpose()?;
         let mut environment: Vec<_> = clock.iter().map(SharedClock::variable).collect();
-        environment.extend(generator.as_ref().map(SharedGenerator::variable));
+        environment.extend(seed_file.as_ref().map(SeedFile::variable));
         if clock.is_some() {
             environment.extend(library::environment(program.user(role))?);
         }
@@ -70,7 +70,7 @@ impl Launch<'_> {
             let mut command = self.strace_command(environment, trace)?;
             command.arg(&words[0]);
             let clock_file = clock.as_ref().map(|clock| clock.path.clone());
-            let shared_files = clock_file.into_iter().chain(generator.map(|generator| generator.path));
+            let shared_files = clock_file.into_iter().chain(seed_file.map(|file| file.path));
             (command, Some(self.recorder(contents, stdout, shared_files)?))
         } else {
             let mut command = Command::new(&words[0]);

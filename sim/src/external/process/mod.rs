@@ -89,6 +89,8 @@ pub struct Process {
     /// Whether its turns end as soon as it owes no answer, without waiting until it is asleep. That is so only
     /// if it reads the real clocks.
     skips_sleep_checks: bool,
+    /// Whether it has yet to give its first answer, or to listen.
+    is_starting: bool,
 }
 
 impl Process {
@@ -127,6 +129,7 @@ impl Process {
         }
         Ok(Self {
             unanswered: 0,
+            is_starting: true,
             needs_sleep,
             skips_sleep_checks: clock.is_none() && !needs_sleep,
             threads: Threads::new(group.leader.id(), is_traced),
@@ -162,6 +165,12 @@ impl Process {
     pub fn ignores_clock(&mut self) -> Result<bool, String> {
         let Some(clock) = &mut self.clock else { return Ok(false) };
         clock.is_ignored_by(self.threads.processes()).map_err(clock_error)
+    }
+
+    /// Notes that it is ready. A file that it has created outside its directory must be gone by now.
+    pub fn finish_starting(&mut self) -> Result<(), String> {
+        self.is_starting = false;
+        self.output.check_outside_files_removed()
     }
 
     /// Stops waiting until it is asleep after an answer, if only its deadlines required that.
@@ -224,7 +233,7 @@ impl Process {
             }
             let step = match self.time_until_timer()? {
                 Some(until_timer) if waited < pace::LONGEST_JUMPING_WAIT && !self.needs_real_time()? => {
-                    until_timer.max(pace::shortest_jump(waited))
+                    until_timer.max(pace::shortest_starting_jump(waited))
                 }
                 _ => {
                     self.pause(pace::step(waited));
@@ -269,6 +278,9 @@ impl Process {
             // Report a full real disk instead of blaming the program for the exit. The trace may show no
             // error, because a full disk can also end a program with SIGBUS.
             workspace::check_free_space()?;
+        }
+        if !self.is_starting || !matches!(end, TurnEnd::Asleep) {
+            self.output.check_outside_files_removed()?;
         }
         // What a program does after its answer reaches the disk in its next turn, so a crash can lose it.
         let defers_rest = !lines.is_empty() && !self.output.is_log() && matches!(end, TurnEnd::Asleep);

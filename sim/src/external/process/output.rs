@@ -92,6 +92,11 @@ impl ProcessOutput {
         Ok(batch)
     }
 
+    /// Fails if a file that the program has created outside its directory still exists.
+    pub fn check_outside_files_removed(&self) -> Result<(), String> {
+        self.recorder.as_ref().map_or(Ok(()), Recorder::check_outside_files_removed)
+    }
+
     /// The ports of servers that the program has tried to connect to since the previous call.
     pub fn take_connection_attempts(&mut self) -> SortedSet<u16> {
         let attempts = self.recorder.as_mut().map(|recorder| &mut recorder.sockets.connection_attempts);

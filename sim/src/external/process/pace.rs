@@ -18,6 +18,12 @@ pub fn shortest_jump(waited: Duration) -> Duration {
     (waited / 32).clamp(SHORTEST_STEP, limit)
 }
 
+/// The shortest jump for a program that has been starting for `waited`. It grows slowly, because each of a
+/// series of short sleeps would otherwise end later than the last, and the start would seem to hang.
+pub fn shortest_starting_jump(waited: Duration) -> Duration {
+    SHORTEST_STEP.max(waited / 1_024)
+}
+
 /// The shortest jump for a server that has had no call for `waited`. It can be coarse, because the timers
 /// that are due run before the next call.
 pub fn shortest_idle_jump(waited: Duration) -> Duration {
@@ -37,6 +43,12 @@ mod tests {
     fn turns(length: Duration, jump: fn(Duration) -> Duration) -> usize {
         let times = std::iter::successors(Some(Duration::ZERO), |waited| Some(*waited + jump(*waited)));
         times.take_while(|waited| *waited < length).count()
+    }
+
+    #[test]
+    fn a_start_can_take_thousands_of_short_sleeps_and_the_first_thousand_are_exact() {
+        assert_eq!(turns(Duration::from_secs(1), shortest_starting_jump), 1_000);
+        assert!((5_000..10_000).contains(&turns(LONGEST_JUMPING_WAIT, shortest_starting_jump)));
     }
 
     #[test]

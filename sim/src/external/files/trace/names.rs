@@ -57,13 +57,16 @@ impl Recorder {
         if was_socket {
             return Ok(());
         }
-        self.record_change(&path, operation)
+        match self.path_on_disk(&path) {
+            Some(path) => self.push(operation(path)),
+            None => self.check_removal(&path),
+        }
     }
 
     pub(super) fn rename(&mut self, task: &Task, call: &Call<'_>) -> Result<(), String> {
         let (source, destination) = &both_paths(task, call)?;
         match (self.path_on_disk(source), self.path_on_disk(destination)) {
-            (None, None) => self.check_change(source).and(self.check_creation(destination)),
+            (None, None) => self.check_removal(source).and(self.check_creation(destination)),
             (None, Some(_)) => self.reject_unless_allowed("a rename into its working directory", destination),
             (Some(_), None) => self.reject_unless_allowed("a rename out of its working directory", source),
             (Some(from), Some(to)) => self.rename_on_disk(call, from, to),

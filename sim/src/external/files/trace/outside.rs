@@ -3,6 +3,9 @@
 //! Each check returns an error, which ends the run as INCOMPLETE, unless the path is allowed or is shared
 //! memory that the node owns. A node comes to own shared memory by creating it, unless it existed before
 //! Groundhog started or another node owns it.
+//!
+//! A program may also create a file anywhere, if it removes the file before it is ready or, later on, in the
+//! same turn. PHP does that with a lock file, whose random name `--allow` could not give.
 
 use super::Recorder;
 use super::parse::Call;
@@ -51,33 +54,54 @@ impl AllowedPaths {
     }
 }
 
+fn writes_outside(path: &Path) -> String {
+    format!(
+        "the program writes to {}, outside its working directory, where crashes cannot be simulated; \
+         if that path holds no state, pass it to --allow, and to start on a copy of existing state, use --image",
+        file_name::encode(path)
+    )
+}
+
 impl Recorder {
+    fn has_created(&self, path: &Path) -> bool {
+        self.outside_files.iter().any(|created| created == path)
+    }
+
     /// Checks a change to a path that is not on the node's disk.
     pub(super) fn check_change(&self, path: &Path) -> Result<(), String> {
         // Pipes and other anonymous files have no absolute path.
-        if path.is_relative() || self.allowed.contains(path) {
+        if path.is_relative() || self.allowed.contains(path) || self.has_created(path) {
             return Ok(());
         }
-        let name = file_name::encode(path);
         match SharedObject::containing(path) {
             Some(object) if self.shared_memory.owns(&object) => Ok(()),
-            Some(_) => Err(format!("the program writes to {name}, {NOT_ITS_OWN}")),
-            None => Err(format!(
-                "the program writes to {name}, outside its working directory, where crashes cannot be simulated; \
-                 if that path holds no state, pass it to --allow, and to start on a copy of existing state, use --image"
-            )),
+            Some(_) => Err(format!("the program writes to {}, {NOT_ITS_OWN}", file_name::encode(path))),
+            None => Err(writes_outside(path)),
         }
     }
 
     /// Like [`check_change`](Self::check_change), for a call that may have created the path.
     pub(super) fn check_creation(&mut self, path: &Path) -> Result<(), String> {
-        if !self.allowed.contains(path)
-            && let Some(object) = SharedObject::containing(path)
-        {
-            // If the object cannot become this node's, the check below fails.
-            self.shared_memory.claim(object);
+        if path.is_absolute() && !self.allowed.contains(path) && !self.has_created(path) {
+            match SharedObject::containing(path) {
+                // If the object cannot become this node's, the check below fails.
+                Some(object) => self.shared_memory.claim(object),
+                None => self.outside_files.push(path.to_owned()),
+            }
         }
         self.check_change(path)
+    }
+
+    /// Like [`check_change`](Self::check_change), for a call that has removed or renamed the path.
+    pub(super) fn check_removal(&mut self, path: &Path) -> Result<(), String> {
+        self.check_change(path)?;
+        self.outside_files.retain(|created| created != path);
+        Ok(())
+    }
+
+    /// Fails if a file that the program has created outside its directory still exists.
+    pub fn check_outside_files_removed(&self) -> Result<(), String> {
+        self.outside_files.first().map_or(Ok(()), |path| Err(writes_outside(path)))
     }
 
     /// Checks a call such as `shmget` that returned `id`. The object must be private or belong to this node.

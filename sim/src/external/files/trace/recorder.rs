@@ -76,6 +76,8 @@ pub struct Recorder {
     pub(super) stdout: PathBuf,
     /// The paths outside the node's disk that the program may change.
     pub(super) allowed: AllowedPaths,
+    /// The other paths outside it that the program has created, and must remove again, oldest first.
+    pub(super) outside_files: Vec<PathBuf>,
     /// The contents of the node's disk, according to the trace so far.
     pub(super) directory: Directory,
     /// The files that the program can change through memory, without a system call.
@@ -109,6 +111,7 @@ impl Recorder {
             root,
             stdout,
             allowed,
+            outside_files: Vec::new(),
             directory,
             mappings: Mappings::default(),
             sockets: Sockets::new(ports),

@@ -123,8 +123,8 @@ impl Recorder {
         if let Address::Path(path) = &address {
             match self.path_on_disk(path) {
                 Some(file) => _ = self.sockets.files.insert(file),
-                // A socket file elsewhere is refused unless its path is allowed, because parallel runs would
-                // compete for the same file.
+                // A socket file elsewhere is refused like any other, because parallel runs would compete for
+                // it.
                 None => self.check_creation(path)?,
             }
         }

@@ -1,32 +1,36 @@
-//! Seeds the random bytes of a shared server, through the library in `preload.c`.
-//!
-//! A program derives its random numbers from the seed in its `open` request. A server such as Redis is not
-//! the user's code and cannot do that.
+//! Seeds the random bytes of a boot's processes, through the library in `preload.c`.
 
-use crate::external::system::user::User;
-use crate::external::system::workspace::{NodeDirectory, create_private_directory};
+use crate::external::system::workspace::{NodeDirectory, create_private_directory, let_programs_enter};
 use std::ffi::OsString;
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
-use std::{fs, io};
 
-/// The file with the state of the generator that the processes of one boot share.
-pub struct SharedGenerator {
+/// The size of `struct seeds` in `preload.c`: the boot's seed, followed by counters that start at zero.
+const FILE_BYTES: usize = 4_096;
+
+/// The file from which the processes of one boot derive their seeds.
+pub struct SeedFile {
     pub path: PathBuf,
 }
 
-impl SharedGenerator {
-    /// `user` runs the server, and must be able to write the file.
-    pub fn new(home: &NodeDirectory, seed: u64, user: Option<&User>) -> io::Result<Self> {
-        let path = home.join("random").join("state");
+impl SeedFile {
+    pub fn new(home: &NodeDirectory, seed: u64) -> io::Result<Self> {
         home.replace("random", |directory| {
             create_private_directory(directory)?;
-            fs::write(&path, seed.to_ne_bytes())?;
-            user.map_or(Ok(()), |user| user.chown_recursively(directory))
+            let_programs_enter(directory)
         })?;
+        let mut content = seed.to_ne_bytes().to_vec();
+        content.resize(FILE_BYTES, 0);
+        let path = home.join("random").join("seeds");
+        fs::write(&path, content)?;
+        // A program that root starts may become any user.
+        fs::set_permissions(&path, Permissions::from_mode(0o666))?;
         Ok(Self { path })
     }
 
-    /// The environment variable that makes a process use this generator.
+    /// The environment variable that makes a process use this file.
     pub fn variable(&self) -> (&'static str, OsString) {
         ("GROUNDHOG_RANDOM", self.path.clone().into())
     }
