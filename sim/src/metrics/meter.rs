@@ -12,8 +12,11 @@ use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
 use crate::outcome::Outcome;
 use crate::plan::Plan;
-use crate::units::SimTime;
+use crate::units::{NodeId, SimTime};
 use std::ops::Range;
+
+/// Only a disk with a capacity has this gauge.
+const DISK_SPACE: Gauge = Gauge::new("disk-space", "disk space", "bytes");
 
 /// Feeds the events of a run to an instrument.
 pub(crate) struct Meter {
@@ -33,6 +36,9 @@ impl Meter {
             settings: ByName::default(),
             memory_per_record: None,
         };
+        if plan.profile.disk_capacity_bytes > 0 {
+            metrics.declare(DISK_SPACE, plan.profile.disk_capacity_bytes);
+        }
         instrument.begin(&mut metrics);
         Self { instrument, metrics }
     }
@@ -55,6 +61,11 @@ impl Meter {
     pub fn sample(&mut self, now: SimTime, gauge: Gauge, value: u64) {
         self.metrics.now = now;
         self.metrics.sample(gauge, value);
+    }
+
+    /// Records the space that a node's files occupy.
+    pub fn set_disk_space(&mut self, node: NodeId, bytes: u64) {
+        self.metrics.set(DISK_SPACE, node, bytes);
     }
 
     /// Adds the metrics to an outcome. `footprint` measures the stores, given the bytes of memory per record.

@@ -1,5 +1,5 @@
-//! The optional part of the disk model: queues, merged flushes, latencies, garbage in appends and page
-//! eviction.
+//! The optional part of the disk model: queues, merged flushes, latencies, the allocation unit, garbage in
+//! appends and page eviction.
 //!
 //! A zero disables a setting. With all of them zero, timing depends on [`DiskLatency`] alone and the plan
 //! omits the model.
@@ -7,7 +7,7 @@
 use super::check::{MAX_WAIT_NS, ensure, ensure_in_range};
 use super::{DiskLatency, Plan, PlanError, is_default};
 use serde::{Deserialize, Serialize};
-use std::num::NonZeroUsize;
+use std::num::{NonZeroU32, NonZeroUsize};
 
 /// Quantiles are integers from 0 to this value, so the median is 500,000.
 pub(crate) const QUANTILES: u64 = 1_000_000;
@@ -50,6 +50,9 @@ pub(crate) struct DiskModel {
     /// The share of injected errors that are followed by another one, per 1,000.
     #[serde(skip_serializing_if = "is_default")]
     pub second_error_per_mille: u32,
+    /// The unit in which space is allocated to a file, if not one sector.
+    #[serde(skip_serializing_if = "is_default")]
+    pub block_bytes: Option<NonZeroU32>,
 }
 
 /// When the pages of a failed flush leave the page cache.

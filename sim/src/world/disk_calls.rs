@@ -23,6 +23,7 @@ use crate::ledger::narrator::Annotation;
 use crate::plan::{DiskFault, DiskOperation, Phase};
 use crate::random::{Identity, RandomSource};
 use crate::units::{FaultId, Life, NodeId};
+use groundhog_engine::host::disk::DiskErrorKind;
 
 /// A disk operation in flight.
 #[derive(Debug)]
@@ -187,6 +188,15 @@ impl World {
             return;
         }
         self.record(&Event::DiskAnswered { node, life, number, operation, bytes, error, injected });
+        let capacity_bytes = self.plan.profile.disk_capacity_bytes;
+        if capacity_bytes > 0
+            && let Some(meter) = &mut self.meter
+        {
+            // A disk is full once it refuses a write, even if part of a block is left.
+            let is_full = error == Some(DiskErrorKind::NoSpace) && !injected;
+            let bytes = if is_full { capacity_bytes } else { self.disks[node.index()].occupied_bytes() };
+            meter.set_disk_space(node, bytes);
+        }
         if injected
             && error.is_some()
             && let Some(fault) = struck_by

@@ -18,7 +18,11 @@ use crate::support::print::text;
 use crate::support::scenario_file::Setting;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::native::NativeMachine;
+use groundhog_sim::world::disk::SECTOR_BYTES;
 use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Write;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -88,11 +92,23 @@ pub fn calibrate(directory: &Path, rounds: u32, stop: &Arc<AtomicBool>) -> Resul
     });
     let samples = runtime.block_on(measuring)??;
     let mut profile = fit::disk_profile(&samples)?;
+    profile.set("block_bytes", allocation_unit_bytes(directory)?);
     cpu::measure(&mut profile);
     // Building a machine checks that every value is within the range of its key.
     SimulatedMachine::new(&profile.settings())
         .map_err(|error| format!("this machine is too slow to simulate: {error}"))?;
     Ok(profile)
+}
+
+/// The space that the file system in `directory` allocates to a file of one sector.
+fn allocation_unit_bytes(directory: &Path) -> std::io::Result<u64> {
+    /// The unit in which `stat` counts a file's blocks.
+    const STAT_BLOCK_BYTES: u64 = 512;
+    let mut file = File::create_new(directory.join("allocation-unit"))?;
+    file.write_all(&[0x5a; SECTOR_BYTES])?;
+    file.sync_all()?;
+    // A file system may keep a small file in its inode, and report no block.
+    Ok(file.metadata()?.blocks().max(1) * STAT_BLOCK_BYTES)
 }
 
 /// The nearest-rank percentile of at least one sample.

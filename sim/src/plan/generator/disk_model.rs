@@ -5,7 +5,7 @@ use crate::plan::disk_model::{DiskModel, Eviction, Percentiles};
 use crate::plan::keys::{DISKS, MACHINES};
 use crate::plan::{Key, is_default};
 use groundhog_engine::store::CONCURRENT_FILES;
-use std::num::NonZeroUsize;
+use std::num::{NonZeroU32, NonZeroUsize};
 
 /// Samples the model; `None` if every key has its default.
 pub(super) fn sample(draft: &Draft) -> Option<DiskModel> {
@@ -41,6 +41,8 @@ pub(super) fn sample(draft: &Draft) -> Option<DiskModel> {
         concurrent_files: NonZeroUsize::new(sample_key(&keys.concurrent_files) as usize)
             .filter(|files| files.get() != CONCURRENT_FILES),
         second_error_per_mille: sample_key(&DISKS.second_errors_per_mille),
+        block_bytes: NonZeroU32::new(sample_key(&keys.block_bytes))
+            .filter(|bytes| i64::from(bytes.get()) != keys.block_bytes.default),
     };
     if is_default(&model) { None } else { Some(model) }
 }

@@ -35,6 +35,8 @@ declare! {
         disk_jitter_per_mille = 500, 0..=100_000;
         /// Space on each disk in bytes; 0 is unlimited.
         disk_capacity_bytes = 0, SIZE, exec: Never(NO_DISK_ERRORS);
+        /// The unit in which a disk allocates space to a file, in bytes.
+        block_bytes = 512, 512..=16_777_216;
         /// Share of seeds with case-insensitive file systems, per 1,000.
         disk_ignores_case_per_mille = 0, PER_MILLE, exec: Never(NO_CASE_FOLDING);
         /// Time to make a signature, in nanoseconds.
@@ -136,7 +138,7 @@ declare! {
         /// How long the traffic runs before it is measured, in milliseconds.
         warmup_ms = 0, TIME_MS;
         /// How long the traffic is measured after the warm-up, in milliseconds.
-        duration_ms = 10_000, 1..=604_800_000;
+        duration_ms = 10_000, 1..=2_592_000_000;
         /// Bytes of data in each message.
         bytes = 128, 1..=60_000;
     }

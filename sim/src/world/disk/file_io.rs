@@ -6,7 +6,7 @@
 
 use super::handles::Access;
 use super::operations::{OpFault, Outcome};
-use super::{Disk, INODE_BYTES, InodeId, Request, SECTOR_BYTES};
+use super::{Disk, INODE_BYTES, InodeId, Request};
 use crate::plan::disk_model::Eviction;
 use crate::plan::{DiskFault, DiskProfile};
 use bytes::Bytes;
@@ -79,10 +79,9 @@ impl Disk {
 
     /// How many bytes of a write the medium can take.
     fn room_for_write(&self, inode: InodeId, offset: u64, length: u64) -> u64 {
-        let sector_bytes = SECTOR_BYTES as u64;
-        let free_sectors = self.capacity_bytes.saturating_sub(self.used_bytes) / sector_bytes;
+        let free_blocks = self.capacity_bytes.saturating_sub(self.used_bytes) / self.block_bytes;
         let allocated_data_bytes = self.inodes[inode].allocated_bytes - INODE_BYTES;
-        let max_file_length = self.max_file_length.min(allocated_data_bytes + free_sectors * sector_bytes);
+        let max_file_length = self.max_file_length.min(allocated_data_bytes + free_blocks * self.block_bytes);
         length.min(max_file_length.saturating_sub(offset))
     }
 

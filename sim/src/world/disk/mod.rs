@@ -87,7 +87,7 @@ pub const FILE_BYTES_MAX: u64 = 64 << 20;
 /// The maximum number of unflushed name changes. At this limit, the older half is written back.
 pub const PENDING_NAMES_MAX: usize = 65_536;
 
-/// The space that a file occupies in addition to its sectors, in bytes.
+/// The space that a file occupies in addition to its blocks, in bytes.
 pub const INODE_BYTES: u64 = SECTOR_BYTES as u64;
 
 /// The configuration of a new disk.
@@ -136,6 +136,8 @@ struct Inode {
 pub struct Disk {
     profile: DiskProfile,
     capacity_bytes: u64,
+    /// The unit in which space is allocated to a file.
+    block_bytes: u64,
     /// [`FILE_BYTES_MAX`], unless the disk belongs to an external program.
     max_file_length: u64,
     /// See [`DiskConfig::tag`].
@@ -186,6 +188,7 @@ impl Disk {
         let mut disk = Self {
             profile: config.profile,
             capacity_bytes: config.capacity_bytes.unwrap_or(u64::MAX),
+            block_bytes: SECTOR_BYTES as u64,
             max_file_length: FILE_BYTES_MAX,
             tag: config.tag,
             latest_operation: 0,
@@ -267,10 +270,18 @@ impl Disk {
         }
     }
 
-    /// Enables the optional faults of a model. Call this before creating files.
+    /// Applies the optional settings of a model. Call this before creating files.
     pub(crate) fn set_model(&mut self, model: &DiskModel, seed: u64) {
         self.garbage = model.garbage_appends.then(|| RandomSource::new(seed));
         self.eviction = model.evict_failed_pages;
+        if let Some(bytes) = model.block_bytes {
+            self.block_bytes = bytes.get().into();
+        }
+    }
+
+    /// The space that files occupy, including removed ones that a power failure could bring back.
+    pub(crate) const fn occupied_bytes(&self) -> u64 {
+        self.used_bytes
     }
 
     #[cfg(feature = "external")]
@@ -321,7 +332,7 @@ impl Disk {
     fn update_used_bytes(&mut self, inode: InodeId) {
         let inode = &mut self.inodes[inode];
         let Some(content) = &inode.file else { return };
-        let allocated = INODE_BYTES + content.allocated_bytes() as u64;
+        let allocated = INODE_BYTES + (content.allocated_bytes() as u64).next_multiple_of(self.block_bytes);
         self.used_bytes = self.used_bytes - inode.allocated_bytes + allocated;
         inode.allocated_bytes = allocated;
     }
