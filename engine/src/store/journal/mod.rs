@@ -23,7 +23,7 @@ use super::name::{JOURNAL, JOURNAL_TEMPORARY, record_name};
 use super::{BatchError, Put, Record, Removal, StoreError, count_records_by_table};
 use crate::bugs::{Bug, Bugs};
 use crate::host::Host;
-use crate::host::disk::{DiskError, DiskPath, FileHandle, OpenOptions};
+use crate::host::disk::{DiskError, DiskErrorKind, DiskPath, FileHandle, OpenOptions};
 use crate::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step};
 use crate::self_assert;
 use crate::units::MonotonicNs;
@@ -54,6 +54,11 @@ fn apply(records: &mut Records, name: RecordName, entry: Entry) {
         Entry::Removal => records.remove(&name),
         entry => records.insert(name, entry),
     };
+}
+
+/// Whether a new file did not fit on the disk. Some file systems report that only when it is flushed.
+fn is_file_too_large(error: &DiskError) -> bool {
+    error.kind == DiskErrorKind::NoSpace && ["write", "flush"].contains(&error.operation)
 }
 
 /// What a journal must know about its owner's records.
@@ -131,8 +136,15 @@ impl Journal {
                 let roles = count_records_by_table(puts, removals);
                 let is_incomplete = self.is_incomplete();
                 let growth = (payloads.block_count() / MIN_FRAME_BLOCKS).min(MAX_SPARE_GROWTH);
-                let spare_blocks = self.spare_blocks() * growth;
-                self.compact(&records, is_incomplete, spare_blocks, Occasion::Batch(batch, roles)).await
+                let spare_blocks = self.spare_blocks();
+                let occasion = Occasion::Batch(batch, roles);
+                match self.compact(&records, is_incomplete, spare_blocks * growth, occasion).await {
+                    // The extra room only saves time, so a disk without it must not stop the journal.
+                    Err(error) if growth > 1 && is_file_too_large(&error) => {
+                        self.compact(&records, is_incomplete, spare_blocks, occasion).await
+                    }
+                    result => result,
+                }
             }
         };
         if let Err(error) = result {
@@ -239,9 +251,13 @@ impl Journal {
             written = self.host.flush_data(file).await;
         }
         self.host.close(file);
-        if written.is_err() {
+        if let Err(error) = &written {
             // This only frees the space. The next attempt overwrites a file that remains.
             let _ = self.host.remove(path).await;
+            if is_file_too_large(error) {
+                // A file system may reuse the blocks only once the removal is durable.
+                let _ = self.host.flush_directory(&self.root).await;
+            }
         }
         written
     }

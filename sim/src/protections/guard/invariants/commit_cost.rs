@@ -11,6 +11,7 @@ use crate::protections::guard::Config;
 use crate::protections::guard::calls::Call;
 use crate::sorted::SortedMap;
 use groundhog_engine::guard::events::GuardEvent;
+use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::CommitEvent;
 
 /// A node's clock runs at less than twice the true rate.
@@ -29,6 +30,19 @@ struct Allowance {
     must_compact: bool,
     /// Whether a compaction has created a file, and has not tried to rename or remove it yet.
     has_temporary: bool,
+    /// Whether a file of the current batch has not fitted on the disk.
+    has_lacked_space: bool,
+}
+
+impl Allowance {
+    /// Allows a compaction to free a file that did not fit, and to try a smaller one once.
+    fn allow_for_full_disk(&mut self) {
+        self.directories = 1;
+        if !std::mem::replace(&mut self.has_lacked_space, true) {
+            self.writes = 1;
+            self.files = 1;
+        }
+    }
 }
 
 /// The length of a block of a journal, and the fewest blocks of a frame.
@@ -131,7 +145,8 @@ impl Judge for CommitCost {
     const STATES: &'static str = "A message is judged as soon as its signature is verified, so concurrent messages share a \
         batch. A batch flushes each of its records once and the directory once. With a journal, it takes one write and one \
         flush, and one of the directory if it compacts, which it must after a failed batch, and otherwise does only for lack of \
-        room. A failed compaction removes its file. A running guard makes no other flush.";
+        room. A failed compaction removes its file. If that did not fit on the disk, it flushes the directory and may try \
+        once more. A running guard makes no other flush.";
     const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };
     const COUNTS_CASES: bool = true;
 
@@ -172,8 +187,14 @@ impl Judge for CommitCost {
                     let frame_blocks = MIN_FRAME_BLOCKS.max(records.len() as u64);
                     let blank_blocks =
                         allowance.blank_blocks.and_then(|blank| blank.checked_sub(frame_blocks));
-                    *allowance =
-                        Allowance { files: 1, directories: 0, writes: 1, blank_blocks, ..*allowance };
+                    *allowance = Allowance {
+                        files: 1,
+                        directories: 0,
+                        writes: 1,
+                        blank_blocks,
+                        has_lacked_space: false,
+                        ..*allowance
+                    };
                 } else {
                     // A record without a length is removed, which needs no flush of a file.
                     let written = records.iter().filter(|(_, length)| length.is_some());
@@ -186,8 +207,14 @@ impl Judge for CommitCost {
                     allowance.has_temporary = self.config.has_journal(node, life);
                 }
             }
-            Event::DiskAnswered { node, life, operation, .. } => {
-                self.check_operation(node, life, operation, found)
+            Event::DiskAnswered { node, life, operation, error, .. } => {
+                self.check_operation(node, life, operation, found);
+                if error == Some(DiskErrorKind::NoSpace)
+                    && let Some(allowance) = self.allowances.get_mut(&(node, life))
+                    && allowance.has_temporary
+                {
+                    allowance.allow_for_full_disk();
+                }
             }
             _ => {
                 if let Some((node, GuardEvent::Judged { .. })) = event.reported() {
