@@ -13,6 +13,7 @@ mod engine;
 mod error;
 #[doc(hidden)]
 pub mod events;
+mod memory;
 mod message;
 mod reservations;
 #[cfg(test)]
@@ -25,4 +26,6 @@ pub use config::{DEFAULT_MAX_ENTRIES, DEFAULT_MAX_LIFETIME_S, RegistryConfig, Wh
 pub use counters::Counters;
 pub use engine::Registry;
 pub use error::{NotReserved, Rejection};
+#[doc(hidden)]
+pub use memory::max_memory_bytes;
 pub use message::{Certificate, Message, MessageId};

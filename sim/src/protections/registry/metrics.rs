@@ -1,17 +1,21 @@
-//! Measures the peak number of ids in each node's registry from the engine's reports, and lists the
-//! configured limits beside their production defaults for the report.
+//! Measures the peak number of ids in each node's registry from the engine's reports, derives its memory, and
+//! lists the configured limits beside their production defaults for the report.
 
 use super::Config;
 use super::keys::REGISTRY;
+use crate::figures::{ByName, Figure, Shape};
 use crate::ledger::event::Event;
-use crate::metrics::{Gauge, Instrument, Metrics};
+use crate::metrics::{FOOTPRINT, Gauge, Instrument, Metrics, row_of_maxima};
 use groundhog_engine::registry::events::RegistryEvent;
-use groundhog_engine::registry::{DEFAULT_MAX_ENTRIES, DEFAULT_MAX_LIFETIME_S};
+use groundhog_engine::registry::{DEFAULT_MAX_ENTRIES, DEFAULT_MAX_LIFETIME_S, max_memory_bytes};
 
-const HELD_IDS: Gauge = Gauge::new("held-ids", "ids held", "ids");
+const HELD_IDS_ID: &str = "held-ids";
+const HELD_IDS: Gauge = Gauge::new(HELD_IDS_ID, "ids held", "ids");
 
 pub(super) struct RegistryInstrument {
     pub config: Config,
+    /// Each node signs with one key.
+    pub signers: u64,
 }
 
 impl Instrument for RegistryInstrument {
@@ -35,5 +39,17 @@ impl Instrument for RegistryInstrument {
             }
             _ => {}
         }
+    }
+
+    fn finish(&mut self, figures: &mut ByName<Figure>) {
+        let Some(Shape::Limit { used, .. }) = figures.get(HELD_IDS_ID).map(|figure| &figure.shape) else {
+            return;
+        };
+        let memory_bytes = max_memory_bytes(used.most, self.signers.min(used.limit));
+        let row = row_of_maxima(&["records", "memory"], &[used.most, memory_bytes]);
+        let note =
+            "At its peak. Memory is an upper bound in bytes, computed from the number of ids and signers.";
+        figures
+            .insert(FOOTPRINT, Figure { note, ..Figure::new("Footprint of the fullest registry", "", row) });
     }
 }

@@ -143,7 +143,8 @@ impl Program for Registry {
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
-        Some(Box::new(metrics::RegistryInstrument { config: plan.config.read_validated() }))
+        let signers = plan.nodes.len() as u64;
+        Some(Box::new(metrics::RegistryInstrument { config: plan.config.read_validated(), signers }))
     }
 
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
