@@ -30,6 +30,8 @@ pub(crate) struct Steady {
     pub start_us: u64,
     /// The measured time.
     pub window_us: Range<u64>,
+    /// The length of the measured time before it was lengthened for faults and bursts.
+    pub requested_us: u64,
     /// The period of evenly spaced traffic. A fault should be equally likely at every point of it.
     pub cycle_us: u64,
 }
@@ -181,7 +183,10 @@ impl Draft {
         // anywhere, so that they overlap only by chance.
         let is_only_series = Series::all(&self.scenario).len() == 1;
         let offset = if is_only_series { Offset::Early { cycle_us: steady.cycle_us } } else { Offset::Any };
-        timing.even_starts(count, offset, dice)
+        // A count keeps the spacing that was asked for, unless its occurrences would then overlap at one place.
+        let closest_us = timing.length_us.div_ceil(series.max_concurrent(steady.senders.len() as u64));
+        let max_spacing_us = (steady.requested_us / count).max(closest_us);
+        timing.even_starts(count, max_spacing_us, offset, dice)
     }
 
     /// Whether `node` is among the `per_mille` of nodes that have a permanent fault, such as a skewed clock.

@@ -16,9 +16,8 @@ pub(super) const MAX_FITTED_US: u64 = 30 * 86_400_000_000;
 const AFTERMATH_DIVISOR: u64 = 8;
 
 impl Series<'_> {
-    /// The time needed for all occurrences, if no two may overlap at the same node or link. A rate needs time
-    /// for only one.
-    fn needed_us(&self, sender_count: u64) -> u64 {
+    /// How many occurrences can be in progress, if no two may overlap at the same node or link.
+    pub(super) fn max_concurrent(&self, sender_count: u64) -> u64 {
         // If each occurrence affects only one sender, different senders can have one at the same time. A
         // burst comes from one sender unless it targets `AllSenders`. A fault moves from sender to sender
         // only if it targets `Senders`.
@@ -26,7 +25,12 @@ impl Series<'_> {
             Subject::Burst => self.target() != Target::AllSenders,
             _ => self.target() == Target::Senders,
         };
-        let max_concurrent = if senders_take_turns { sender_count } else { 1 };
+        if senders_take_turns { sender_count } else { 1 }
+    }
+
+    /// The time needed for all occurrences. A rate needs time for only one.
+    fn needed_us(&self, sender_count: u64) -> u64 {
+        let max_concurrent = self.max_concurrent(sender_count);
         if self.period_ms().is_some() || self.max_count() <= max_concurrent {
             return self.length_us();
         }
@@ -77,14 +81,10 @@ pub fn fitted_duration_us(scenario: &Scenario, duration_us: u64) -> u64 {
     needed_duration_us(scenario, duration_us).min(MAX_FITTED_US)
 }
 
-/// Whether a measured time that was lengthened for one series puts the occurrences of another further apart.
+/// Whether a longer measured time lowers the rate of some series, because it has a count per run. A single
+/// occurrence has no rate.
 pub(crate) fn fitting_spreads_counts(scenario: &Scenario) -> bool {
-    let min_senders = scenario.distribution(&TRAFFIC.senders).bounds().0.unsigned_abs();
-    let needed_us = |series: Series<'_>| series.needed_us(min_senders).max(series.interval_us().unwrap_or(0));
-    let longest_us = placed_series(scenario).map(needed_us).max().unwrap_or(0);
-    placed_series(scenario).any(|series| {
-        series.period_ms().is_none() && series.max_count() > 1 && needed_us(series) < longest_us
-    })
+    placed_series(scenario).any(|series| series.period_ms().is_none() && series.is_repeated())
 }
 
 /// The longest that one fault or burst lasts.

@@ -86,6 +86,24 @@ impl<'a> Series<'a> {
         if period_ms > 0 { Some(period_ms) } else { None }
     }
 
+    /// The key that makes its count a rate.
+    #[doc(hidden)]
+    pub const fn period_key(&self) -> &'static Key {
+        self.section_keys.period_ms
+    }
+
+    /// Whether it can occur more than once.
+    #[doc(hidden)]
+    pub fn is_repeated(&self) -> bool {
+        self.period_ms().is_some() || self.max_count() > 1
+    }
+
+    /// The highest number of occurrences per millisecond, or 0 if the count is per run.
+    #[doc(hidden)]
+    pub fn per_ms(&self) -> f64 {
+        self.period_ms().map_or(0.0, |period_ms| self.max_count() as f64 / period_ms as f64)
+    }
+
     /// Whether, under steady traffic, the occurrences fall in the measured time and are aimed at the measured
     /// nodes.
     pub fn is_placed(&self) -> bool {

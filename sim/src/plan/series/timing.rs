@@ -40,19 +40,22 @@ impl Timing {
     }
 
     /// `count` evenly spaced starts in the window, shifted by a random offset. A rate adds starts in the
-    /// warm-up.
-    pub fn even_starts(&self, count: u64, offset: Offset, dice: &mut Dice) -> Vec<u64> {
+    /// warm-up. `max_spacing_us` applies to a fixed count.
+    pub fn even_starts(&self, count: u64, max_spacing_us: u64, offset: Offset, dice: &mut Dice) -> Vec<u64> {
         if count == 0 {
             return Vec::new();
         }
         let room_for_starts_us = self.last_start_us() - self.window_us.start;
         let even_spacing_us = (self.window_us.end - self.window_us.start) / count;
-        // The step is the time between starts in the window. It is less than the even spacing if the last
-        // occurrence would otherwise end after the window.
-        let max_step_us = room_for_starts_us.checked_div(count - 1).unwrap_or(u64::MAX);
-        let step_us = even_spacing_us.min(max_step_us);
+        // The step is the time between starts in the window. A fixed count takes shorter steps if the last
+        // occurrence would otherwise end after the window. A rate is exact instead, and lets that happen.
+        let fitting_step_us = room_for_starts_us.checked_div(count - 1).unwrap_or(u64::MAX);
+        let step_us = match self.rate_from_us {
+            Some(_) => even_spacing_us,
+            None => even_spacing_us.min(fitting_step_us).min(max_spacing_us),
+        };
         // The room that the steps leave is how far the whole series can be shifted.
-        let max_offset_us = room_for_starts_us - step_us * (count - 1);
+        let max_offset_us = room_for_starts_us.checked_sub(step_us * (count - 1)).unwrap_or(step_us);
         let offset_bound_us = match offset {
             // Round up to whole cycles, so that the start is equally likely at every point of the traffic's
             // pattern.
@@ -117,7 +120,8 @@ mod tests {
         for seed in 0..50 {
             for (count, length_us) in [(1, 0), (1, 6_000), (6, 1_000), (7, 10)] {
                 let timing = Timing { rate_from_us: None, window_us: 1_000..7_000, length_us };
-                let starts = timing.even_starts(count, Offset::Any, &mut Dice::new(seed, "test", 0));
+                let starts =
+                    timing.even_starts(count, u64::MAX, Offset::Any, &mut Dice::new(seed, "test", 0));
                 assert_eq!(starts.len() as u64, count);
                 assert!(starts[0] >= 1_000 && starts[starts.len() - 1] + length_us <= 7_000, "{starts:?}");
                 assert!(starts.windows(2).all(|pair| pair[0] + length_us <= pair[1]), "{starts:?}");
@@ -133,7 +137,10 @@ mod tests {
         const SEEDS: u64 = 400;
         let timing = Timing { rate_from_us: Some(0), window_us: 30_000..90_000, length_us: 1 };
         let offset = Offset::Early { cycle_us: 100 };
-        assert_eq!(timing.even_starts(IN_WINDOW, offset, &mut Dice::new(0, "test", 0)).len(), TOTAL);
+        assert_eq!(
+            timing.even_starts(IN_WINDOW, u64::MAX, offset, &mut Dice::new(0, "test", 0)).len(),
+            TOTAL
+        );
 
         let poisson_count =
             |seed| timing.independent_starts(IN_WINDOW, &mut Dice::new(seed, "test", 0)).len();

@@ -21,6 +21,8 @@ pub struct Traffic {
     /// The number of messages in flight from all senders in a closed loop, or 0 for a rate.
     in_flight: u64,
     start_us: u64,
+    /// The measured time before it was lengthened for faults and bursts.
+    requested_us: u64,
     /// The template from which each sender's schedule is derived.
     schedule: Schedule,
 }
@@ -81,8 +83,13 @@ impl Traffic {
         };
         let requested_ms = sample_key(&TRAFFIC.duration_ms);
         let duration_us = series::fitted_duration_us(&draft.scenario, requested_ms * 1_000);
-        let explanation = "the measured time was lengthened to fit its faults and bursts";
-        let effect = Effect::lighter_if(series::fitting_spreads_counts(&draft.scenario));
+        let lowers_rate = series::fitting_spreads_counts(&draft.scenario);
+        let explanation = if lowers_rate {
+            "the measured time was lengthened to fit its faults and bursts; set their period_ms to keep their rate"
+        } else {
+            "the measured time was lengthened to fit its faults and bursts"
+        };
+        let effect = Effect::lighter_if(lowers_rate);
         draft.report_effect(TRAFFIC.duration_ms.path, requested_ms, duration_us / 1_000, explanation, effect);
         let schedule = Schedule {
             arrivals,
@@ -98,7 +105,7 @@ impl Traffic {
         // Extend the fault period, so that the longest fault or burst can start at the very end of the
         // traffic.
         draft.extend_chaos(start_us + schedule.length_us() + series::longest_us(&draft.scenario));
-        Some(Self { senders, in_flight, start_us, schedule })
+        Some(Self { senders, in_flight, start_us, requested_us: requested_ms * 1_000, schedule })
     }
 
     /// Adds a node for each sender that has something to send. The caller links it to the receiver.
@@ -187,6 +194,7 @@ impl Traffic {
             lane: 0,
             start_us: self.start_us,
             window_us: self.start_us + self.schedule.warmup_us..self.start_us + self.schedule.length_us(),
+            requested_us: self.requested_us,
             cycle_us,
         }
     }
