@@ -58,6 +58,9 @@ SIZING_QUESTIONS = {
     ),
 }
 
+# The benchmarks of sizing measure the search alone. steady_questions.py tests the long run.
+NO_LONG_RUN = ("--long-run", 0)
+
 CONFIDENCE_SEARCHES = 200
 
 JOURNAL_SECONDS = 3
@@ -196,7 +199,7 @@ def benchmark_sizing(options: argparse.Namespace) -> Iterator[Row]:
     for name, (scenario, search, answer) in SIZING_QUESTIONS.items():
         plain = measure(options.binary, "run", *scenario.split(), "--set", answer, "--json")
         command = ("size", *scenario.split(), *search.split(), "--json")
-        sized = measure(options.binary, *command)
+        sized = measure(options.binary, *command, *NO_LONG_RUN)
         yield f"{name}, answer", [json.loads(sized.output)["last_good"]]
         yield f"{name}, plain runs", [sized.cpu_seconds / plain.cpu_seconds]
         if not options.baseline:
@@ -218,7 +221,8 @@ def benchmark_confidence(options: argparse.Namespace) -> Iterator[Row]:
         answers = []
         for index in range(CONFIDENCE_SEARCHES):
             command = ("size", *question.command.split(), "--from", 1000 * index, "--jobs", 1, "--json")
-            answers.append(json.loads(measure(options.binary, *command, exit_code=None).output)["last_good"])
+            sized = measure(options.binary, *command, *NO_LONG_RUN, exit_code=None)
+            answers.append(json.loads(sized.output)["last_good"])
         given = [answer for answer in answers if answer is not None]
         yield f"{question.name}, searches", [len(answers)]
         yield f"{question.name}, unsafe answers", [sum(not question.is_safe(answer) for answer in given)]

@@ -1,27 +1,43 @@
-"""Asks `groundhog size` random questions, and checks each answer with a run of ten of its slowest cycles.
+"""Asks `groundhog size` random questions, and checks each answer with another seed in a run of four times its long run.
 
 Usage: steady_questions.py BINARY [--questions N] [--seed N] [--jobs N]
 
-The cycles are computed here, from the manual, so that one which a protection fails to state shows as an unsafe answer.
-Loads are sparse, because those are cheap to simulate for long. `max` is not asked for: it holds only for the simulated time.
+The varied keys take turns, and come from `groundhog list keys`. A key counts as a limit, capacity or load if it decides
+whether a short run passes, so a new one needs no edit here. `max` is not asked for: it holds only for the simulated time.
 """
 
 import argparse
+import itertools
 import json
 import random
+import shlex
 import subprocess
 import sys
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 Settings = dict[str, float | str]
 
-CYCLES = 10
+# The section that holds the limits of each scenario's protection.
+OWN_SECTIONS = {
+    "steady-streams": "config",
+    "steady-guard": "guard",
+    "steady-registry": "registry",
+    "steady-receipts": "receipts",
+}
+COMMON_SECTIONS = ["traffic", "load", "machines", "links"]
 
-# A check has at least this many messages, so that it can measure a share of 1 %.
-MIN_MESSAGES = 3_000
+# These set the length of a run, or are a speed or a chance.
+OTHER_KEY_ENDINGS = (".start_ms", ".warmup_ms", ".duration_ms", ".period_ms", "_us", "_ns", "_per_mille")
 
+PROBED_VALUES = [4**power for power in range(14)]
+MAX_PROBE_CPU_S = 1
+
+# The range of a question reaches this many probed values beyond the first that passes.
+SAFE_VALUES = 3
+
+LONG_RUNS = 4
 REQUIREMENT_MISSED = 5
 
 
@@ -30,169 +46,118 @@ class Question:
     scenario: str
     settings: Settings
     key: str
-    low: float
-    high: float
     requirement: str
-    # The slowest cycle in seconds, given the value of the varied key.
-    cycle_s: Callable[[float], float]
+
+    def command(self, subcommand: str, settings: Settings) -> list[str]:
+        options = [part for key, value in (self.settings | settings).items() for part in ("--set", f"{key}={value}")]
+        return [subcommand, self.scenario, *options, "--require", self.requirement]
 
 
-def loss_requirement(dice: random.Random, settings: Settings) -> str:
-    """Picks the arrivals, and a requirement that a finite limit can meet under them."""
-    if dice.random() < 0.3:
+def random_load(dice: random.Random, scenario: str) -> Settings:
+    """A sparse load, under limits that are small enough for a load key to reach them."""
+    senders = dice.choice([1, 3, 8, 40])
+    rate = round(dice.uniform(0.5, 6), dice.choice([0, 1, 3]))
+    settings: Settings = {"traffic.senders": senders, "traffic.rate_per_s": max(rate, 1)}
+    if scenario == "steady-guard":
+        settings["guard.store"] = dice.choice(["files", "journal"])
+        settings["guard.max_peers"] = senders * 5
+    elif scenario == "steady-registry":
+        lifetime_s = dice.choice([4, 20, 120])
+        settings["registry.valid_for_s"] = lifetime_s
+        settings["registry.max_entries"] = 20 * lifetime_s
+        settings["registry.tries"] = dice.choice([1, 3])
+    elif scenario == "steady-receipts":
+        settings["receipts.ordinary_per_mille"] = dice.choice([0, 500, 1_000])
+    if scenario in ("steady-guard", "steady-streams"):
+        settings["machines.flush_us"] = dice.choice([300, 5_000, 20_000])
+    return settings
+
+
+def random_question(dice: random.Random, scenario: str, key: str) -> Question:
+    settings = random_load(dice, scenario)
+    requirement = dice.choice(["undelivered==0", "undelivered==0", "undelivered<=2%", "p90<=100ms", "p99<=150ms"])
+    disturbance = "load" if key.startswith("load.") else dice.choice(["", "", "", "", "poisson", "crashes", "load"])
+    if disturbance == "poisson":
+        # Under Poisson arrivals, no finite limit is safe for ever.
         settings["traffic.arrivals"] = "poisson"
-        return f"undelivered<={dice.choice([5, 10])}%"
-    return dice.choice(["undelivered==0", "undelivered<=2%"])
+        requirement = f"undelivered<={dice.choice([5, 10])}%"
+    elif disturbance == "crashes":
+        settings |= {"traffic.duration_ms": 60_000, "crashes.at_time": 2, "crashes.down_us": 500_000}
+        requirement = "undelivered<=10%"
+    elif disturbance == "load":
+        settings |= {"traffic.duration_ms": 60_000, "load.bursts": 3, "load.messages": 10, "load.every_us": 50_000}
+        requirement = f"undelivered<={dice.choice([2, 5])}%"
+    if key in ("traffic.sender_rate_per_s", "traffic.in_flight"):
+        settings["traffic.rate_per_s"] = 0
+    settings.pop(key, None)
+    return Question(scenario, settings, key, requirement)
 
 
-def bucket_s(rate: float, refill: float, burst: float) -> float:
-    """The time in which a token bucket drains or refills. The rates count as at least 1 % apart."""
-    return burst / max(abs(rate - refill), refill / 100)
+def probe(binary: str, question: Question) -> tuple[int, int] | None:
+    """Returns a range in which the key decides whether a short run passes, if there is one."""
+    passing: list[int] = []
+    last_failing = None
+    for value in PROBED_VALUES:
+        command = ["prlimit", f"--cpu={MAX_PROBE_CPU_S}", binary, *question.command("run", {question.key: value})]
+        code = subprocess.run([*command, "--no-shrink"], capture_output=True, check=False).returncode
+        if code == 0:
+            passing.append(value)
+            if last_failing and len(passing) > SAFE_VALUES:
+                break
+        elif code == REQUIREMENT_MISSED and not passing:
+            last_failing = value
+        elif code == REQUIREMENT_MISSED and not last_failing:
+            return passing[-SAFE_VALUES:][0], value
+        elif passing or code < 0:
+            break
+    return (last_failing, passing[-1]) if last_failing and passing else None
 
 
-def lease(dice: random.Random) -> Question:
-    scenario, key, length = dice.choice(
-        [("steady-streams", "config.lease_length", length) for length in (16, 64, 64)]
-        + [("steady-guard", "guard.lease_length", length) for length in (20, 70, 300)]
-    )
-    senders = dice.randint(1, 4)
-    rate = dice.choice([0.2, 0.5, 1, 2])
-    settings: Settings = {key: length, "traffic.senders": senders, "traffic.rate_per_s": senders * rate}
-    requirement = f"{dice.choice(['p90', 'p99', 'p99'])}<={dice.randint(20, 90)}ms"
-    return Question(scenario, settings, "machines.flush_us", 1_000, 100_000, requirement, lambda _: length / rate)
+def questions(binary: str, dice: random.Random) -> Iterator[tuple[Question, tuple[int, int]]]:
+    listing = subprocess.run([binary, "list", "keys", "--json"], stdout=subprocess.PIPE, check=True).stdout
+    keys = [key["name"] for key in json.loads(listing)["keys"] if not key["name"].endswith(OTHER_KEY_ENDINGS)]
+    candidates = [
+        (scenario, key)
+        for scenario, own_section in OWN_SECTIONS.items()
+        for key in keys
+        if key.partition(".")[0] in [own_section, *COMMON_SECTIONS]
+    ]
+    dice.shuffle(candidates)
+    for scenario, key in itertools.cycle(candidates):
+        question = random_question(dice, scenario, key)
+        if bounds := probe(binary, question):
+            yield question, bounds
 
 
-def quota(dice: random.Random) -> Question:
-    refill, burst = dice.choice([1, 2, 8]), dice.choice([4, 8, 16])
-    settings: Settings = {
-        "traffic.senders": 1,
-        "config.quota_messages_per_s": refill,
-        "config.quota_message_burst": burst,
-    }
-    requirement = loss_requirement(dice, settings)
-    return Question(
-        "steady-streams",
-        settings,
-        "traffic.rate_per_s",
-        refill * 0.3,
-        refill * dice.uniform(2, 3),
-        requirement,
-        lambda rate: bucket_s(rate, refill, burst),
-    )
-
-
-def sender_table(dice: random.Random) -> Question:
-    """The guard removes idle peers, so it may need fewer entries than it has senders."""
-    senders, interval_s = dice.randint(4, 12), dice.choice([20, 200, 2_000])
-    settings: Settings = {"traffic.senders": senders, "traffic.rate_per_s": senders / interval_s}
-    if dice.random() < 0.3:
-        key = "config.stream_capacity"
-        return Question("steady-streams", settings, key, 1, 30, "undelivered==0", lambda _: interval_s)
-    age_s = dice.choice([700, 3_600])
-    settings["guard.max_peer_age_ms"] = age_s * 1_000
-    return Question("steady-guard", settings, "guard.max_peers", 1, 30, "undelivered==0", lambda _: age_s + 60)
-
-
-def compaction(dice: random.Random) -> Question:
-    rate, commits = dice.choice([0.5, 1, 3]), dice.choice([16, 32, 64])
-    settings: Settings = {
-        "traffic.senders": dice.randint(1, 3),
-        "traffic.rate_per_s": rate,
-        "guard.store": "journal",
-        "guard.journal_spare_bytes": commits * 1_024,
-        "guard.lease_length": 200,
-    }
-    requirement = f"p99<={dice.randint(20, 90)}ms"
-    return Question("steady-guard", settings, "machines.flush_us", 1_000, 100_000, requirement, lambda _: 600 / rate)
-
-
-def expiry(dice: random.Random) -> Question:
-    lifetime_s, entries = dice.choice([20, 120, 600, 1_800]), dice.randint(20, 150)
-    rate = entries / lifetime_s
-    settings: Settings = {"registry.valid_for_s": lifetime_s, "traffic.senders": dice.randint(1, 3)}
-    requirement = loss_requirement(dice, settings)
-    low: float
-    high: float
-    if dice.random() < 0.5:
-        settings["registry.max_entries"] = entries
-        key, low, high = "traffic.rate_per_s", rate / 3, rate * 2
-    else:
-        settings["traffic.rate_per_s"] = rate
-        key, low, high = "registry.max_entries", entries // 3, entries * 4
-    return Question("steady-registry", settings, key, low, high, requirement, lambda _: lifetime_s + 1)
-
-
-def introductions(dice: random.Random) -> Question:
-    refill, burst = 1, dice.choice([4, 8, 32])
-    settings: Settings = {
-        "receipts.introductions_per_s": refill,
-        "receipts.introduction_burst": burst,
-        "receipts.attempts": dice.randint(1, 3),
-    }
-    requirement = loss_requirement(dice, settings)
-    return Question(
-        "steady-receipts",
-        settings,
-        "traffic.rate_per_s",
-        0.3,
-        dice.uniform(2, 3),
-        requirement,
-        lambda rate: max(40, bucket_s(rate, refill, burst)),
-    )
-
-
-def retries(dice: random.Random) -> Question:
-    window_s = dice.choice([10, 40, 120])
-    settings: Settings = {
-        "traffic.rate_per_s": dice.choice([0.2, 0.5]),
-        "links.loss_per_mille": dice.choice([100, 200]),
-        "receipts.introduction_window_ms": window_s * 1_000,
-    }
-    return Question("steady-receipts", settings, "receipts.waits", 1, 200, "refused<=5%", lambda _: 3 * window_s + 8)
-
-
-KINDS = [lease, lease, quota, sender_table, compaction, expiry, expiry, introductions, retries]
-
-
-def number(value: float | str) -> str:
-    return value if isinstance(value, str) else f"{value:.6f}".rstrip("0").rstrip(".")
-
-
-def options_for(settings: Settings) -> list[str]:
-    return [part for key, value in settings.items() for part in ("--set", f"{key}={number(value)}")]
-
-
-def check_command(question: Question, answer: float) -> list[str]:
-    settings = question.settings | {question.key: answer}
-    cycle_s = question.cycle_s(answer)
-    duration_s = max(CYCLES * cycle_s, MIN_MESSAGES / float(settings["traffic.rate_per_s"]))
-    longest_s = 7 * 86_400
-    settings["traffic.warmup_ms"] = round(cycle_s * 1_000)
-    settings["traffic.duration_ms"] = round(min(duration_s, longest_s) * 1_000)
+def check_command(question: Question, answer: float, long_run_command: str) -> list[str]:
+    """Takes only the lengths from the long run, and keeps the rate of faults and bursts by itself."""
+    used = dict(word.split("=", 1) for word in shlex.split(long_run_command) if "=" in word)
+    warmup_ms = int(used.get("traffic.warmup_ms", 0))
+    duration_ms = LONG_RUNS * (warmup_ms + int(used["traffic.duration_ms"])) - warmup_ms
+    settings: Settings = {question.key: answer, "traffic.warmup_ms": warmup_ms, "traffic.duration_ms": duration_ms}
+    for count_key in ("crashes.at_time", "load.bursts"):
+        if float((question.settings | settings).get(count_key, 0)) > 1:
+            settings[f"{count_key.partition('.')[0]}.period_ms"] = question.settings["traffic.duration_ms"]
     # The search has not seen this seed.
-    return ["run", question.scenario, *options_for(settings), "--require", question.requirement, "--seed", "1000"]
+    return [*question.command("run", settings), "--seed", "1000", "--no-shrink"]
 
 
-def judge(binary: str, jobs: str, question: Question) -> tuple[str, str]:
+def judge(binary: str, jobs: str, question: Question, bounds: tuple[int, int]) -> tuple[str, str]:
     """Returns `safe`, `unsafe` or `unanswered`, and a command that shows it."""
-    search = ["size", question.scenario, *options_for(question.settings), "--require", question.requirement]
-    search += ["--vary", f"{question.key}={number(question.low)}..{number(question.high)}", "--precision", "5"]
-    output = subprocess.run([binary, *search, "--json", "--jobs", jobs], stdout=subprocess.PIPE, check=False)
+    search = [*question.command("size", {}), "--vary", f"{question.key}={bounds[0]}..{bounds[1]}", "--precision", "5"]
+    output = subprocess.run([binary, *search, "--json", "--jobs", jobs], capture_output=True, text=True, check=False)
+    if not output.stdout:
+        return "unanswered", f"{shlex.join(search)}: {output.stderr}"
     result = json.loads(output.stdout)["searches"][0]
-    if result["status"] == "all-pass":
-        answers = [question.low, question.high]
-    elif result["status"] == "bracketed":
-        answers = [result["last_good"]]
-    else:
-        return "unanswered", f"{' '.join(search)}: {result['answer']}"
-    for answer in answers:
-        check = check_command(question, answer)
-        code = subprocess.run([binary, *check, "--jobs", "1"], capture_output=True, check=False).returncode
-        if code == REQUIREMENT_MISSED:
-            return "unsafe", f"{' '.join(search)}, checked by {' '.join(check)}"
+    if result["status"] not in ("all-pass", "bracketed"):
+        return "unanswered", f"{shlex.join(search)}: {result['answer']}"
+    long_runs = {run["value"]: run["repeat"] for run in result["long_runs"]}
+    for answer in bounds if result["status"] == "all-pass" else [result["last_good"]]:
+        check = check_command(question, answer, long_runs[answer])
+        code = subprocess.run([binary, *check], capture_output=True, check=False).returncode
         if code != 0:
-            sys.exit(f"exit code {code} from {' '.join(check)}")
-    return "safe", f"{question.scenario} {question.key}={number(answers[-1])} {question.requirement}"
+            return "unsafe", f"{shlex.join(search)}, checked with exit code {code} by {shlex.join(check)}"
+    return "safe", f"{shlex.join(search)}: {result['answer']}"
 
 
 def main() -> None:
@@ -202,13 +167,17 @@ def main() -> None:
     parser.add_argument("--seed", type=int, default=0)
     parser.add_argument("--jobs", default="1")
     options = parser.parse_args()
-    dice = random.Random(options.seed)
     verdicts: Counter[str] = Counter()
-    for index in range(options.questions):
-        verdict, detail = judge(options.binary, options.jobs, dice.choice(KINDS)(dice))
+    keys = set()
+    asked = itertools.islice(questions(options.binary, random.Random(options.seed)), options.questions)
+    for number, (question, bounds) in enumerate(asked, start=1):
+        verdict, detail = judge(options.binary, options.jobs, question, bounds)
         verdicts[verdict] += 1
-        print(f"{index + 1} {verdict}: {detail}", flush=True)
-    print(f"{verdicts['unsafe']} unsafe (goal: 0) and {verdicts['unanswered']} unanswered (goal: at most one in ten)")
+        keys.add(question.key)
+        print(f"{number} {verdict}: {detail}", flush=True)
+    print(f"{len(keys)} keys: {', '.join(sorted(keys))}")
+    print(f"{verdicts['unsafe']} unsafe (goal: 0) and {verdicts['unanswered']} unanswered (goal: at most one in twenty)")
+    sys.exit(verdicts["unsafe"] > 0)
 
 
 if __name__ == "__main__":

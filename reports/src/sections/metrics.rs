@@ -10,7 +10,8 @@ use crate::totals::{DeviationUse, FigureTotal, Totals};
 use groundhog_sim::figures::{ByName, Cell, LimitUse, Shape};
 use groundhog_sim::latency::{LADDER, Latency, percentile};
 use groundhog_sim::metrics::{
-    BACKLOG_TROUGHS, FAULT_SIZES, FOOTPRINT, MET_TRAFFIC, RECOVERY, RISING_GAUGES, STEADY_LATENCY,
+    BACKLOG_TROUGHS, FAULT_SIZES, FOOTPRINT, MET_TRAFFIC, RECOVERY, RISING_GAUGES, STEADY_LATENCY, WARMUP,
+    WARMUP_REFUSALS,
 };
 use hdrhistogram::Histogram;
 use std::cmp::Reverse;
@@ -100,7 +101,8 @@ fn limit_row(total: &FigureTotal, used: LimitUse, seeds: u64) -> Vec<StyledCell>
 }
 
 /// Metrics that only carry data for other parts of Groundhog, and are never shown as tables.
-const INTERNAL_METRICS: [&str; 4] = [MET_TRAFFIC, BACKLOG_TROUGHS, FAULT_SIZES, RISING_GAUGES];
+const INTERNAL_METRICS: [&str; 6] =
+    [MET_TRAFFIC, BACKLOG_TROUGHS, FAULT_SIZES, RISING_GAUGES, WARMUP, WARMUP_REFUSALS];
 
 /// The table of one metric, or `None` if the metric is internal or is shown elsewhere.
 fn metric_section(id: &'static str, total: &FigureTotal) -> Option<Section> {

@@ -91,7 +91,7 @@ fn check_case(case: &str) {
     let trend = effect.split_once(' ').filter(|(_, trend)| ["rises", "falls"].contains(trend));
     let metric = trend.map_or("offered", |(metric, _)| metric);
     let mut line = format!(
-        "size steady-{protection} --vary {vary} --require offered>=0 --show {metric} --seeds 1 --json"
+        "size steady-{protection} --vary {vary} --require offered>=0 --show {metric} --seeds 1 --long-run 0 --json"
     );
     for setting in LOAD.split(' ').chain(settings.split(' ')) {
         line += &format!(" --set {setting}");

@@ -23,10 +23,11 @@ fn run_with_load(command: &str, settings: &str, code: i32) -> std::process::Outp
     output
 }
 
-/// Runs `size` and returns the JSON result of its first search.
+/// Runs `size` without a long run, and returns the JSON result of its first search.
 #[track_caller]
 fn run_search(command: &str, settings: &str, code: i32) -> Value {
-    stdout_json(&run_with_load(&format!("size {command} --json"), settings, code))["searches"][0].take()
+    stdout_json(&run_with_load(&format!("size {command} --long-run 0 --json"), settings, code))["searches"][0]
+        .take()
 }
 
 fn plan(protection: &str, settings: &str) -> Value {
@@ -168,7 +169,11 @@ fn trials_that_did_not_test_the_question_give_no_answer() {
             "clocks.offset_ms",
         ),
         ("steady-guard --vary crashes.down_us=1s..2s", "", "set crashes.at_time"),
-        ("steady-registry --vary disks.lasts_ms=1s..2s", "disks.no_space=1", "touched the measured traffic"),
+        (
+            "steady-registry --vary disks.lasts_ms=1s..2s",
+            "disks.no_space=1 registry.valid_for_s=1",
+            "touched the measured traffic",
+        ),
         (
             "steady-guard --vary clocks.offset_ms=100..200",
             "clocks.skewed_per_mille=1000 clocks.target=any",
@@ -334,7 +339,7 @@ fn a_batch_takes_one_round_of_flushes_for_each_group_of_concurrent_files() {
 #[test]
 fn two_keys_give_every_combination_and_answers_have_units() {
     let command = "size steady-guard --vary links.latency_us=10ms,1500ms --require max<1s --by traffic.bytes=1,2 \
-                   --by machines.cores=1,2";
+                   --by machines.cores=1,2 --long-run 0";
     let summary =
         stdout_json(&run_with_load(&format!("{command} --json"), "traffic.duration_ms=1s", exit::SUCCESS));
     assert_eq!(summary["by"], "traffic.bytes,machines.cores");

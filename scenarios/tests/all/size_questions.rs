@@ -14,10 +14,12 @@ const ID_HELD_S: f64 = 1_801.0;
 /// The streams that all connection slots share, beyond the floor that each is guaranteed.
 const POOL_STREAMS: f64 = 3_328.0;
 
-/// The searches of `size LINE`.
+/// The searches of `size LINE`, without their long runs.
 #[track_caller]
 fn run_size(line: &str) -> Vec<Value> {
-    let output = groundhog(&Vec::from_iter(["size", "--json"].into_iter().chain(line.split_whitespace())));
+    let output = groundhog(&Vec::from_iter(
+        ["size", "--json", "--long-run=0"].into_iter().chain(line.split_whitespace()),
+    ));
     assert_eq!(output.status.code(), Some(exit::SUCCESS), "{line}: {}{}", stdout(&output), stderr(&output));
     stdout_json(&output)["searches"].as_array().expect("searches").clone()
 }

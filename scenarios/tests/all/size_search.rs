@@ -13,7 +13,7 @@ name = "small"
 protection = "registry"
 nodes = 2
 crypto = "keyed-hash"
-question = { vary = "registry.max_entries=1..200", require = "refused==0" }
+question = { vary = "registry.max_entries=1..200", require = "refused==0", long_run = 500 }
 traffic = { rate_per_s = 10, duration_ms = 6000 }
 registry = { valid_for_s = 2, tries = 1 }
 links = { hubs = 1, spokes = 1, chords = 0 }
@@ -67,6 +67,7 @@ fn a_file_answers_its_own_question_and_the_repeat_command_repeats_it() {
     );
     assert!(words.contains("Full: held-ids (29 of 29). Most refusals: full."), "{text}");
     assert!(words.contains("with 2 seeds and traffic.duration_ms=12000"), "{text}");
+    assert!(words.contains("long run 30 held for 510 messages in 51.0 seconds from boot"), "{text}");
     assert!(words.contains("traffic.warmup_ms=3000 to cover the expiry of ids"), "{text}");
     assert!(!text.contains("warning"), "{text}");
     assert_eq!(stdout(&run_in_shell_at(folder.path(), repeat_command(&text))), text);
@@ -177,7 +178,7 @@ fn doubtful_answers_carry_a_warning() {
         ("--require losses.partition==0", "never-counted"),
         ("--set registry.tries=1 --set registry.again_ms=7", "adjusted"),
         (
-            "--set traffic.arrivals=poisson --set registry.certificate_messages=0 --seeds 1 --confirm-seeds 0",
+            "--set traffic.arrivals=poisson --set registry.certificate_messages=0 --seeds 1 --confirm-seeds 0 --long-run 0",
             "few-samples",
         ),
     ] {
@@ -228,6 +229,7 @@ fn an_invalid_question_exits_with_2_and_names_the_cause() {
         ("--vary registry.max_entries=1..1.5", "expected an integer"),
         ("--vary traffic.arrivals=constant,poisson", "numeric key"),
         ("--set registry.max_entries=5", "only one of"),
+        ("--confirm-seeds 0", "--long-run needs a confirmation"),
     ] {
         let output = run_with_scenario(&format!("size small.toml {options}"), exit::ERROR);
         assert!(stderr(&output).contains(cause), "{options}: {}", stderr(&output));

@@ -13,9 +13,17 @@ fn run(command: &str, settings: &str, code: i32) -> Output {
     output
 }
 
+/// Asks a question without a long run.
 #[track_caller]
 fn search(question: &str, settings: &str, code: i32) -> Value {
-    stdout_json(&run(&format!("size {question} --json"), settings, code))["searches"][0].take()
+    prove(question, 0, settings, code)
+}
+
+/// Asks a question with a long run of this number of `messages`.
+#[track_caller]
+fn prove(question: &str, messages: u64, settings: &str, code: i32) -> Value {
+    let command = format!("size {question} --long-run {messages} --json");
+    stdout_json(&run(&command, settings, code))["searches"][0].take()
 }
 
 #[track_caller]
@@ -34,7 +42,6 @@ const CYCLES: &str = "
     streams | refused==0 | config.stream_capacity=3,2 | traffic.senders=3 traffic.rate_per_s=0.1
     guard | refused==0 | guard.max_peers=3,2 | traffic.senders=3 traffic.rate_per_s=0.1
     registry | refused==0 | traffic.rate_per_s=0.05,0.06 | registry.max_entries=100
-    registry | refused==0 | registry.max_entries=3,2 | registry.valid_for_s=20 traffic.rate_per_s=0.10001
     receipts | undelivered==0 | traffic.rate_per_s=1,1.1 | receipts.introductions_per_s=1";
 
 #[test]
@@ -68,21 +75,81 @@ fn senders_start_within_their_leases_so_that_a_short_run_has_its_share_of_renewa
 }
 
 #[test]
-fn a_cycle_that_is_too_costly_or_longer_than_the_given_time_gives_no_answer() {
-    let short = "traffic.duration_ms=1s traffic.warmup_ms=1s";
-    for (values, settings) in [
-        ("500..600", short),
-        ("1..600", short),
-        ("500,600", short),
-        ("1M,2M", "traffic.rate_per_s=250 traffic.duration_ms=1"),
+fn the_long_run_finds_cycles_that_no_protection_states() {
+    let journal = "guard.store=journal guard.journal_spare_bytes=64k traffic.senders=1 traffic.rate_per_s=1";
+    let drift = "traffic.rate_per_s=2.01 traffic.start_ms=1400 traffic.duration_ms=5s registry.valid_for_s=4 registry.tries=1";
+    // A compaction needs room for two files of 68 KiB and the markers. Five seconds hold 11 messages only once in 100 s.
+    for (question, settings, needed) in [
+        ("steady-guard --vary machines.disk_capacity_bytes=50k..1M", journal, 139_264..160_000),
+        ("steady-guard --vary machines.disk_capacity_bytes=50k,100k,200k", journal, 204_800..204_801),
+        ("steady-registry --vary registry.max_entries=5..100", drift, 11..12),
     ] {
-        let question = format!("steady-registry --vary registry.max_entries={values} --require refused==0");
-        let result = search(&question, settings, exit::INCOMPLETE);
-        assert_mentions(
-            &result["answer"],
-            "the expiry of ids takes 30.0 minutes; set traffic.warmup_ms=1801400",
-        );
+        let result = prove(&format!("{question} --require undelivered==0"), 300, settings, exit::SUCCESS);
+        assert!(result["last_good"].as_u64().is_some_and(|answer| needed.contains(&answer)), "{result}");
+        assert_eq!(result["long_runs"][0]["passed"], false, "{result}");
+        assert_mentions(&result["proved"], "held for 30");
     }
+}
+
+#[test]
+fn the_long_run_covers_a_stated_cycle_that_the_given_time_does_not() {
+    let question = "steady-registry --vary registry.max_entries=10..600 --require refused==0";
+    let settings = "traffic.duration_ms=1s traffic.warmup_ms=1s registry.valid_for_s=39 registry.tries=1";
+    assert_eq!(prove(question, 1, settings, exit::SUCCESS)["last_good"], 5 * 40);
+}
+
+#[test]
+fn the_long_run_repeats_counted_faults_at_their_rate() {
+    // The crashes keep emptying the registry, so it needs no room for the ids of 30 minutes.
+    let question = "steady-registry --vary registry.max_entries=100 --require refused==0 --seeds 1";
+    let settings = "traffic.rate_per_s=0.5 traffic.duration_ms=200s crashes.at_time=2 crashes.down_us=2s";
+    let result = prove(question, 1, settings, exit::SUCCESS);
+    assert_mentions(&result["proved"], "crashes.period_ms=200000");
+}
+
+#[test]
+fn the_long_run_goes_on_while_a_limit_fills() {
+    // The table gains an entry with each message, so 150 messages do not reach the threshold.
+    let question = "steady-receipts --vary traffic.rate_per_s=4 --require seen-table<200";
+    let result = prove(question, 150, "traffic.warmup_ms=0 traffic.duration_ms=10s", exit::METRIC_MISSED);
+    assert_eq!(
+        Vec::from_iter([0, 1].map(|run| &result["long_runs"][run]["passed"])),
+        [true, false],
+        "{result}"
+    );
+}
+
+#[test]
+fn losses_of_the_warm_up_count() {
+    // The traffic starts while the nodes still open their stores.
+    let settings = "traffic.start_ms=0 traffic.senders=1 traffic.rate_per_s=5 traffic.duration_ms=1s machines.flush_directory_us=50ms";
+    for requirement in ["undelivered==0", "delivered>=99%", "p99<1h"] {
+        run(&format!("run steady-guard --require {requirement}"), settings, exit::METRIC_MISSED);
+    }
+    run("run steady-guard --require undelivered<=50%", settings, exit::SUCCESS);
+}
+
+#[test]
+fn a_reason_to_refuse_that_applies_to_every_value_is_given_before_any_trial() {
+    for (question, settings, reason) in [
+        (
+            "steady-registry --vary registry.max_entries=1M..2M",
+            "traffic.senders=1 traffic.rate_per_s=250 traffic.duration_ms=1 traffic.warmup_ms=0",
+            "the expiry of ids takes 30.0 minutes; set traffic.warmup_ms=1801400",
+        ),
+        ("steady-guard --vary crashes.down_us=1s..2s", "traffic.rate_per_s=1", "set crashes.at_time"),
+    ] {
+        let result = prove(&format!("{question} --require refused==0"), 50_000, settings, exit::INCOMPLETE);
+        assert_mentions(&result["answer"], reason);
+        assert_eq!(result["trials"], serde_json::json!([]));
+    }
+}
+
+#[test]
+fn without_a_long_run_a_cycle_that_is_longer_than_the_given_time_gives_no_answer() {
+    let question = "steady-registry --vary registry.max_entries=500,600 --require refused==0";
+    let result = search(question, "traffic.duration_ms=1s traffic.warmup_ms=1s", exit::INCOMPLETE);
+    assert_mentions(&result["answer"], "the expiry of ids takes 30.0 minutes; set traffic.warmup_ms=1801400");
     let question = "custody-entries --vary config.custody_entries=64 --seeds 1";
     let result = search(question, "mail.lost_per_day=10 mail.lost_for_days=1", exit::INCOMPLETE);
     assert_mentions(&result["answer"], "set mail.lost_for_days=8");
@@ -112,11 +179,36 @@ fn mail_beyond_an_inbox_is_lost_and_the_limit_is_named() {
 }
 
 #[test]
-fn faults_that_are_spread_over_more_time_give_no_answer() {
-    let settings = "traffic.senders=1 traffic.rate_per_s=5 traffic.duration_ms=2s crashes.at_time=3 crashes.down_us=100ms \
-                    network.delays=1 network.lasts_ms=20s";
-    let question = "steady-guard --vary guard.max_peers=1 --require undelivered<=10% --seeds 1";
-    assert_mentions(&search(question, settings, exit::INCOMPLETE)["answer"], "traffic.duration_ms 2,000 ->");
+fn bursts_that_do_not_fit_into_the_measured_time_keep_their_rate() {
+    // One burst of 10 starts every second, and each id is held for 10 to 11 s.
+    let settings = "traffic.rate_per_s=0.25 traffic.duration_ms=20s registry.valid_for_s=10 registry.tries=1 \
+                    load.bursts=20 load.messages=10 load.every_us=500ms";
+    let question =
+        "steady-registry --vary registry.max_entries=90..200 --require refused==0 --confirm-seeds 1";
+    let result = search(question, settings, exit::SUCCESS);
+    assert!(result["last_good"].as_u64().is_some_and(|ids| (110..120).contains(&ids)), "{result}");
+    run("run steady-registry --require held-ids>=110", settings, exit::SUCCESS);
+}
+
+#[test]
+fn a_disk_allocates_whole_blocks() {
+    let used_bytes = |block_bytes: u64| {
+        let settings = format!(
+            "traffic.duration_ms=1s traffic.rate_per_s=10 machines.disk_capacity_bytes=1M machines.block_bytes={block_bytes}"
+        );
+        let summary = stdout_json(&run("run steady-guard --json", &settings, exit::SUCCESS));
+        summary["figures"]["disk-space"]["limit"]["most"].as_u64().unwrap_or_else(|| panic!("{summary}"))
+    };
+    // Each of the 20 senders has a record of one block.
+    assert!(used_bytes(4_096) - used_bytes(512) >= 20 * (4_096 - 512));
+}
+
+#[test]
+fn a_journal_serves_on_a_disk_that_has_no_room_to_grow_for_large_batches() {
+    // Batches of about 30 records would make a compaction leave three times the room.
+    let settings = "guard.store=journal guard.journal_spare_bytes=32k machines.disk_capacity_bytes=100k machines.flush_us=50ms \
+                    traffic.senders=40 traffic.rate_per_s=600 traffic.duration_ms=1s";
+    run("run steady-guard --require undelivered==0", settings, exit::SUCCESS);
 }
 
 #[test]

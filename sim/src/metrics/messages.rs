@@ -7,7 +7,10 @@
 
 use super::series::{MessageSeries, UndeliveredCause};
 use super::slices::Slices;
-use super::{BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, row_of_maxima};
+use super::{
+    BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, WARMUP, WARMUP_REFUSALS,
+    row_of_maxima,
+};
 use crate::figures::{Figure, Shape};
 use crate::latency::Latency;
 use crate::units::{MessageId, SimTime};
@@ -52,6 +55,7 @@ pub(super) struct Messages {
     undelivered: FxHashMap<MessageId, Undelivered>,
     /// The number of messages offered in the window.
     offered: u64,
+    offered_in_warmup: u64,
     /// How many of the messages offered in the window were delivered, at any time.
     delivered: u64,
     /// The number of messages delivered in the window, whenever they were offered.
@@ -79,12 +83,16 @@ impl Messages {
         self.window.as_ref().is_none_or(|window| window.contains(&at))
     }
 
+    fn is_warmup(&self, at: SimTime) -> bool {
+        self.window.as_ref().is_some_and(|window| at < window.start)
+    }
+
     fn set_backlog(&mut self, now: SimTime, backlog: u64) {
         self.activity.get_or_insert(now..now).end = now;
         self.backlog = backlog;
         self.peak_backlog = self.peak_backlog.max(backlog);
         // These are overwritten until the window starts or ends, and so keep the backlog at that instant.
-        if self.window.as_ref().is_some_and(|window| now < window.start) {
+        if self.is_warmup(now) {
             self.backlog_at_start = backlog;
         }
         if self.window.as_ref().is_none_or(|window| now < window.end) {
@@ -99,6 +107,7 @@ impl Messages {
         );
         self.series.offer(now);
         self.offered += u64::from(self.is_measured(now));
+        self.offered_in_warmup += u64::from(self.is_warmup(now));
         self.set_backlog(now, self.backlog + 1);
     }
 
@@ -146,11 +155,12 @@ impl Messages {
         Some(latency_ns)
     }
 
-    /// Counts the measured messages that were refused and never delivered, by the last reason given.
-    fn refusals_by_reason(&self) -> BTreeMap<&'static str, u64> {
+    /// Counts the messages that were refused and never delivered, by the last reason given. `is_counted` takes the
+    /// time of a message's offer.
+    fn refusals_by_reason(&self, is_counted: impl Fn(SimTime) -> bool) -> BTreeMap<&'static str, u64> {
         let mut refusals = BTreeMap::new();
-        let measured = self.undelivered.values().filter(|state| self.is_measured(state.offered_at));
-        for reason in measured.filter_map(|state| state.refusal) {
+        let counted = self.undelivered.values().filter(|state| is_counted(state.offered_at));
+        for reason in counted.filter_map(|state| state.refusal) {
             *refusals.entry(reason).or_default() += 1;
         }
         refusals
@@ -164,7 +174,7 @@ impl Messages {
 
     /// The metrics of a run that ended at `end`.
     pub fn figures(mut self, end: SimTime) -> Vec<(&'static str, Figure)> {
-        let refusals = self.refusals_by_reason();
+        let refusals = self.refusals_by_reason(|at| self.is_measured(at));
         let throughput = [
             ("offered", self.offered),
             ("delivered", self.delivered),
@@ -182,6 +192,13 @@ impl Messages {
                 Figure::new("Refused messages, by reason", "messages", Shape::Counts(refusals)),
             ),
         ];
+        if self.offered_in_warmup > 0 {
+            let undelivered = self.undelivered.values().filter(|state| self.is_warmup(state.offered_at));
+            let counts = [("offered", self.offered_in_warmup), ("undelivered", undelivered.count() as u64)];
+            figures.push((WARMUP, Figure::new("Warm-up", "messages", Shape::Counts(counts.into()))));
+            let refusals = Shape::Counts(self.refusals_by_reason(|at| self.is_warmup(at)));
+            figures.push((WARMUP_REFUSALS, Figure::new("Refused in the warm-up", "messages", refusals)));
+        }
         if self.window.is_some() {
             let latency = Shape::Latency([("traffic", self.latency)].into_iter().collect());
             figures.push((STEADY_LATENCY, Figure::new("Latency after the warm-up", "messages", latency)));

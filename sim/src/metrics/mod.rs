@@ -48,6 +48,13 @@ pub const BACKLOG: &str = "backlog";
 pub const PEAK_BACKLOG: &str = "peak-backlog";
 /// Counts of the window's refused messages, by the last reason given.
 pub const REFUSED_MESSAGES: &str = "refused-messages";
+/// Counts of the messages that were `offered` before the window, and of those among them that were `undelivered`. Only runs
+/// with a warm-up have it.
+#[doc(hidden)]
+pub const WARMUP: &str = "groundhog-warm-up";
+/// Like [`REFUSED_MESSAGES`], for the messages of [`WARMUP`].
+#[doc(hidden)]
+pub const WARMUP_REFUSALS: &str = "groundhog-warm-up-refusals";
 /// Latency of the window's delivered messages. Only runs with `[traffic]` have it.
 pub const STEADY_LATENCY: &str = "steady-latency";
 /// Time series of the messages `offered` and first `delivered`. Those that never arrived are counted at the time of their

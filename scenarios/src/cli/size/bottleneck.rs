@@ -8,6 +8,7 @@ use super::trials::Trial;
 use crate::support::sizing::column::Unit;
 use crate::support::sizing::metrics::{Metric, Metrics};
 use crate::support::sizing::requirement::{Check, can_bind};
+use crate::support::sizing::search::Phase;
 use groundhog_reports::count;
 use groundhog_sim::figures::LimitUse;
 
@@ -17,7 +18,8 @@ const MIN_GOODPUT_SHARE: f64 = 0.995;
 /// Describes a failed `trial`, which is one of `trials` and has the value `value`.
 pub fn describe(trial: &Trial, value: &str, checks: &[Check], trials: &[Trial]) -> String {
     let metrics = &trial.metrics;
-    let mut text = format!("At {value}, {}.", symptoms(trial, checks).join(" and "));
+    let run = if trial.phase == Phase::Long { " in the long run" } else { "" };
+    let mut text = format!("At {value}{run}, {}.", symptoms(trial, checks).join(" and "));
     let full = full_limits(trial, checks, trials);
     let refusal = most_frequent(metrics, "refused-messages.");
     // Some limits have no gauge, or refuse a message that does not fit before they are quite full.

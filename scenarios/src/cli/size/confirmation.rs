@@ -1,22 +1,22 @@
-//! Lengthens a trial without changing its question, to check that the system had reached steady state.
+//! Lengthens a trial into a confirmation without changing its question.
 //!
 //! `size` confirms its answer in runs of twice the length. A [`Series`] is given either as a rate or as a
-//! count per run. Rates stay the same in a longer measured time. Counts would be spread more thinly, so with
-//! them only the warm-up is lengthened.
+//! count per run. Rates stay the same in a longer measured time, and a count of several is turned into one. A
+//! single fault would be diluted, so with it only the warm-up is lengthened.
 
-use super::experiment::{key_of, max_value};
+use super::experiment::max_value;
 use crate::support::scenario_file::Setting;
 use crate::support::sizing::column::Unit;
 use crate::support::sizing::requirement::Check;
-use groundhog_sim::plan::Scenario;
 use groundhog_sim::plan::keys::TRAFFIC;
 use groundhog_sim::plan::keys::streams::MAIL;
 use groundhog_sim::plan::series::{Series, fitted_duration_us};
+use groundhog_sim::plan::{Key, Scenario};
 use groundhog_sim::traffic::AMOUNT_KEYS;
 
-const WARMUP_KEY: &str = TRAFFIC.warmup_ms.path;
-const DURATION_KEY: &str = TRAFFIC.duration_ms.path;
-const LOSS_DAYS_KEY: &str = MAIL.lost_for_days.path;
+const WARMUP_KEY: &Key = &TRAFFIC.warmup_ms;
+const DURATION_KEY: &Key = &TRAFFIC.duration_ms;
+const LOSS_DAYS_KEY: &Key = &MAIL.lost_for_days;
 
 /// Whether the scenario has steady traffic, which any of the keys for its amount turns on.
 pub fn has_traffic(scenario: &Scenario) -> bool {
@@ -29,6 +29,39 @@ fn has_counts_per_run(scenario: &Scenario) -> bool {
     Series::all(scenario).iter().any(|series| series.period_ms().is_none())
 }
 
+/// Whether a series has several occurrences per run. A longer run must repeat them, or it would lower their
+/// rate. A single occurrence has no rate.
+fn is_repeated_count(series: &Series<'_>) -> bool {
+    series.period_ms().is_none() && series.is_repeated()
+}
+
+/// The periods that turn each repeated count into a rate.
+pub fn periods(scenario: &Scenario) -> Vec<(&'static Key, i64)> {
+    let duration_ms = max_value(scenario, TRAFFIC.duration_ms.path);
+    let whole_ms = duration_ms + max_value(scenario, TRAFFIC.warmup_ms.path);
+    let mut counts = Series::all(scenario);
+    counts.retain(is_repeated_count);
+    // The series of a section share one period, so the shorter one of a placed series comes first.
+    counts.sort_by_key(|series| !series.is_placed());
+    let mut periods: Vec<(&Key, i64)> = Vec::new();
+    for series in counts {
+        let key = series.period_key();
+        if periods.iter().all(|(known, _)| known.path != key.path) {
+            periods.push((key, if series.is_placed() { duration_ms } else { whole_ms }));
+        }
+    }
+    periods
+}
+
+/// The settings that keep the rate of faults and bursts, if they do not fit into the measured time.
+pub fn settings_to_keep_rates(scenario: &Scenario, fixed: &[Setting]) -> Vec<Setting> {
+    let requested_us = max_value(scenario, TRAFFIC.duration_ms.path).unsigned_abs() * 1_000;
+    if !has_traffic(scenario) || fitted_duration_us(scenario, requested_us) == requested_us {
+        return Vec::new();
+    }
+    settings_for(periods(scenario), fixed)
+}
+
 /// The settings that double the length of a trial, except those that the trial's own `settings` fix. There
 /// are none if a requirement bounds a total, which would be harder to meet in a longer run.
 pub fn length_settings(scenario: &Scenario, settings: &[Setting], checks: &[Check]) -> Vec<Setting> {
@@ -37,8 +70,8 @@ pub fn length_settings(scenario: &Scenario, settings: &[Setting], checks: &[Chec
     }
     let mut lengths = Vec::new();
     if has_traffic(scenario) {
-        let warmup_ms = max_value(scenario, WARMUP_KEY);
-        let requested_us = max_value(scenario, DURATION_KEY).unsigned_abs() * 1_000;
+        let warmup_ms = max_value(scenario, WARMUP_KEY.path);
+        let requested_us = max_value(scenario, DURATION_KEY.path).unsigned_abs() * 1_000;
         // The measured time may already have been lengthened to fit the faults.
         let duration_ms = (fitted_duration_us(scenario, requested_us) / 1_000).cast_signed();
         // A longer warm-up would make the requirements easier to meet in two cases. Faults that are not
@@ -46,8 +79,9 @@ pub fn length_settings(scenario: &Scenario, settings: &[Setting], checks: &[Chec
         // whole run would include more time without faults.
         let warmup_dilutes_result = Series::all(scenario).iter().any(|series| !series.is_placed())
             || checks.iter().any(|check| check.column.is_whole_run_ratio());
-        if !has_counts_per_run(scenario) {
+        if Series::all(scenario).iter().all(Series::is_repeated) {
             lengths.extend([(DURATION_KEY, 2 * duration_ms), (WARMUP_KEY, 2 * warmup_ms)]);
+            lengths.extend(periods(scenario));
         } else if !warmup_dilutes_result {
             // The warm-up grows by the whole original length, so the run still doubles.
             lengths.push((WARMUP_KEY, 2 * warmup_ms + duration_ms));
@@ -55,21 +89,25 @@ pub fn length_settings(scenario: &Scenario, settings: &[Setting], checks: &[Chec
     }
     // Lost mail has a duration of its own.
     if max_value(scenario, MAIL.lost_per_day.path) > 0 {
-        lengths.push((LOSS_DAYS_KEY, 2 * max_value(scenario, LOSS_DAYS_KEY)));
+        lengths.push((LOSS_DAYS_KEY, 2 * max_value(scenario, LOSS_DAYS_KEY.path)));
     }
-    lengths.retain(|(path, length)| *length > 0 && settings.iter().all(|setting| setting.key != *path));
-    let setting = |(path, length): (&str, i64)| {
-        let key = key_of(scenario, path)?;
-        let legal_length = length.min(*key.range.end());
-        Some(Setting { key: path.to_owned(), value: key.format(legal_length) })
+    settings_for(lengths, settings)
+}
+
+/// Sets each key to its value, or to the highest that it allows. Leaves out zeros and the keys of `fixed`.
+pub fn settings_for(mut values: Vec<(&Key, i64)>, fixed: &[Setting]) -> Vec<Setting> {
+    values.retain(|(key, value)| *value > 0 && fixed.iter().all(|setting| setting.key != key.path));
+    let setting = |(key, value): (&Key, i64)| Setting {
+        key: key.path.to_owned(),
+        value: key.format(value.min(*key.range.end())),
     };
-    lengths.into_iter().filter_map(setting).collect()
+    values.into_iter().map(setting).collect()
 }
 
 /// Rejects a requirement that would be met more easily because it includes time without faults.
 pub fn check_undiluted(scenario: &Scenario, check: &Check) -> Result<(), String> {
     // A rate per second is taken over the whole run, even without a warm-up.
-    let has_idle_time = max_value(scenario, WARMUP_KEY) > 0 || check.column.unit == Unit::PerSecond;
+    let has_idle_time = max_value(scenario, WARMUP_KEY.path) > 0 || check.column.unit == Unit::PerSecond;
     if check.column.is_whole_run_ratio()
         && has_traffic(scenario)
         && has_counts_per_run(scenario)

@@ -14,6 +14,7 @@ mod bottleneck;
 mod confirmation;
 mod experiment;
 mod html_report;
+mod long_run;
 mod metric_list;
 mod objections;
 mod other_limit;

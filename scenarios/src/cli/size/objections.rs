@@ -4,20 +4,12 @@
 use super::confirmation::has_traffic;
 use super::experiment::{Experiment, max_value};
 use super::trials::{SearchTrials, Trial};
-use crate::support::sizing::metrics::Metric;
 use crate::support::sizing::requirement::Check;
-use crate::support::sizing::search::{Boundary, Finding};
+use crate::support::sizing::search::Finding;
 use crate::support::sizing::steady_state;
-use groundhog_reports::{adjustment_lines, counted};
+use groundhog_reports::{adjustment_lines, count, counted};
 use groundhog_sim::plan::Adjustment;
 use groundhog_sim::plan::series::is_fault_key;
-
-/// A confirmation that moves the answer by more than this, beyond the precision, shows that the trials are
-/// too short.
-const MAX_SHIFT_PERCENT: u128 = 5;
-
-/// The larger limit that applies to random trials, whose search is noisy.
-const MAX_RANDOM_SHIFT_PERCENT: u128 = 25;
 
 /// The first reason to withhold an answer although some values passed, as a clause.
 pub fn find(
@@ -40,8 +32,38 @@ pub fn find(
         .find_map(|value| unapplied_settings(experiment, search, search.passing_trial(*value)))
         .or_else(|| rare_violation(experiment, search, finding))
         .or_else(|| missed_traffic(experiment, &trials))
-        .or_else(|| answer_values.iter().find_map(|value| too_short(experiment, checks, search, *value)))
-        .or_else(|| unsteady(experiment, search, finding))
+        .or_else(|| {
+            verdicts
+                .answer_values()
+                .into_iter()
+                .find_map(|value| too_short(experiment, checks, search, value))
+        })
+}
+
+/// Objects before a search if the plans at both `ends` of its range weaken the same setting.
+pub fn unapplied_everywhere(
+    experiment: &Experiment<'_>,
+    search: &SearchTrials,
+    ends: &[Trial],
+) -> Option<String> {
+    let weakens = |trial: &Trial, key: &str| {
+        let mut of_key = trial.adjustments.iter().filter(|adjustment| adjustment.key == key);
+        of_key.any(|adjustment| weakens_question(experiment, search, trial, adjustment))
+    };
+    let mut adjustments = ends.first()?.adjustments.clone();
+    adjustments.retain(|adjustment| ends.iter().all(|trial| weakens(trial, &adjustment.key)));
+    if adjustments.is_empty() {
+        return None;
+    }
+    let lines = adjustment_lines(&adjustments).join("; ");
+    Some(format!("the trials can run, but not with the settings that were asked for: {lines}"))
+}
+
+/// Objects before a search if even the longest runs at both `ends` of its range miss a stated cycle.
+pub fn too_short_everywhere(checks: &[Check], ends: &[Trial]) -> Option<String> {
+    let uncovered = |trial: &Trial| steady_state::uncovered_cycles(&trial.scenario, checks, &trial.metrics);
+    let doubts: Vec<String> = ends.iter().map(uncovered).collect::<Option<_>>()?;
+    Some(format!("the runs would be too short to reach steady state: {}", doubts.first()?))
 }
 
 /// Objects if the failing value failed only by a violation that most seeds do not show. Such a violation can
@@ -146,58 +168,16 @@ fn too_short(
     search: &SearchTrials,
     value: i64,
 ) -> Option<String> {
-    let trial = search.passing_trial(value);
-    let grown_gauge = || {
-        let key = &trial.length_settings.first()?.key;
-        let mut gauges = trial.metrics.gauges().map(|(name, _)| name);
-        gauges.find_map(|name| {
-            let peak = |metric| if let Metric::Gauge(used) = metric { Some(used.most as f64) } else { None };
-            let growth = search.describe_growth(trial, name, peak)?;
-            steady_state::may_grow_unsafely(name, &trial.scenario, checks, &trial.metrics)
-                .then(|| format!("{growth}; raise {key}"))
+    let doubt = if let Some(Trial { scenario, metrics, .. }) = search.long_run(value) {
+        steady_state::uncovered_cycles(scenario, checks, metrics).or_else(|| {
+            let gauge = steady_state::filling_gauges(checks, metrics).next()?;
+            let messages = count(metrics.messages as u64);
+            Some(format!("{gauge} is still rising after {messages} messages; raise --long-run"))
         })
-    };
-    let doubt = steady_state::doubt(&trial.scenario, checks, &trial.metrics).or_else(grown_gauge)?;
-    let value = experiment.varied.readable(value);
-    Some(format!("{value} passes, but its trials are too short to reach steady state: {doubt}"))
-}
-
-/// Objects if the longer confirmation moved the answer far. It would move again in a still longer run.
-fn unsteady(experiment: &Experiment<'_>, search: &SearchTrials, finding: &Finding) -> Option<String> {
-    let boundary = finding.decisive().boundary()?;
-    let clearly_bad = finding.clearly_bad?;
-    // If the confirmation's runs were no longer than those of the search, there is nothing to compare.
-    let length_setting = search.passing_trial(boundary.good).length_settings.first()?;
-    let larger_values_fail = boundary.direction() > 0;
-    let unconfirmed_answer = answer_before_confirmation(finding, larger_values_fail)?;
-    // The shift is the distance from `clearly_bad` to the unconfirmed answer, towards the failing side. It is
-    // positive if the short runs passed a harder value than the longer runs clearly fail. For example, if a
-    // rate of 100 passed in the search and 80 clearly fails in the confirmation, the shift is 20.
-    let shift = (i128::from(unconfirmed_answer) - i128::from(clearly_bad)) * boundary.direction();
-    let noise_percent = if search.is_random() { MAX_RANDOM_SHIFT_PERCENT } else { MAX_SHIFT_PERCENT };
-    let allowed_percent = noise_percent + u128::from(experiment.options.precision_percent);
-    let is_within_noise =
-        shift.unsigned_abs() * 100 <= u128::from(unconfirmed_answer.unsigned_abs()) * allowed_percent;
-    // A shift of one is the smallest step of the key, and so is never evidence.
-    if shift <= 1 || is_within_noise {
-        return None;
-    }
-    let [before, after] = [unconfirmed_answer, boundary.good].map(|value| experiment.varied.readable(value));
-    let keys = if length_setting.key.starts_with("traffic.") {
-        "traffic.warmup_ms and traffic.duration_ms"
     } else {
-        &length_setting.key
-    };
-    Some(format!(
-        "the trials are too short to reach steady state. Runs of twice the length moved the answer from {before} to {after}; \
-         raise {keys} beyond the slowest timeout or lifetime"
-    ))
-}
-
-/// The good side of the boundary that the search found. If it found none, the hardest value that passed.
-fn answer_before_confirmation(finding: &Finding, larger_values_fail: bool) -> Option<i64> {
-    let passed_by_value = &finding.searched.passed_by_value;
-    let mut passing = passed_by_value.iter().filter(|(_, passed)| **passed).map(|(value, _)| *value);
-    let hardest_passing = if larger_values_fail { passing.next_back() } else { passing.next() };
-    finding.searched.boundary().map(|Boundary { good, .. }| good).or(hardest_passing)
+        let Trial { scenario, metrics, .. } = search.passing_trial(value);
+        steady_state::doubt(scenario, checks, metrics)
+    }?;
+    let value = experiment.varied.readable(value);
+    Some(format!("{value} passes, but its runs are too short to reach steady state: {doubt}"))
 }

@@ -7,7 +7,7 @@ use crate::support::sizing::requirement::Check;
 use groundhog_sim::plan::keys::streams::MAIL;
 
 /// The reasons for a refusal that a limit causes, and the keys of that limit in any protection.
-const LIMIT_KEYS: [(&str, &[&str]); 14] = [
+const LIMIT_KEYS: [(&str, &[&str]); 15] = [
     ("full", &["registry.max_entries", "guard.max_peers"]),
     ("old-certificate", &["registry.certificate_messages"]),
     ("expired", &["registry.valid_for_s"]),
@@ -18,6 +18,7 @@ const LIMIT_KEYS: [(&str, &[&str]); 14] = [
     ("deferred-queue-full", &["receipts.deferred_capacity"]),
     ("held-too-long", &["receipts.deferred_ceiling_ms"]),
     ("introduction-rate-exhausted", &["receipts.introductions_per_s", "receipts.introduction_burst"]),
+    ("delegation-expired", &["config.delegation_lifetime_ms"]),
     ("message-rate-exhausted", &["config.quota_messages_per_s", "config.quota_message_burst"]),
     ("byte-rate-exhausted", &["config.quota_bytes_per_s", "config.quota_byte_burst"]),
     ("quota-table-capacity-exhausted", &["config.quota_records"]),

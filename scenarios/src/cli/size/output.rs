@@ -121,7 +121,11 @@ impl<'a> Results<'a> {
         for trial in trials {
             let mut row = vec![varied.readable(trial.value)];
             if has_verdicts {
-                let phase = if trial.phase == Phase::Confirm { "confirm: " } else { "" };
+                let phase = match trial.phase {
+                    Phase::Search => "",
+                    Phase::Confirm => "confirm: ",
+                    Phase::Long => "long run: ",
+                };
                 row.push(format!("{phase}{}", verdict_word(trial.verdict())));
             }
             if shows_seeds {
@@ -140,7 +144,8 @@ impl<'a> Results<'a> {
         table(&head, &rows, text::width()) + footnote
     }
 
-    /// The trials in the order in which they ran, with unrounded values.
+    /// The trials in the order in which they ran, with unrounded values. A long run is not a row, but a column
+    /// in the rows of its value.
     pub fn csv(&self) -> String {
         let heading = |column: &Column| match column.unit {
             Unit::Number => column.name.clone(),
@@ -150,10 +155,10 @@ impl<'a> Results<'a> {
         };
         let metrics: Vec<String> = self.columns.iter().map(heading).collect();
         let head = self.keys().chain(["phase", "seeds", "result"]).chain(metrics.iter().map(String::as_str));
-        let head = head.chain(["verdict"]);
+        let head = head.chain(["verdict", "long_run"]);
         let mut rows = Vec::new();
         for (search, _) in &self.searches {
-            for trial in &search.trials {
+            for trial in search.trials.iter().filter(|trial| trial.phase != Phase::Long) {
                 let phase = if trial.phase == Phase::Confirm { "confirm" } else { "search" };
                 let values = self.columns.iter().map(|column| column.value(&trial.metrics));
                 let mut row = Vec::from_iter(search.by_settings.iter().map(|setting| setting.value.clone()));
@@ -162,6 +167,9 @@ impl<'a> Results<'a> {
                 row.extend([phase.to_owned(), trial.seeds.to_string(), result.to_owned()]);
                 row.extend(values.map(|value| value.map(|value| value.to_string()).unwrap_or_default()));
                 row.push(verdict_word(trial.verdict()).to_owned());
+                row.push(
+                    search.long_run(trial.value).map_or("", |long| verdict_word(long.verdict())).to_owned(),
+                );
                 rows.push(row);
             }
         }

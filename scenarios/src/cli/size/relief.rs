@@ -101,7 +101,7 @@ pub fn find_bottlenecks(runner: &Runner<'_>, experiment: &Experiment<'_>, measur
         let failing = search.failing_trial(bad);
         let mut settings = search.by_settings.clone();
         settings.push(experiment.varied.setting(value));
-        settings.extend_from_slice(&failing.lengthening.settings);
+        settings.extend_from_slice(&failing.overrides);
         let Ok(harder) = experiment.target(&settings) else { continue };
         let waits_for_lane = larger_lane_helps(runner, checks, failing, harder.clone(), value == bad);
         let mut bottleneck = None;

@@ -2,7 +2,9 @@
 
 use super::experiment::{keyword_value, max_value};
 use crate::support::sizing::search::Phase;
-use crate::support::sizing::sequential::{Goal, MAX_SEEDS_FOR_SMALL_SHARE, SeedRange, Variation, Workload};
+use crate::support::sizing::sequential::{
+    Goal, MAJORITY_SEEDS, MAX_SEEDS_FOR_SMALL_SHARE, SeedRange, Variation, Workload,
+};
 use groundhog_sim::plan::keys::{NETWORK, TRAFFIC};
 use groundhog_sim::plan::series::Series;
 use groundhog_sim::plan::{Draw, Scenario};
@@ -81,7 +83,9 @@ impl Sampling {
     pub fn max_seeds(self) -> u64 {
         let seeds = self.seeds.unwrap_or(1);
         match (self.seeds, self.confirm_seeds) {
-            (Some(_), Some(confirm_seeds)) => seeds.max(confirm_seeds),
+            (Some(_), Some(0)) => seeds,
+            // A long run chooses its own seeds.
+            (Some(_), Some(confirm_seeds)) => seeds.max(confirm_seeds).max(MAJORITY_SEEDS),
             // `range` chooses the missing number, which for a confirmation is at least twice `--seeds`.
             (_, confirm_seeds) => MAX_SEEDS_FOR_SMALL_SHARE.max(confirm_seeds.unwrap_or(2 * seeds)),
         }
@@ -89,7 +93,11 @@ impl Sampling {
 
     /// The number of seeds that the user has given for the trials of a phase.
     pub fn fixed_seeds(self, phase: Phase) -> Option<u64> {
-        if phase == Phase::Confirm { self.confirm_seeds } else { self.seeds }
+        match phase {
+            Phase::Search => self.seeds,
+            Phase::Confirm => self.confirm_seeds,
+            Phase::Long => None,
+        }
     }
 
     /// The numbers of seeds for one trial.
@@ -98,6 +106,10 @@ impl Sampling {
             return SeedRange::exactly(seeds);
         }
         let SeedRange { first, to_pass, max } = SeedRange::new(goal, workload);
+        if phase == Phase::Long {
+            // Further seeds run only if noise can explain that the first one missed.
+            return SeedRange { first: 1, to_pass: 1, max };
+        }
         // A confirmation has at least twice the seeds of the search.
         let minimum = self.seeds.map_or(0, |seeds| 2 * seeds);
         SeedRange { first: first.max(minimum), to_pass: to_pass.max(minimum), max: max.max(minimum) }

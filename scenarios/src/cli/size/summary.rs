@@ -5,6 +5,7 @@ use super::output::Results;
 use super::trials::{SearchTrials, Trial};
 use crate::runner::exit::with_verdict;
 use crate::support::invocation::current_command_line;
+use crate::support::sizing::search::Phase;
 use serde_json::{Map, Value, json};
 
 /// The whole summary, with the verdict.
@@ -32,6 +33,10 @@ pub fn to_json(results: &Results<'_>) -> Value {
 
 fn search_json(results: &Results<'_>, search: &SearchTrials, answer: &Answer) -> Value {
     let varied = results.experiment.varied;
+    let (long_runs, trials): (Vec<&Trial>, _) =
+        search.trials.iter().partition(|trial| trial.phase == Phase::Long);
+    let to_json =
+        |trials: Vec<&Trial>| Vec::from_iter(trials.into_iter().map(|trial| trial_json(results, trial)));
     json!({
         "by": search.by_values(),
         "status": answer.status,
@@ -48,7 +53,9 @@ fn search_json(results: &Results<'_>, search: &SearchTrials, answer: &Answer) ->
         "binding_limit": answer.binding_limit,
         "notes": answer.notes,
         "warnings": answer.warnings,
-        "trials": Vec::from_iter(search.trials.iter().map(|trial| trial_json(results, trial))),
+        "proved": answer.proof,
+        "trials": to_json(trials),
+        "long_runs": to_json(long_runs),
     })
 }
 
@@ -65,6 +72,7 @@ fn trial_json(results: &Results<'_>, trial: &Trial) -> Value {
         "value": results.experiment.varied.number(trial.value),
         "phase": trial.phase,
         "seeds": trial.seeds,
+        "messages": trial.metrics.messages.round() as u64,
         "passed": trial.passed(),
         "verdict": trial.verdict(),
         "metrics": Map::from_iter(metrics),

@@ -10,16 +10,20 @@ use crate::support::sizing::requirement::Requirement;
 /// The most seeds per trial.
 pub const MAX_SEEDS: i64 = 100_000;
 
+/// The most messages that a long run can be asked for. A run holds ten times as many.
+const MAX_LONG_RUN: i64 = 1_000_000;
+
 /// The coarsest precision, in percent.
 pub const MAX_PRECISION: i64 = 100;
 
-pub(super) const KEYS: [&str; 7] = [
+pub(super) const KEYS: [&str; 8] = [
     "question.vary",
     "question.require",
     "question.by",
     "question.show",
     "question.seeds",
     "question.confirm_seeds",
+    "question.long_run",
     "question.precision",
 ];
 
@@ -41,9 +45,12 @@ pub struct Question {
     /// Seeds per trial [default: chosen from the spread between seeds]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=MAX_SEEDS))]
     pub seeds: Option<u32>,
-    /// Seeds per confirmation trial; 0 skips the confirmation [default: at least twice --seeds, and more if they differ]
+    /// Seeds per confirmation trial; 0 skips the confirmation and the long run [default: at least twice --seeds, and more if they differ]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(0..=MAX_SEEDS))]
     pub confirm_seeds: Option<u32>,
+    /// Messages in the long run that proves the answer; 0 skips it [default: 50000, or 2000 for an external program]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(0..=MAX_LONG_RUN))]
+    pub long_run: Option<u32>,
     /// Bisect until the answer is known to this many percent; 0 for the exact value [default: 1]
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=MAX_PRECISION))]
     pub precision: Option<u8>,
@@ -59,7 +66,7 @@ impl Question {
     }
 
     pub(super) fn read(reader: &Reader<'_>) -> Result<Self, ScenarioError> {
-        let [vary, require, by, show, seeds, confirm_seeds, precision] = KEYS;
+        let [vary, require, by, show, seeds, confirm_seeds, long_run, precision] = KEYS;
         let requirement = |value: &Value<'_>| parse_string(value, Requirement::parse);
         let axis = |value: &Value<'_>| parse_string(value, Axis::parse_list);
         Ok(Self {
@@ -69,6 +76,7 @@ impl Question {
             show: reader.read(show, |value| read_list(value, string))?.unwrap_or_default(),
             seeds: reader.read(seeds, integer_in(1..=MAX_SEEDS))?.map(|seeds| seeds as u32),
             confirm_seeds: reader.read(confirm_seeds, integer_in(0..=MAX_SEEDS))?.map(|seeds| seeds as u32),
+            long_run: reader.read(long_run, integer_in(0..=MAX_LONG_RUN))?.map(|messages| messages as u32),
             precision: reader
                 .read(precision, quantity(0..=MAX_PRECISION, Unit::PERCENT))?
                 .map(|percent| percent as u8),
@@ -84,6 +92,7 @@ impl Question {
             show: if self.show.is_empty() { defaults.show } else { self.show },
             seeds: self.seeds.or(defaults.seeds),
             confirm_seeds: self.confirm_seeds.or(defaults.confirm_seeds),
+            long_run: self.long_run.or(defaults.long_run),
             precision: self.precision.or(defaults.precision),
         }
     }

@@ -168,6 +168,17 @@ impl Check {
         self.limits_losses() && (self.is_worst_case() || (self.column.unit == Unit::Percent && allowed < 1.0))
     }
 
+    /// The same requirement for a run that is `factor` times as long, in which a total may be that much higher.
+    pub fn stretched(&self, factor: f64) -> Self {
+        let mut check = self.clone();
+        if self.depends_on_duration() && self.requirement.side() != Some(Side::Lower) {
+            // The run can end in any phase of a cycle, so it may have the events of one more trial.
+            check.requirement.threshold *= factor.ceil() + 1.0;
+            check.requirement.accepted = &[Less, Equal];
+        }
+        check
+    }
+
     /// Whether a longer run would change what the requirement means. A total grows with the run, so only a
     /// threshold of zero keeps its meaning.
     pub fn depends_on_duration(&self) -> bool {

@@ -1,7 +1,7 @@
 //! Decides how long a run must be to measure the steady state, from the [`Cycle`]s that its protection states.
 //!
 //! The warm-up must cover the time that each cycle takes to fill, and the measured time one period of it. Only
-//! the cycles that a requirement depends on count.
+//! the cycles that a requirement depends on count. The list may be incomplete, so a long run tests the answer.
 
 use super::column::{Aggregate, Unit};
 use super::metrics::{Metric, Metrics};
@@ -24,16 +24,20 @@ const DILUTION: u64 = 10;
 
 /// The lengths of steady traffic, in milliseconds.
 #[derive(Clone, Copy, PartialEq, Eq)]
-struct Lengths {
-    warmup_ms: u64,
-    duration_ms: u64,
+pub struct Lengths {
+    pub warmup_ms: u64,
+    pub duration_ms: u64,
 }
 
 impl Lengths {
-    fn of(load: &Load<'_>) -> Self {
+    pub fn of(load: &Load<'_>) -> Self {
         let requested_us = load.value(&TRAFFIC.duration_ms) as u64 * 1_000;
         let duration_ms = fitted_duration_us(load.scenario(), requested_us) / 1_000;
         Self { warmup_ms: load.value(&TRAFFIC.warmup_ms) as u64, duration_ms }
+    }
+
+    pub fn whole_ms(self) -> f64 {
+        self.warmup_ms as f64 + self.duration_ms as f64
     }
 
     /// These lengths, raised until they cover `cycle` for `check`.
@@ -71,8 +75,7 @@ impl Lengths {
     }
 
     fn is_affordable(self, load: &Load<'_>, max_messages: f64) -> bool {
-        let seconds = (self.warmup_ms as f64 + self.duration_ms as f64) / 1e3;
-        seconds * load.rate_per_s <= max_messages
+        self.whole_ms() / 1e3 * load.rate_per_s <= max_messages
             && self.warmup_ms <= TRAFFIC.warmup_ms.range.end().unsigned_abs()
             && self.duration_ms <= TRAFFIC.duration_ms.range.end().unsigned_abs()
     }
@@ -121,48 +124,67 @@ pub struct Lengthening {
     pub cycles: Vec<&'static str>,
 }
 
-/// Lengthens the runs of a scenario for each cycle that it can afford. `is_fixed` takes the path of a key, and
+/// Lengthens the trials of a scenario for each cycle that it can afford. `is_fixed` takes the path of a key, and
 /// returns whether the user has chosen its value.
 pub fn lengthen(scenario: &Scenario, checks: &[Check], is_fixed: impl Fn(&str) -> bool) -> Lengthening {
     let load = Load::of(scenario);
-    // More time would spread out the faults that are counted per run, and change the meaning of a total.
-    let series = Series::all(scenario);
-    let keeps_warmup = is_fixed(TRAFFIC.warmup_ms.path) || series.iter().any(|series| !series.is_placed());
+    // More time would spread out the faults that are counted per run, and change the meaning of a total. A long
+    // warm-up would be a time without the faults that were asked for.
+    let mut counts = Series::all(scenario);
+    counts.retain(|series| series.period_ms().is_none());
+    let keeps_warmup = is_fixed(TRAFFIC.warmup_ms.path)
+        || counts.iter().any(|series| series.is_repeated() || !series.is_placed());
     let keeps_duration = is_fixed(TRAFFIC.duration_ms.path)
-        || series.iter().any(|series| series.period_ms().is_none())
+        || !counts.is_empty()
         || checks.iter().any(Check::depends_on_duration);
 
     let given = Lengths::of(&load);
-    let mut lengths = given;
-    let mut lengthening = Lengthening::default();
+    let (lengths, mut cycles) = cover_cycles(&load, checks, |needed| Lengths {
+        warmup_ms: if keeps_warmup { given.warmup_ms } else { needed.warmup_ms },
+        duration_ms: if keeps_duration { given.duration_ms } else { needed.duration_ms },
+    });
+    let mut settings = Vec::new();
     for cycle in scenario.protection.cycles(&load) {
+        if let Some(setting) = missing_own_length(&cycle, &load).filter(|setting| !is_fixed(&setting.key)) {
+            settings.push(setting);
+            cycles.push(cycle.name);
+        }
+    }
+    settings.extend(lengths.settings(given));
+    Lengthening { settings, cycles }
+}
+
+/// The shortest lengths that cover each affordable cycle, whatever the user has chosen.
+pub fn covering_lengths(load: &Load<'_>, checks: &[Check]) -> Lengths {
+    cover_cycles(load, checks, |needed| needed).0
+}
+
+/// Raises the lengths of `load` as far as `allow` lets it, and names the cycles for which it did.
+fn cover_cycles(
+    load: &Load<'_>,
+    checks: &[Check],
+    allow: impl Fn(Lengths) -> Lengths,
+) -> (Lengths, Vec<&'static str>) {
+    let mut lengths = Lengths::of(load);
+    let mut names = Vec::new();
+    for cycle in load.scenario().protection.cycles(load) {
         for check in checks.iter().filter(|check| depends_on(check, &cycle)) {
-            let mut needed = lengths.covering(&cycle, check, scenario);
+            let mut needed = lengths.covering(&cycle, check, load.scenario());
             let is_at_risk = is_at_risk(check, &cycle);
             if is_at_risk {
                 // A part of a period would weigh some phases more than others.
                 needed.duration_ms = needed.duration_ms.next_multiple_of(whole_ms(cycle.period_s).max(1));
             }
-            if keeps_warmup {
-                needed.warmup_ms = given.warmup_ms;
-            }
-            if keeps_duration {
-                needed.duration_ms = given.duration_ms;
-            }
+            needed = allow(needed);
             let max_messages = if is_at_risk { MAX_MESSAGES } else { MAX_MESSAGES_TO_SHARPEN };
-            if needed != lengths && needed.is_affordable(&load, max_messages) {
+            if needed != lengths && needed.is_affordable(load, max_messages) {
                 lengths = needed;
-                lengthening.cycles.push(cycle.name);
+                names.push(cycle.name);
             }
-        }
-        if let Some(setting) = missing_own_length(&cycle, &load).filter(|setting| !is_fixed(&setting.key)) {
-            lengthening.settings.push(setting);
-            lengthening.cycles.push(cycle.name);
         }
     }
-    lengthening.settings.extend(lengths.settings(given));
-    lengthening.cycles.dedup();
-    lengthening
+    names.dedup();
+    (lengths, names)
 }
 
 /// The load of some runs. The rate of a closed loop is the one that they measured.
@@ -176,21 +198,24 @@ fn measured_load<'a>(scenario: &'a Scenario, metrics: &Metrics) -> Load<'a> {
     load
 }
 
-/// Why runs that met the requirements may not show the steady state, as a clause with a remedy.
+/// Why runs of ordinary length that met the requirements may not show the steady state, as a clause with a remedy.
 pub fn doubt(scenario: &Scenario, checks: &[Check], metrics: &Metrics) -> Option<String> {
-    let load = measured_load(scenario, metrics);
-    uncovered_cycles(&load, checks).or_else(|| {
+    uncovered_cycles(scenario, checks, metrics).or_else(|| {
         // A long fault also raises a gauge throughout the measured time.
         if !Series::all(scenario).is_empty() {
             return None;
         }
-        let gauge =
-            metrics.rising.iter().find(|gauge| may_grow_unsafely(gauge, scenario, checks, metrics))?;
+        // If a stated cycle explains the rise, covering that cycle is enough.
+        let cycles = scenario.protection.cycles(&measured_load(scenario, metrics));
+        let is_unexplained = |gauge: &&str| !cycles.iter().any(|cycle| follows(gauge, cycle));
+        let gauge = filling_gauges(checks, metrics).find(is_unexplained)?;
         Some(format!("{gauge} is still rising at the end; raise {}", TRAFFIC.warmup_ms.path))
     })
 }
 
-fn uncovered_cycles(load: &Load<'_>, checks: &[Check]) -> Option<String> {
+/// The stated cycles that the runs of a scenario are too short for, as a clause with a remedy.
+pub fn uncovered_cycles(scenario: &Scenario, checks: &[Check], metrics: &Metrics) -> Option<String> {
+    let load = &measured_load(scenario, metrics);
     let given = Lengths::of(load);
     let mut needed = given;
     let mut settings = Vec::new();
@@ -216,11 +241,11 @@ fn uncovered_cycles(load: &Load<'_>, checks: &[Check]) -> Option<String> {
     (!settings.is_empty()).then(|| format!("{}; set {}", descriptions.join(", and "), settings.join(" and ")))
 }
 
-/// Whether the growth of a gauge can make a requirement fail later. If a stated cycle explains it, covering that
-/// cycle is enough.
-pub fn may_grow_unsafely(gauge: &str, scenario: &Scenario, checks: &[Check], metrics: &Metrics) -> bool {
-    let has_limit = matches!(metrics.get(gauge), Some(Metric::Gauge(used)) if used.limit > 0);
-    let is_required = checks.iter().any(|check| check.column.name == gauge);
-    let cycles = scenario.protection.cycles(&measured_load(scenario, metrics));
-    (has_limit || is_required) && can_bind(gauge, checks) && !cycles.iter().any(|cycle| follows(gauge, cycle))
+/// The gauges that rose throughout the measured time, and can make a requirement fail if they go on.
+pub fn filling_gauges(checks: &[Check], metrics: &Metrics) -> impl Iterator<Item = &'static str> {
+    metrics.rising.iter().copied().filter(move |gauge| {
+        let has_limit = matches!(metrics.get(gauge), Some(Metric::Gauge(used)) if used.limit > 0);
+        let is_required = checks.iter().any(|check| check.column.name == *gauge);
+        (has_limit || is_required) && can_bind(gauge, checks)
+    })
 }

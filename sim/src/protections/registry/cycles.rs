@@ -32,19 +32,7 @@ fn expiry(load: &Load<'_>) -> Cycle {
     let varies = load.rate_per_s * held_s > entries
         || load.is_poisson()
         || Series::all(load.scenario()).iter().any(|series| series.period_ms().is_some());
-    let mut period_s = if varies { held_s } else { 0.0 };
-    let fitting_s = entries / load.rate_per_s;
-    if !load.is_poisson() && (held_s - 1.0 - submission_s..held_s).contains(&fitting_s) {
-        period_s = period_s.max(drift_s(1.0 / load.rate_per_s));
-    }
-    Cycle { fill_s: held_s + submission_s, period_s, ..Cycle::new("the expiry of ids", &["held-ids"]) }
-}
-
-/// The time in which evenly spaced messages drift back through a whole second. An id is held longest if it is sent
-/// early in a second, which decides the result if the registry is almost large enough.
-fn drift_s(interval_s: f64) -> f64 {
-    /// The resolution of a schedule.
-    const NANOSECOND: f64 = 1e-9;
-    let step_s = interval_s.ceil() - interval_s;
-    if step_s < NANOSECOND { 0.0 } else { interval_s / step_s }
+    let period_s = if varies { held_s } else { 0.0 };
+    let cycle = Cycle::new("the expiry of ids", &["held-ids", "footprint"]);
+    Cycle { fill_s: held_s + submission_s, period_s, ..cycle }
 }

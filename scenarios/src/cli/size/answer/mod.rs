@@ -2,6 +2,7 @@
 //! and how it was confirmed.
 
 mod partial;
+mod proof;
 mod warnings;
 
 use super::experiment::{Experiment, Values, assignments};
@@ -75,6 +76,8 @@ pub struct Answer {
     pub binding_limit: Option<String>,
     /// How the answer was confirmed.
     confirmation: Option<String>,
+    /// How long the answer was proved for.
+    pub proof: Option<String>,
     /// Changes to the trials that cast no doubt on the answer.
     pub notes: Vec<String>,
     pub warnings: Vec<Warning>,
@@ -93,10 +96,13 @@ impl Answer {
         }
         let safe_so_far = so_far.and_then(SoFar::safe_boundary);
         let assumptions = analysis.assumptions(boundary.or(safe_so_far));
-        if matches!(status, Status::Bracketed | Status::AllPass)
-            && let Some(objection) =
-                finding.and_then(|finding| objections::find(experiment, checks, search, finding))
-        {
+        let objection = match finding {
+            Some(finding) if matches!(status, Status::Bracketed | Status::AllPass) => {
+                objections::find(experiment, checks, search, finding)
+            }
+            _ => search.refusal.clone(),
+        };
+        if let Some(objection) = objection {
             status = Status::Inconclusive;
             boundary = None;
             sentence = format!("there is no answer: {objection}.");
@@ -120,12 +126,14 @@ impl Answer {
             assumptions,
             binding_limit: analysis.binding_limit(status, boundary),
             confirmation: None,
+            proof: None,
             notes: Vec::new(),
             warnings: Vec::new(),
         };
         if let Some((boundary, partial)) = safe_so_far.zip(search.partial_finding.as_ref()) {
             answer.interval = Some(analysis.partial_interval(boundary, partial));
             answer.confirmation = analysis.confirmation(Some(boundary));
+            answer.proof = analysis.proof(&[boundary.good]);
             answer.notes = analysis.notes(partial);
             answer.warnings = analysis.warnings(partial);
         }
@@ -134,6 +142,7 @@ impl Answer {
             && status != Status::Inconclusive
         {
             answer.confirmation = analysis.confirmation(boundary);
+            answer.proof = analysis.proof(&finding.decisive().answer_values());
             answer.notes = analysis.notes(finding);
             answer.warnings = analysis.warnings(finding);
         }
@@ -147,6 +156,7 @@ impl Answer {
             ("assumes", &self.assumptions),
             ("binding limit", &self.binding_limit),
             ("confirmed", &self.confirmation),
+            ("long run", &self.proof),
         ];
         let texts = texts.into_iter().filter_map(|(label, text)| Some((label, text.as_deref()?)));
         let notes = self.notes.iter().map(|note| ("note", note.as_str()));
@@ -308,7 +318,7 @@ impl Analysis<'_> {
         let trial = of_answer.max_by_key(|trial| trial.seeds)?;
         let seeds = counted(trial.seeds, "seed");
         if trial.length_settings.is_empty() {
-            return Some(format!("with {seeds} of the same length; steady state was not checked"));
+            return Some(format!("with {seeds} of the same length"));
         }
         Some(format!("with {seeds} and {}", assignments(&trial.length_settings)))
     }

@@ -3,7 +3,6 @@
 use super::{Analysis, Warning};
 use crate::cli::size::experiment::assignments;
 use crate::cli::size::trials::Trial;
-use crate::support::sizing::metrics::Metric;
 use crate::support::sizing::search::{Boundary, Finding, Phase};
 use crate::support::sizing::steady_state::Lengthening;
 use groundhog_reports::adjustment_lines;
@@ -16,7 +15,6 @@ impl Analysis<'_> {
             ("adjusted", self.describe_adjustments(finding, /* harmless */ false)),
             ("missed-traffic", self.missed_traffic_warning()),
             ("not-monotonic", self.monotonicity_warning(finding)),
-            ("not-steady", self.growth_warning()),
             ("few-samples", self.few_samples_warning(finding).or_else(|| self.single_seed_warning())),
             ("never-counted", self.never_counted_warning()),
         ];
@@ -114,19 +112,6 @@ impl Analysis<'_> {
             "The result is not monotonic: {}. Narrow the range or raise --seeds.",
             changes.join("; ")
         ))
-    }
-
-    /// Warns if the backlog grew in the longer confirmation of a value, but too slowly to fail it.
-    fn growth_warning(&self) -> Option<String> {
-        self.trials.iter().rev().filter(|long| long.passed()).find_map(|long| {
-            let key = &long.length_settings.first()?.key;
-            let level = |metric| if let Metric::Level(level) = metric { Some(level) } else { None };
-            let growth = self.search.describe_growth(long, "backlog", level)?;
-            let value = self.readable(long.value);
-            Some(format!(
-                "The trials are too short to reach steady state: at {value}, {growth}. Raise {key}."
-            ))
-        })
     }
 
     /// Warns if the trial at the answer had no messages, or too few for a required percentile.

@@ -19,7 +19,7 @@ use crate::support::sizing::requirement::Requirement;
 use crate::support::sizing::search::{Options, PRECISION_PERCENT, Phase};
 use crate::support::target::Target;
 use groundhog_sim::plan::keys::program::GUARANTEE;
-use groundhog_sim::plan::{Draw, Scenario};
+use groundhog_sim::plan::{Adjustment, Draw, Scenario};
 use groundhog_sim::program::REFUSED_NEW;
 use question::combined_question;
 
@@ -46,6 +46,8 @@ pub struct Experiment<'a> {
     pub sampling: Sampling,
     /// The precision of the search, and whether a confirmation follows it.
     pub options: Options,
+    /// The messages of the long run, unless it has the default. With 0 there is none.
+    pub long_run: Option<u64>,
     /// Whether trials set `REFUSAL_BOUND` to 100 %. They do if `refusal_bound` has made it a requirement.
     lifts_refusal_bound: bool,
     plan_options: &'a PlanOptions,
@@ -85,6 +87,18 @@ impl<'a> Experiment<'a> {
                 "a search needs --require, such as 'p99<100ms'; --vary KEY=a,b,c only measures".into()
             );
         }
+        let skips_confirmation = sampling.confirm_seeds == Some(0);
+        let mut long_run = question.long_run.map(u64::from);
+        if long_run.is_none() && skips_confirmation {
+            long_run = Some(0);
+        } else if long_run.is_some_and(|messages| messages > 0) {
+            if skips_confirmation && vary.is_range {
+                return Err("--long-run needs a confirmation: raise --confirm-seeds".into());
+            }
+            if requirements.is_empty() {
+                return Err("--long-run needs --require, such as 'p99<100ms'".into());
+            }
+        }
         let precision_percent = question.precision.unwrap_or(PRECISION_PERCENT);
         Ok(Self {
             name,
@@ -95,10 +109,8 @@ impl<'a> Experiment<'a> {
             lifts_refusal_bound,
             show: question.show,
             sampling,
-            options: Options {
-                precision_percent,
-                confirm: vary.is_range && sampling.confirm_seeds != Some(0),
-            },
+            options: Options { precision_percent, confirm: vary.is_range && !skips_confirmation },
+            long_run,
             plan_options,
             first_seed: arguments.from,
         })
@@ -116,6 +128,11 @@ impl<'a> Experiment<'a> {
             settings.push(Setting { key: REFUSAL_BOUND.to_owned(), value: "100".to_owned() });
         }
         target_with(self.name, self.plan_options, &settings, self.first_seed)
+    }
+
+    /// The settings that the first seed of `target` does not apply as requested.
+    pub fn planned_adjustments(&self, target: &Target) -> Vec<Adjustment> {
+        target.plan(self.first_seed, &self.plan_options.bug).adjustments()
     }
 
     /// Whether the command line or the question sets a key, as opposed to the scenario.

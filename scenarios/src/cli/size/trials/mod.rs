@@ -1,5 +1,6 @@
 //! What the trials of `size` measured, and whether each passed. `simulation` runs them.
 
+mod long_runs;
 mod open_trial;
 mod pace;
 mod simulation;
@@ -16,15 +17,12 @@ use crate::support::sizing::metrics::{Metric, Metrics};
 use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::{Finding, Phase, Reading};
 use crate::support::sizing::steady_state::Lengthening;
-use groundhog_reports::{Failure, measurement};
+use groundhog_reports::Failure;
 use groundhog_sim::plan::{Adjustment, Scenario};
 use serde::Serialize;
 
 /// The metrics that are reported unless the question names others.
 const DEFAULT_COLUMNS: [&str; 4] = ["goodput", "p50", "p99", "refused%"];
-
-/// A level that grows by less than this amount, in its own unit, in a longer run is noise.
-const MIN_GROWTH: f64 = 10.0;
 
 /// What a trial showed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -41,7 +39,7 @@ pub enum Verdict {
 pub struct Trial {
     /// The value of the varied key.
     pub value: i64,
-    /// Whether it is part of the search, or a confirmation of the answer.
+    /// Whether it is part of the search, a confirmation of the answer, or its long run.
     pub phase: Phase,
     /// The number of seeds run so far.
     pub seeds: u64,
@@ -51,8 +49,12 @@ pub struct Trial {
     pub randomness: Randomness,
     /// What made the runs long enough for the protection's cycles.
     pub lengthening: Lengthening,
-    /// The settings that made a confirmation longer.
+    /// The settings that made a confirmation or a long run longer.
     pub length_settings: Vec<Setting>,
+    /// If it was stretched like a long run: how many times as long as an ordinary trial it is.
+    pub stretch_factor: Option<f64>,
+    /// Every setting that `size` has added to those of the question.
+    pub overrides: Vec<Setting>,
     /// The metrics of all its seeds together.
     pub metrics: Metrics,
     /// The verdict on each requirement.
@@ -74,6 +76,15 @@ pub struct Trial {
 }
 
 impl Trial {
+    pub const fn is_stretched(&self) -> bool {
+        self.stretch_factor.is_some()
+    }
+
+    /// A requirement as it applies to runs of this trial's length.
+    fn scaled(&self, check: &Check) -> Check {
+        self.stretch_factor.map_or_else(|| check.clone(), |factor| check.stretched(factor))
+    }
+
     pub fn passed(&self) -> bool {
         self.violated.is_none() && !self.is_overloaded && self.assessments.iter().all(|verdict| verdict.holds)
     }
@@ -114,6 +125,7 @@ impl Trial {
 }
 
 /// The trials of one search, which is for one combination of `--by` values.
+#[derive(Default)]
 pub struct SearchTrials {
     pub by_settings: Vec<Setting>,
     /// In the order in which they ran.
@@ -122,25 +134,47 @@ pub struct SearchTrials {
     pub finding: Option<Finding>,
     /// The verdicts so far, if the search of a range was stopped.
     pub partial_finding: Option<Finding>,
+    /// Why the search was not even begun, as a clause.
+    pub refusal: Option<String>,
 }
 
 impl SearchTrials {
-    /// The most thorough passing trial of a value.
+    /// The most thorough passing trial of a value, apart from its long run.
     pub fn passing_trial(&self, value: i64) -> &Trial {
-        self.last_trial_with_verdict(value, /* passed */ true)
+        let found = self.trials_of(value).rfind(|trial| trial.passed() && trial.phase != Phase::Long);
+        found.expect("every verdict comes from a trial")
     }
 
     /// The most thorough failing trial of a value.
     pub fn failing_trial(&self, value: i64) -> &Trial {
-        self.last_trial_with_verdict(value, /* passed */ false)
+        let found = self.long_run(value).filter(|trial| !trial.passed());
+        let found = found.or_else(|| self.trials_of(value).rfind(|trial| !trial.passed()));
+        found.expect("every verdict comes from a trial")
     }
 
-    /// The most thorough trial of a value, if it has any.
+    /// The most thorough trial of a value, if it has any. A long run has few seeds, so it counts only if it failed.
     pub fn last_trial(&self, value: i64) -> Option<&Trial> {
-        self.trials
-            .iter()
-            .filter(|trial| trial.value == value)
-            .max_by_key(|trial| trial.phase == Phase::Confirm)
+        let failed_long_run = self.long_run(value).filter(|trial| !trial.passed());
+        let others = self.trials_of(value).filter(|trial| trial.phase != Phase::Long);
+        failed_long_run.or_else(|| others.max_by_key(|trial| trial.phase == Phase::Confirm))
+    }
+
+    /// The latest long run of a value.
+    pub fn long_run(&self, value: i64) -> Option<&Trial> {
+        self.trials_of(value).rfind(|trial| trial.phase == Phase::Long)
+    }
+
+    fn trials_of(&self, value: i64) -> impl DoubleEndedIterator<Item = &Trial> {
+        self.trials.iter().filter(move |trial| trial.value == value)
+    }
+
+    /// The messages per second that the first trial of the value nearest to `value` offered.
+    fn offered_near(&self, value: i64) -> f64 {
+        let nearest = self.trials.iter().min_by_key(|trial| trial.value.abs_diff(value));
+        match nearest.and_then(|trial| trial.metrics.get("offered")) {
+            Some(Metric::Rate(offered)) => offered,
+            _ => 0.0,
+        }
     }
 
     /// If the varied key is a limit, returns its peak use in `trial`. The gauge of that limit is recognised by
@@ -153,31 +187,6 @@ impl SearchTrials {
         let limit_follows_key = |name: &str| self.trials.iter().all(|trial| limit_equals_value(trial, name));
         let gauges = trial.metrics.gauges().filter(|(name, _)| limit_follows_key(name));
         gauges.map(|(_, used)| used.most.cast_signed()).max()
-    }
-
-    /// Compares the lengthened trial `long` with the shorter one of its value, and describes the growth of the
-    /// metric `name`, if it grew. In steady state, a longer run reaches no higher level.
-    pub fn describe_growth(
-        &self,
-        long: &Trial,
-        name: &str,
-        level: fn(Metric) -> Option<f64>,
-    ) -> Option<String> {
-        let is_short_counterpart =
-            |trial: &&Trial| trial.phase == Phase::Search && trial.value == long.value && trial.passed();
-        let short = self.trials.iter().find(is_short_counterpart)?;
-        let before = level(short.metrics.get(name)?)?;
-        let after = level(long.metrics.get(name)?)?;
-        // A level counts as growing if it rises at least half as fast as the number of messages.
-        let proportional_growth = before * (long.metrics.messages / short.metrics.messages - 1.0);
-        (after - before >= MIN_GROWTH.max(proportional_growth / 2.0)).then(|| {
-            format!("{name} grows from {} to {} in the longer run", measurement(before), measurement(after))
-        })
-    }
-
-    fn last_trial_with_verdict(&self, value: i64, passed: bool) -> &Trial {
-        let found = self.trials.iter().rfind(|trial| trial.value == value && trial.passed() == passed);
-        found.expect("every verdict comes from a trial")
     }
 
     /// Its `--by` values, separated by commas.

@@ -1,8 +1,10 @@
 //! A trial that can take more seeds, with the results of those that it has run.
 
-use super::Trial;
+use super::long_runs::Scales;
+use super::{SearchTrials, Trial};
 use crate::cli::size::confirmation;
 use crate::cli::size::experiment::{Experiment, scenario_of};
+use crate::cli::size::long_run::{self, Stretch};
 use crate::cli::size::runs::run_command;
 use crate::cli::size::sampling::Randomness;
 use crate::runner::campaign::tally::TargetResults;
@@ -46,38 +48,62 @@ impl OpenTrial {
     /// Creates a trial that has not run any seed yet.
     pub fn new(
         experiment: &Experiment<'_>,
-        by_settings: &[Setting],
+        search: &SearchTrials,
         checks: &[Check],
         value: i64,
         phase: Phase,
+        scales: Scales,
     ) -> Result<Self> {
-        let mut settings = by_settings.to_vec();
+        let mut settings = search.by_settings.clone();
         settings.push(experiment.varied.setting(value));
         let mut target = experiment.target(&settings)?;
         let given = scenario_of(&target);
         let lengthening = steady_state::lengthen(given, checks, |key| experiment.fixes_key(given, key));
         let mut overrides = lengthening.settings.clone();
-        let mut length_settings = Vec::new();
+        overrides.extend(confirmation::settings_to_keep_rates(given, &settings));
         if !overrides.is_empty() {
             target = experiment.target(&[&settings[..], &overrides].concat())?;
         }
-        if phase == Phase::Confirm {
-            // A confirmation overrides the keys that set the length of the run.
-            length_settings = confirmation::length_settings(scenario_of(&target), &settings, checks);
+        let randomness = Randomness::of(scenario_of(&target), target.swarm);
+        let mut length_settings = Vec::new();
+        let mut stretch_factor = None;
+        if phase != Phase::Search || scales.trial.is_some() {
+            let trial = scenario_of(&target);
+            let messages = long_run::messages(trial, experiment.long_run);
+            let stretch = Stretch { trial, checks, messages, offered_per_s: search.offered_near(value) };
+            // A large confirmation with few seeds is cheaper as a long run than beside one.
+            let doubles_as_long_run = phase == Phase::Confirm
+                && messages > 0
+                && stretch.is_large()
+                && !randomness.is_random()
+                && !checks.iter().any(Check::depends_on_duration);
+            let scale = match phase {
+                Phase::Long => Some(scales.long_run),
+                _ if doubles_as_long_run => Some(scales.long_run),
+                _ => scales.trial,
+            };
+            if let Some(stretched) = scale.and_then(|scale| stretch.to(scale, &settings)) {
+                length_settings = stretched.settings;
+                stretch_factor = Some(stretched.factor);
+            } else {
+                length_settings = confirmation::length_settings(trial, &settings, checks);
+            }
             overrides.retain(|earlier| length_settings.iter().all(|later| later.key != earlier.key));
             overrides.extend_from_slice(&length_settings);
             target = experiment.target(&[&settings[..], &overrides].concat())?;
         }
-        settings.extend(overrides);
+        settings.extend_from_slice(&overrides);
         let scenario = scenario_of(&target).clone();
         let trial = Trial {
             value,
             phase,
             seeds: 0,
-            randomness: Randomness::of(&scenario, target.swarm),
+            randomness,
             scenario,
             lengthening,
             length_settings,
+            stretch_factor,
+            overrides,
             metrics: Metrics::default(),
             assessments: Vec::new(),
             adjustments: Vec::new(),
@@ -145,7 +171,7 @@ impl OpenTrial {
         batches: Option<[Batch; BATCHES]>,
     ) {
         for (samples, check) in self.samples.iter_mut().zip(checks) {
-            samples.extend(Sample::of(check, metrics_of_seed, batches));
+            samples.extend(Sample::of(&self.trial.scaled(check), metrics_of_seed, batches));
         }
     }
 
@@ -165,6 +191,10 @@ impl OpenTrial {
             && checks.iter().any(|check| !OVERLOAD_METRICS.contains(&check.column.name.as_str()));
         let seed_options = format!("{} --seeds {}", passed_options(&["from"]), trial.seeds);
         trial.repeat = run_command(experiment.name, &self.settings, &seed_options);
+        // The ordinary trials have shown the undiluted value.
+        if trial.is_stretched() {
+            return Ok(());
+        }
         for check in checks {
             confirmation::check_undiluted(&trial.scenario, check)
                 .map_err(|why| format!("--require {why}"))?;
@@ -192,7 +222,7 @@ impl OpenTrial {
             };
             let assess = |(index, (check, samples)): (usize, (&Check, &Vec<Sample>))| {
                 Assessment::new(
-                    check,
+                    &self.trial.scaled(check),
                     &self.trial.metrics,
                     samples,
                     method,

@@ -5,12 +5,13 @@
 //!
 //! Only a run reveals which metrics a protection has, so there are no checks until the first results arrive.
 
+use super::long_runs::Scales;
 use super::open_trial::OpenTrial;
 use super::pace::{Pace, Work};
 use super::{Measurements, SearchTrials, Trial};
 use crate::cli::size::experiment::{Experiment, Values};
-use crate::cli::size::other_limit;
 use crate::cli::size::runs::{Runner, out_of_time_failure};
+use crate::cli::size::{long_run, objections, other_limit};
 use crate::runner::campaign::tally::TargetResults;
 use crate::support::sizing::metrics::Metrics;
 use crate::support::sizing::search::{self, Boundary, Oracle, Outlook, Phase, Reading, WorstCase};
@@ -33,7 +34,8 @@ pub fn run_experiment(runner: &Runner<'_>, experiment: &Experiment<'_>) -> Resul
             runner,
             experiment,
             measurements: &mut measurements,
-            search: SearchTrials { by_settings, trials: Vec::new(), finding: None, partial_finding: None },
+            search: SearchTrials { by_settings, ..SearchTrials::default() },
+            scales: Scales::default(),
             resumable: Vec::new(),
             hurry_from: runner.allot_time(searches_left),
             outlook: Outlook::default(),
@@ -43,7 +45,7 @@ pub fn run_experiment(runner: &Runner<'_>, experiment: &Experiment<'_>) -> Resul
         let search = simulation.search;
         measurements.searches.push(search);
         match result {
-            Ok(()) => {}
+            Ok(()) | Err(Stop::Refused) => {}
             // The next search has its own share of the time.
             Err(Stop::OutOfTime) => measurements.add_failures(vec![out_of_time_failure()]),
             Err(Stop::Incomplete) => break,
@@ -62,21 +64,24 @@ pub fn run_experiment(runner: &Runner<'_>, experiment: &Experiment<'_>) -> Resul
 }
 
 /// Why a search did not finish.
-enum Stop {
+pub(super) enum Stop {
     /// The question or the settings of a trial are invalid.
     Invalid(CallError),
     /// A run did not finish. The measurements have the failure.
     Incomplete,
     /// The search has used its share of `--for`.
     OutOfTime,
+    /// No value can be the answer. The search has the reason.
+    Refused,
 }
 
 /// Runs the trials of a search in the simulator.
-struct Simulation<'a> {
+pub(super) struct Simulation<'a> {
     runner: &'a Runner<'a>,
-    experiment: &'a Experiment<'a>,
-    measurements: &'a mut Measurements,
+    pub experiment: &'a Experiment<'a>,
+    pub measurements: &'a mut Measurements,
     search: SearchTrials,
+    pub scales: Scales,
     /// The finished trials, with what they need to continue.
     resumable: Vec<OpenTrial>,
     /// From this time on, the search confirms what it has.
@@ -113,10 +118,34 @@ impl Simulation<'_> {
         result
     }
 
+    /// Ends a search of a range at once if the reason to withhold its answer applies to both ends.
+    fn refuse_early(&mut self) -> Result<(), Stop> {
+        let Values::Range { low, high } = self.experiment.values else { return Ok(()) };
+        let decisive_phase = self.experiment.decisive_phase();
+        let longest_phase = if self.experiment.long_run == Some(0) { decisive_phase } else { Phase::Long };
+        let mut adjusted = Vec::new();
+        let mut longest = Vec::new();
+        for value in [low, high] {
+            // An end may be too large to lengthen. That is an error only if the search comes to it.
+            let Ok(mut decisive) = self.new_trial(value, decisive_phase) else { return Ok(()) };
+            let Ok(long_run) = self.new_trial(value, longest_phase) else { return Ok(()) };
+            decisive.trial.adjustments = self.experiment.planned_adjustments(&decisive.target);
+            adjusted.push(decisive.trial);
+            longest.push(long_run.trial);
+        }
+        self.search.refusal = objections::unapplied_everywhere(self.experiment, &self.search, &adjusted)
+            .or_else(|| objections::too_short_everywhere(&self.measurements.checks, &longest));
+        if self.search.refusal.is_some() { Err(Stop::Refused) } else { Ok(()) }
+    }
+
+    pub(super) fn new_trial(&self, value: i64, phase: Phase) -> Result<OpenTrial> {
+        OpenTrial::new(self.experiment, &self.search, &self.measurements.checks, value, phase, self.scales)
+    }
+
     /// Creates a trial. It starts with the seeds of an earlier one if that had the same runs.
     fn open_trial(&mut self, value: i64, phase: Phase, goal: Goal) -> Result<OpenTrial> {
         let checks = &self.measurements.checks;
-        let mut open = OpenTrial::new(self.experiment, &self.search.by_settings, checks, value, phase)?;
+        let mut open = self.new_trial(value, phase)?;
         let fixed_seeds = self.experiment.sampling.fixed_seeds(phase);
         let has_same_runs = |earlier: &OpenTrial| {
             earlier.settings == open.settings && fixed_seeds.is_none_or(|seeds| earlier.trial.seeds <= seeds)
@@ -128,7 +157,12 @@ impl Simulation<'_> {
         Ok(open)
     }
 
-    fn open_trials(&mut self, values: &[i64], phase: Phase, goal: Goal) -> Result<Vec<OpenTrial>, Stop> {
+    pub(super) fn open_trials(
+        &mut self,
+        values: &[i64],
+        phase: Phase,
+        goal: Goal,
+    ) -> Result<Vec<OpenTrial>, Stop> {
         values.iter().map(|value| self.open_trial(*value, phase, goal).map_err(Stop::Invalid)).collect()
     }
 
@@ -140,7 +174,7 @@ impl Simulation<'_> {
         if checks.is_empty() || self.outlook.bracket.is_some_and(is_narrow) {
             return Ok(false);
         }
-        let whole = OpenTrial::new(self.experiment, &self.search.by_settings, checks, value, Phase::Search);
+        let whole = self.new_trial(value, Phase::Search);
         let Some(mut part) = whole.map_err(Stop::Invalid)?.first_part(self.experiment, checks) else {
             return Ok(false);
         };
@@ -154,7 +188,7 @@ impl Simulation<'_> {
 
     /// Adds a finished trial to the search. It replaces its own earlier state, unless that had the opposite
     /// result, on which a verdict may rest.
-    fn close_trial(&mut self, open: OpenTrial) {
+    pub(super) fn close_trial(&mut self, open: OpenTrial) {
         let identity = |trial: &Trial| (trial.value, trial.phase, trial.passed());
         let trials = &mut self.search.trials;
         let latest = trials
@@ -186,7 +220,7 @@ impl Simulation<'_> {
     }
 
     /// Runs the next seeds of all trials together. Returns false if no trial needed more seeds.
-    fn run_next_seeds(
+    pub(super) fn run_next_seeds(
         &mut self,
         open_trials: &mut [OpenTrial],
         phase: Phase,
@@ -264,13 +298,20 @@ impl Simulation<'_> {
             parts.push(format!("about {} s left", time.as_secs() + 1));
         }
         let values = Vec::from_iter(open_trials.iter().map(|open| varied.readable(open.trial.value)));
-        let activity = if phase == Phase::Confirm { "confirming" } else { "trying" };
+        let activity = match phase {
+            Phase::Search => "trying",
+            Phase::Confirm => "confirming",
+            Phase::Long => "long run of",
+        };
         parts.push(format!("{activity} {}", values.join(" and ")));
         self.runner.progress.describe(parts.join(", "));
     }
 
     /// An estimate of the runs that the search still needs, from the size of the trial that is `running`.
-    fn work_left(&self, running: &OpenTrial, goal: Goal) -> [Work; 3] {
+    fn work_left(&self, running: &OpenTrial, goal: Goal) -> Vec<Work> {
+        if running.trial.phase == Phase::Long {
+            return vec![Work { trials: 1, seeds: 1, length: running.length() }];
+        }
         // A trial without a seed does not know its size yet.
         let sized = if running.trial.seeds > 0 { running } else { self.resumable.last().unwrap_or(running) };
         let range = |phase, goal| sized.seed_range(self.experiment, &self.measurements.checks, phase, goal);
@@ -283,8 +324,11 @@ impl Simulation<'_> {
             Goal::Recheck | Goal::Refute => 0,
         };
         let length = running.length() / phase_factor(running.trial.phase);
+        let long_run_messages = long_run::messages(&running.trial.scenario, self.experiment.long_run) as f64;
+        let length_per_message = sized.length() / sized.trial.metrics.messages.max(1.0);
         let search_seeds = range(Phase::Search, Goal::Guide).to_pass;
-        [
+        vec![
+            Work { trials: 1, seeds: 1, length: long_run_messages * length_per_message },
             Work { trials: self.outlook.search_trials_left.into(), seeds: search_seeds, length },
             Work { trials: 1, seeds: proof_seeds, length: length * phase_factor(proof_phase) },
             Work { trials: 1, seeds: range(Phase::Search, Goal::Refute).max.div_ceil(2), length },
@@ -316,12 +360,23 @@ impl Oracle for Simulation<'_> {
             open_trials = self.open_trials(values, phase, goal)?;
             self.resumable.clear();
         }
+        if self.search.trials.is_empty() {
+            self.refuse_early()?;
+        }
         while self.run_next_seeds(&mut open_trials, phase, goal)? {}
         let verdicts = open_trials.iter().map(|open_trial| open_trial.trial.passed()).collect();
         for open_trial in open_trials {
             self.close_trial(open_trial);
         }
         Ok(verdicts)
+    }
+
+    fn misses_long_run(&mut self, values: &[i64]) -> Result<Vec<i64>, Stop> {
+        self.run_long(values)
+    }
+
+    fn lengthen_trials(&mut self, value: i64) -> Result<(), Stop> {
+        self.lengthen_until_failure(value)
     }
 
     fn reading(&self, value: i64) -> Option<Reading> {

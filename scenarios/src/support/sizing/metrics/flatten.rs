@@ -10,7 +10,7 @@ use groundhog_sim::figures::{Cell, LimitUse, Shape, add_row};
 use groundhog_sim::latency::Latency;
 use groundhog_sim::metrics::{
     BACKLOG, BACKLOG_TROUGHS, MET_TRAFFIC, QUARTERS, RECOVERY, REFUSED_MESSAGES, RISING_GAUGES, SETTING,
-    STEADY_LATENCY, THROUGHPUT,
+    STEADY_LATENCY, THROUGHPUT, WARMUP, WARMUP_REFUSALS,
 };
 use std::collections::BTreeMap;
 
@@ -58,6 +58,7 @@ struct MeasuredTraffic {
     /// Its `messages` are the offered ones.
     period: Period,
     delivered: u64,
+    offered_in_warmup: u64,
 }
 
 impl MeasuredTraffic {
@@ -69,11 +70,28 @@ impl MeasuredTraffic {
         let offered = if is_instrumented { throughput("offered") } else { totals.intended };
         let delivered = if is_instrumented { throughput("delivered") } else { totals.dispatched };
         let period = Period { seeds, messages: offered, seconds: throughput(LENGTH_US) as f64 / 1e6 };
-        Self { is_instrumented, period, delivered }
+        Self { is_instrumented, period, delivered, offered_in_warmup: count_in(totals, WARMUP, "offered") }
     }
 
     fn undelivered(&self) -> u64 {
         self.period.messages.saturating_sub(self.delivered)
+    }
+
+    /// Counts the messages that were lost in some way. If the warm-up lost a larger share than the measured time,
+    /// it was no harmless start, so the count covers both.
+    fn losses(&self, measured: u64, in_warmup: u64) -> Metric {
+        if self.losses_at_share_since_boot(measured, in_warmup) <= measured {
+            return self.period.count(measured);
+        }
+        let messages = self.period.messages + self.offered_in_warmup;
+        let seconds = self.period.seconds * messages as f64 / self.period.messages as f64;
+        Period { messages, seconds, ..self.period }.count(measured + in_warmup)
+    }
+
+    /// The number of measured messages that the share of losses since the boot amounts to, rounded up.
+    fn losses_at_share_since_boot(&self, measured: u64, in_warmup: u64) -> u64 {
+        let since_boot = u128::from(self.period.messages + self.offered_in_warmup).max(1);
+        (u128::from(measured + in_warmup) * u128::from(self.period.messages)).div_ceil(since_boot) as u64
     }
 }
 
@@ -107,6 +125,7 @@ impl Metrics {
         metrics.add_counts("losses", &totals.losses, whole_run);
         metrics.add_counts("faults", &totals.faults, whole_run);
         metrics.add_short_names(totals, &traffic);
+        metrics.add_warmup_refusals(totals, &traffic);
         metrics
     }
 
@@ -137,8 +156,12 @@ impl Metrics {
             self.add(RECOVERY, self.get("recovery.longest").unwrap_or(time_metric(None)));
         }
         let measured = traffic.period;
-        self.add("delivered", measured.count(traffic.delivered));
-        self.add("undelivered", measured.count(traffic.undelivered()));
+        let lost = traffic.undelivered();
+        let lost_in_warmup = count_in(totals, WARMUP, "undelivered");
+        self.add("undelivered", traffic.losses(lost, lost_in_warmup));
+        // Deliveries and latencies cover only the measured time, so they take the warm-up's losses as a share.
+        let missing = lost.max(traffic.losses_at_share_since_boot(lost, lost_in_warmup));
+        self.add("delivered", measured.count(traffic.delivered.saturating_sub(missing - lost)));
         if traffic.is_instrumented {
             self.add("offered", measured.rate(measured.messages));
             // `completed` counts the deliveries within the measured time, even of messages offered before it.
@@ -152,7 +175,19 @@ impl Metrics {
         if let Some(Shape::Latency(classes)) = latency {
             classes.values().for_each(|class| pooled.add(class));
         }
-        self.add_percentiles("", &pooled.from_intended, traffic.undelivered());
+        self.add_percentiles("", &pooled.from_intended, missing);
+    }
+
+    /// Adds the refusals of the warm-up to those of the measured time, if they matter.
+    fn add_warmup_refusals(&mut self, totals: &Totals, traffic: &MeasuredTraffic) {
+        let Some(Shape::Counts(in_warmup)) = shape_of(totals, WARMUP_REFUSALS) else { return };
+        let refused = traffic.losses(count_in(totals, THROUGHPUT, "refused"), in_warmup.values().sum());
+        self.add("refused", refused);
+        self.add(REFUSED_MESSAGES, refused);
+        for (reason, count) in in_warmup {
+            let refused = traffic.losses(count_in(totals, REFUSED_MESSAGES, reason), *count);
+            self.add(&format!("{REFUSED_MESSAGES}.{reason}"), refused);
+        }
     }
 
     /// Adds the metrics of one figure. `undelivered` messages count as infinitely late in its latencies.

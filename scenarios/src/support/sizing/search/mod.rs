@@ -7,7 +7,9 @@
 //! 2. Confirm the boundary with more thorough trials. This can only move it away from the failing values.
 //! 3. Find the nearest value that fails beyond doubt. Between it and the boundary, noise decides the verdict.
 //! 4. For a *worst-case* requirement, which one bad seed violates, move the answer back by a safety [`margin`].
+//! 5. Test the answer in a [`long_run`]. If that fails, go on from there with longer trials.
 
+mod long_run;
 mod margin;
 mod model;
 #[cfg(test)]
@@ -48,6 +50,9 @@ const CLOSE_ENOUGH: f64 = 1.4;
 pub enum Phase {
     Search,
     Confirm,
+    /// The long run of an answer. In JSON it counts as a confirmation.
+    #[serde(rename = "confirm")]
+    Long,
 }
 
 /// Runs the trials of a search.
@@ -70,6 +75,16 @@ pub trait Oracle {
     /// Describes how the good value passed, if the bad one failed a worst-case requirement. Otherwise no
     /// safety margin is needed.
     fn worst_case(&self, boundary: Boundary) -> Option<WorstCase>;
+
+    /// Tests each value in a long run, and returns those that fail.
+    fn misses_long_run(&mut self, _values: &[i64]) -> Result<Vec<i64>, Self::Error> {
+        Ok(Vec::new())
+    }
+
+    /// Makes later trials long enough to show why `value` failed its long run.
+    fn lengthen_trials(&mut self, _value: i64) -> Result<(), Self::Error> {
+        Ok(())
+    }
 
     /// Whether the trials so far fail because of a limit that no value of the varied key relieves.
     fn is_bound_by_other_limit(&self) -> bool {
@@ -111,7 +126,8 @@ pub struct Options {
 /// Tests each of `values`, without searching between them.
 pub fn tabulate<O: Oracle>(oracle: &mut O, values: &[i64]) -> Result<Finding, O::Error> {
     let passed = oracle.test(values, Phase::Search, Goal::Prove)?;
-    let searched = Verdicts { passed_by_value: values.iter().copied().zip(passed).collect() };
+    let mut searched = Verdicts { passed_by_value: values.iter().copied().zip(passed).collect() };
+    long_run::prove_listed(oracle, &mut searched)?;
     Ok(Finding { searched, ..Finding::default() })
 }
 
@@ -168,13 +184,16 @@ impl<O: Oracle> Search<'_, O> {
         self.try_peak_use()?;
         self.narrow()?;
         self.spot_check()?;
-        self.before_confirmation = Some(self.verdicts.clone());
-        if self.options.confirm {
-            self.confirm()?;
+        self.confirm()?;
+        loop {
+            if let Some(boundary) = self.verdicts.boundary() {
+                self.clearly_bad = self.find_clear_failure(boundary)?;
+                self.keep_margin(boundary)?;
+            }
+            if self.prove()? {
+                return Ok(());
+            }
         }
-        let Some(boundary) = self.verdicts.boundary() else { return Ok(()) };
-        self.clearly_bad = self.find_clear_failure(boundary)?;
-        self.keep_margin(boundary)
     }
 
     fn searched(&self) -> &Verdicts {
@@ -352,8 +371,12 @@ impl<O: Oracle> Search<'_, O> {
         self.narrow()
     }
 
-    /// Starts the confirmation phase, which tests the passing side of the boundary again.
+    /// Ends the first phase. If there is a confirmation, it tests the passing side of the boundary again.
     fn confirm(&mut self) -> Result<(), O::Error> {
+        self.before_confirmation = Some(self.verdicts.clone());
+        if !self.options.confirm {
+            return Ok(());
+        }
         let searched = std::mem::take(&mut self.verdicts);
         self.phase = Phase::Confirm;
         match searched.boundary() {
@@ -364,13 +387,14 @@ impl<O: Oracle> Search<'_, O> {
                 let good = self.provable_value(boundary).unwrap_or(boundary.good);
                 self.retreat(Boundary { good, ..boundary })
             }
-            // Every value passed, so confirm both ends.
-            None if searched.passed(self.low) => {
-                self.test(&[self.low, self.high], Goal::Prove)?;
-                self.narrow()
-            }
-            None => Ok(()),
+            None if searched.answer_values().is_empty() => Ok(()),
+            None => self.test_both_ends(),
         }
+    }
+
+    fn test_both_ends(&mut self) -> Result<(), O::Error> {
+        self.test(&[self.low, self.high], self.goal())?;
+        self.narrow()
     }
 
     /// Predicts the hardest value that a confirmation can prove. `None` if that is the boundary's good value,
@@ -422,7 +446,7 @@ impl<O: Oracle> Search<'_, O> {
         let mut value = boundary.good;
         let mut distance = u128::from(value.abs_diff(boundary.bad)).max(self.tolerance(value));
         loop {
-            self.test(&[value], Goal::Prove)?;
+            self.test(&[value], self.goal())?;
             // The failed proof has measured the noise better than the search did.
             let predicted = self.provable_value(Boundary { good: value, ..boundary }).unwrap_or(value);
             distance = distance.max(value.abs_diff(predicted).into());

@@ -51,6 +51,18 @@ impl Verdicts {
         let low_end_passed = *self.passed_by_value.values().next()?;
         if low_end_passed { boundaries.first().copied() } else { boundaries.last().copied() }
     }
+
+    /// The values that an answer vouches for: the good side of the boundary, or both ends if every value passed.
+    pub fn answer_values(&self) -> Vec<i64> {
+        if let Some(boundary) = self.boundary() {
+            return vec![boundary.good];
+        }
+        let ends = [self.passed_by_value.first_key_value(), self.passed_by_value.last_key_value()];
+        let passing = ends.into_iter().flatten().filter(|(_, passed)| **passed);
+        let mut values = Vec::from_iter(passing.map(|(value, _)| *value));
+        values.dedup();
+        values
+    }
 }
 
 /// The verdicts of both phases.

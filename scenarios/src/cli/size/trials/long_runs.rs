@@ -1,0 +1,105 @@
+//! Runs the [long run](crate::cli::size::long_run) of an answer, and finds the length that shows its miss.
+
+use super::open_trial::OpenTrial;
+use super::simulation::{Simulation, Stop};
+use crate::cli::size::long_run;
+use crate::support::sizing::search::Phase;
+use crate::support::sizing::sequential::Goal;
+use crate::support::sizing::steady_state;
+
+/// The factor between two lengths that are tried.
+const LENGTH_STEP: f64 = 4.0;
+
+/// A long run is extended for a resource that is still filling, up to this multiple of its messages.
+const MAX_EXTENSION: f64 = 16.0;
+
+/// The lengths of a search's runs, as multiples of an ordinary long run.
+#[derive(Clone, Copy)]
+pub struct Scales {
+    /// That of trials and confirmations. `None` until a long run has missed a requirement.
+    pub trial: Option<f64>,
+    pub long_run: f64,
+}
+
+impl Default for Scales {
+    fn default() -> Self {
+        Self { trial: None, long_run: 1.0 }
+    }
+}
+
+impl Simulation<'_> {
+    /// Runs the long runs of `values`, and returns the values that fail.
+    pub(super) fn run_long(&mut self, values: &[i64]) -> Result<Vec<i64>, Stop> {
+        if self.measurements.checks.is_empty() || self.experiment.long_run == Some(0) {
+            return Ok(Vec::new());
+        }
+        for &value in values {
+            if self.fails_in_first_part(value)? {
+                return Ok(vec![value]);
+            }
+        }
+        loop {
+            let mut long_runs = self.open_trials(values, Phase::Long, Goal::Guide)?;
+            long_runs.retain(|open| open.trial.is_stretched());
+            while self.run_next_seeds(&mut long_runs, Phase::Long, Goal::Guide)? {}
+            let failed = long_runs.iter().filter(|open| !open.trial.passed());
+            let missed = Vec::from_iter(failed.map(|open| open.trial.value));
+            let needs_more = missed.is_empty() && long_runs.iter().any(|open| self.is_worth_extending(open));
+            for open in long_runs {
+                self.close_trial(open);
+            }
+            if !needs_more {
+                return Ok(missed);
+            }
+            self.scales.long_run *= LENGTH_STEP;
+        }
+    }
+
+    /// Tries a small part of the long run first, because a run in which everything fails can be very slow.
+    fn fails_in_first_part(&mut self, value: i64) -> Result<bool, Stop> {
+        let confirmation = self.new_trial(value, Phase::Confirm).map_err(Stop::Invalid)?;
+        let whole_scale = self.scales.long_run;
+        self.scales.long_run /= LENGTH_STEP * LENGTH_STEP;
+        let part = self.new_trial(value, Phase::Long);
+        self.scales.long_run = whole_scale;
+        let mut part = part.map_err(Stop::Invalid)?;
+        if part.length() < 2.0 * confirmation.length() || !part.trial.is_stretched() {
+            return Ok(false);
+        }
+        self.run_next_seeds(std::slice::from_mut(&mut part), Phase::Long, Goal::Guide)?;
+        let fails = part.trial.fails_grossly();
+        if fails {
+            self.close_trial(part);
+        }
+        Ok(fails)
+    }
+
+    fn is_worth_extending(&self, open: &OpenTrial) -> bool {
+        let trial = &open.trial;
+        let budget = MAX_EXTENSION * long_run::messages(&trial.scenario, self.experiment.long_run) as f64;
+        steady_state::filling_gauges(&self.measurements.checks, &trial.metrics).next().is_some()
+            && self.scales.long_run < MAX_EXTENSION
+            && trial.metrics.messages * (LENGTH_STEP - 1.0) <= budget
+    }
+
+    /// Makes trials as long as the shortest run in which `value` fails, as its long run has.
+    pub(super) fn lengthen_until_failure(&mut self, value: i64) -> Result<(), Stop> {
+        let confirmation = self.new_trial(value, Phase::Confirm).map_err(Stop::Invalid)?;
+        let long_run = self.new_trial(value, Phase::Long).map_err(Stop::Invalid)?;
+        // A shorter run is tried only if it is at least twice as long as the confirmation that passed.
+        let steps = (long_run.length() / confirmation.length() / 2.0).log(LENGTH_STEP) as i32;
+        for step in (1..=steps).rev() {
+            self.scales.trial = Some(self.scales.long_run / LENGTH_STEP.powi(step));
+            let mut shorter = self.new_trial(value, Phase::Search).map_err(Stop::Invalid)?;
+            self.run_next_seeds(std::slice::from_mut(&mut shorter), Phase::Search, Goal::Guide)?;
+            let trial = &shorter.trial;
+            let misses =
+                self.measurements.checks.iter().any(|check| !trial.scaled(check).holds(&trial.metrics));
+            if misses || trial.fails_clearly() {
+                return Ok(());
+            }
+        }
+        self.scales.trial = Some(self.scales.long_run);
+        Ok(())
+    }
+}
