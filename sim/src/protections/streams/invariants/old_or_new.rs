@@ -75,9 +75,15 @@ impl Acknowledged {
                 excuses::lost_evidence(subject, now, |version| lease_in(version) >= Some(*highest))
             }
             Self::Receiver { window, .. } => {
-                // Find the first acknowledged transaction that the record no longer refuses. An unusable
-                // record, which is invalid or stored under another name, refuses none.
+                // An unusable record is invalid, or stored under another name.
                 let is_usable = is_in_place(subject.record, image);
+                if !is_usable && self.may_be_retired(now.lifespans.latest(subject.node)) {
+                    // The stream may have started again, so any usable version would have been correct.
+                    let is_any_version = |version: &RecordImage| is_in_place(subject.record, version);
+                    return excuses::lost_evidence(subject, now, is_any_version);
+                }
+                // Find the first acknowledged transaction that the record no longer refuses. An unusable
+                // record refuses none.
                 let (sequence, digest_word) = window.taken().find(|(sequence, digest_word)| {
                     !is_usable || !record_refuses(image, *sequence, *digest_word)
                 })?;
