@@ -9,7 +9,7 @@ use super::{Accepted, ActedOnce, Judge};
 use crate::invariants::About;
 use crate::plan::check::ensure;
 use crate::plan::keys::program::{GUARANTEE, GuaranteeKeys};
-use crate::plan::{Draft, Entry, Key, Plan, PlanError, Section};
+use crate::plan::{Draft, Key, Plan, PlanError, Section};
 use serde::{Deserialize, Serialize};
 
 /// The keys of `[guarantee]`. A program's scenarios offer only the keys that its invariants read: see
@@ -86,7 +86,7 @@ impl Guarantee {
         });
         if guarantee != Self::default() {
             draft.check_dependencies(&[GuaranteeKeys::PROPERTIES]);
-            draft.own = Entry::of(&PlanFields { guarantee, ..PlanFields::default() });
+            draft.own.change(|fields: &mut PlanFields| fields.guarantee = guarantee);
         }
         guarantee
     }
