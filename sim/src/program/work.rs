@@ -45,8 +45,8 @@ pub struct Message {
     pub(super) token: Option<u64>,
     /// See [`skip_to`](Self::skip_to).
     pub(super) skip_to: Option<u64>,
-    /// Whether the application sends it again after a verdict other than a challenge. The receiver may refuse
-    /// such a retry.
+    /// Whether the application sends it again after an acceptance or, in a Rust program, after a refusal. The
+    /// receiver may refuse such a retry.
     pub(super) is_repeat: bool,
     /// The receiver.
     pub to: NodeId,
@@ -86,7 +86,7 @@ pub struct Packet {
     /// The [`Message::copy`] that was sent, or [`REPLAYED`] if an attacker sent the packet.
     pub copy: u32,
     pub(super) sent: Arc<Sent>,
-    /// Whether it is the original or the retry after a challenge, and no later packet from its sender arrived
+    /// Whether it is the original or a retry that is no repeat, and no later packet from its sender arrived
     /// before it.
     pub(super) in_order: bool,
     /// The node at the other end of the connection. For a replay, this need not be the original sender.

@@ -109,6 +109,8 @@ pub(in crate::program) fn after_decision(world: &mut World, packet: &Packet, ver
     let sender = packet.sent.sender;
     let message = packet.sent.message;
     let seed = world.plan.seed;
+    // A redelivery that follows a refusal is as new as the original, because refusing it loses the message.
+    let is_repeat = message.is_repeat || verdict == Verdict::Accepted || !world.plan.protection.is_external();
     let retries = &mut world.protection_state_mut::<Transport>().retries;
     let Some(after_us) = retries.choose_delay_us(seed, packet, verdict) else {
         // There is no retry, so nobody will read the reply.
@@ -118,7 +120,7 @@ pub(in crate::program) fn after_decision(world: &mut World, packet: &Packet, ver
     let copy = packet.copy + 1;
     // The sender's program gets the retry like a new message, so `first_copy` is its own copy number. The
     // original's instructions to echo a challenge or skip packet numbers are cleared.
-    let retry = Message { copy, first_copy: copy, token: None, skip_to: None, is_repeat: true, ..message };
+    let retry = Message { copy, first_copy: copy, token: None, skip_to: None, is_repeat, ..message };
     let timer = retries.next_timer;
     retries.next_timer += 1;
     retries.scheduled.insert(timer, ScheduledRetry { sender, sender_boot: packet.from_life, message: retry });

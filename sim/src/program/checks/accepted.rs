@@ -44,10 +44,12 @@ pub(super) fn report_refusal(found: &mut Found<'_>, refusal: Refusal, forgeries:
     let Refusal { node, message, copy, why } = refusal;
     let follows_forgery = forgeries.has_reached(node);
     let remark = if follows_forgery { ", but after a forged packet" } else { "" };
-    let retry = if copy > 0 { "the retry of " } else { "" };
     let name = found.name(message);
-    let mut text =
-        format!("refused {retry}message {name}, which had arrived first and in order{remark}: {why}");
+    let mut text = if copy > 0 {
+        format!("refused the retry of message {name}, which was never acted on and is lost{remark}: {why}")
+    } else {
+        format!("refused message {name}, which had arrived first and in order{remark}: {why}")
+    };
     if why == CHALLENGE {
         text += "; if that is by design, set guarantee.new_packets=challenge for challenges after a boot, or \
             always-challenge";

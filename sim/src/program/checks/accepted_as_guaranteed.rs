@@ -86,6 +86,10 @@ impl AcceptedAsGuaranteed {
             (_, Some(NodeEvent::Noted { message, node, what: RETRY_REQUESTED, .. })) => {
                 self.boots.entry(node).or_default().challenged.insert(message);
             }
+            // The token has been used, so a redelivery may be challenged again.
+            (_, Some(NodeEvent::Refused { message, node, in_order: true, why, .. })) if why != CHALLENGE => {
+                self.boots.entry(node).or_default().challenged.remove(&message);
+            }
             (_, Some(NodeEvent::Acted { message, node, .. })) => {
                 let Some(route) = self.pending.get(&message).copied() else { return };
                 self.boots.entry(node).or_default().accepted_senders.insert(route.sender);
