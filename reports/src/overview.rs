@@ -8,8 +8,10 @@ use crate::report::ScenarioFacts;
 use crate::sizing::Unit;
 use crate::totals::Totals;
 use groundhog_sim::figures::{Cell, Figure, LimitUse, Shape};
+use groundhog_sim::ledger::loss::LossCause;
 use groundhog_sim::metrics::{BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT};
 use groundhog_sim::protection;
+use groundhog_sim::tested::Tested;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -42,6 +44,21 @@ pub(crate) fn period_lines(totals: &Totals) -> Vec<(String, String)> {
         lines.push((id.replace('-', " "), text));
     }
     lines
+}
+
+/// The lost messages by cause, without those that were never sent to an external program.
+pub(crate) fn undelivered(totals: &Totals) -> BTreeMap<&'static str, u64> {
+    let mut losses = totals.losses.clone();
+    if Tested::from_figures(|id| totals.figures.get(id).map(|total| &total.figure)).is_external() {
+        losses.remove(LossCause::NOT_READY.id());
+        losses.remove(LossCause::SENDER_CRASH.id());
+    }
+    losses
+}
+
+/// The number of messages that were never sent to an external program, because their sender was down.
+pub(crate) fn unsent(totals: &Totals) -> u64 {
+    totals.losses.values().sum::<u64>() - undelivered(totals).values().sum::<u64>()
 }
 
 /// Labelled lines about the load and the limits.
@@ -86,7 +103,7 @@ fn excused<'t>(scenarios: impl IntoIterator<Item = &'t Totals>) -> Option<String
 /// Describes the messages that the latency metric `id` excludes.
 pub(crate) fn excluded_messages_note(totals: &Totals, id: &str) -> Option<String> {
     let (offered, delivered) = match id {
-        "latency" => (totals.intended, totals.dispatched),
+        "latency" => (totals.intended.saturating_sub(unsent(totals)), totals.dispatched),
         STEADY_LATENCY => {
             (named_count(totals, THROUGHPUT, "offered")?, named_count(totals, THROUGHPUT, "delivered")?)
         }

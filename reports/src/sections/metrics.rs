@@ -20,7 +20,8 @@ use std::collections::BTreeMap;
 /// The tables of lost messages, of each metric, of limits, of cases by invariant, and of deviations.
 pub(crate) fn sections(totals: &Totals) -> Vec<Section> {
     let mut sections = vec![
-        counts_with_shares("messages", &totals.losses).with_id_and_title("not delivered", "Lost, by cause"),
+        counts_with_shares("messages", &overview::undelivered(totals))
+            .with_id_and_title("not delivered", "Lost, by cause"),
     ];
     sections.extend(totals.metrics().filter_map(|(id, total)| metric_section(id, total)));
     for section in &mut sections {

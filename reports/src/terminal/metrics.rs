@@ -94,16 +94,21 @@ pub(crate) fn describe_size(totals: &Totals) -> String {
 
 /// Describes how many messages were sent, delivered and lost.
 pub(crate) fn describe_messages(totals: &Totals) -> String {
-    let sent = count(totals.intended);
+    let unsent = overview::unsent(totals);
+    let undelivered = totals.lost.saturating_sub(unsent);
+    let sent = count(totals.intended.saturating_sub(unsent));
     let delivered = count(totals.dispatched);
     let mut text = format!("{sent} sent, {delivered} delivered");
-    if totals.lost > 0 {
-        text.push_str(&format!(", {} not delivered, each for a known cause", count(totals.lost)));
+    if undelivered > 0 {
+        text.push_str(&format!(", {} not delivered, each for a known cause", count(undelivered)));
     }
     if totals.unexplained > 0 {
         let ran_to_end = totals.cuts.is_empty();
         let why = if ran_to_end { "not delivered, cause unknown" } else { "in flight at the end" };
         text.push_str(&format!(", {} {why}", count(totals.unexplained)));
+    }
+    if unsent > 0 {
+        text.push_str(&format!("; {} never sent, because the sending node was down", count(unsent)));
     }
     text
 }

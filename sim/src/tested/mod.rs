@@ -120,7 +120,9 @@ impl Tested {
     }
 
     /// Whether the program runs in another process. Only such programs have the topic `CpuTime`.
-    fn is_external(&self) -> bool {
+    /// Whether the runs were of an external program.
+    #[doc(hidden)]
+    pub fn is_external(&self) -> bool {
         self.tried.contains_key(&Topic::CpuTime)
     }
 
