@@ -40,6 +40,8 @@ enum Visibility {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Priority {
     Violation,
+    /// A call that may have committed an effect for a message in focus.
+    Effect,
     Landmark,
     /// An ordinary event (`Role::Step`) that names a message or record in focus.
     NamesFocus,
@@ -108,6 +110,9 @@ impl Selection<'_> {
             _ if matches!(rows[index].place, Place::Broken(_)) => Priority::Violation,
             _ if rows[index].is_violating => Priority::Violation,
             Role::Landmark => Priority::Landmark,
+            Role::Step if rows[index].may_be_effect && !rows[index].messages.is_disjoint(self.focus) => {
+                Priority::Effect
+            }
             Role::Step if !rows[index].messages.is_disjoint(self.focus) => Priority::NamesFocus,
             Role::Step if rows[index].names_violated_record => Priority::NamesFocus,
             _ if in_focus[index] => Priority::InFocus,
@@ -119,7 +124,7 @@ impl Selection<'_> {
         ranked.sort_unstable();
         let mut lines_left = height;
         // Landmarks may use only half of the height, so that many faults cannot crowd out the steps. They are
-        // ranked before all steps, so it does not matter that steps reduce this allowance too.
+        // ranked before most steps, so it does not matter that steps reduce this allowance too.
         let mut lines_left_for_landmarks = height / 2;
         for (priority, Reverse(index)) in ranked {
             // Violations and their events are always shown, and do not count towards the height.

@@ -5,6 +5,7 @@
 //! suggests small cases to try first. The shrunk plan need not repeat exactly either. Unless it does, it is run
 //! several times to measure how often it fails.
 //!
+//! The first attempt skips the long wait for the late effects of a service, which only those last runs make.
 //! If the shrunk plan fails in fewer than half of its runs, a second attempt starts from the original plan
 //! and accepts only candidates that fail several times in a row. The attempt whose result fails more often
 //! wins.
@@ -16,7 +17,8 @@ use crate::support::simulate::RunSettings;
 use groundhog_sim::explore::shrink::{
     CandidateResult, OutOfTime, Plans, Runner, ShrinkError, Shrunk, Size, shrink_with_hints,
 };
-use groundhog_sim::external::OperationLog;
+use groundhog_sim::external::{OperationLog, with_short_wait};
+use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::RunError;
 use std::fmt;
@@ -83,8 +85,10 @@ pub fn shrink(
     }
     let not_violated = || ShrinkError::NotBroken { invariant: invariant.to_owned() };
     let hints = recording.explanations.get(invariant).ok_or_else(not_violated)?.hints();
+    let mut hurried =
+        HurriedRunner { inner: runner, observed: observed.broken.clone().ok_or_else(not_violated)? };
     let mut first_attempt =
-        shrink_with_hints(plan, invariant, runner, observed.clone(), hints).ok_or_else(not_violated)?;
+        shrink_with_hints(plan, invariant, &mut hurried, observed.clone(), hints).ok_or_else(not_violated)?;
     let first_reproduction = measure_reproduction(&mut first_attempt, run_settings)?;
     // A candidate can fail by luck, which leads the first attempt to plans that rarely fail. The second
     // attempt avoids that, but is futile without time left.
@@ -152,6 +156,31 @@ fn measure_reproduction(shrunk: &mut Shrunk, run_settings: &RunSettings) -> Resu
         }
     }
     Ok(reproduction)
+}
+
+/// Runs each candidate with no longer a wait for effects than the observed violation needs.
+struct HurriedRunner<'r> {
+    inner: &'r mut dyn Runner,
+    observed: Violation,
+}
+
+impl Runner for HurriedRunner<'_> {
+    fn first_broken(
+        &mut self,
+        invariant: &str,
+        plans: &mut Plans<'_>,
+    ) -> Result<Option<(usize, CandidateResult)>, OutOfTime> {
+        let plans: Vec<Plan> = plans.map(|plan| with_short_wait(plan, &self.observed)).collect();
+        self.inner.first_broken(invariant, &mut plans.into_iter())
+    }
+
+    fn run(&mut self, invariant: &str, plan: &Plan) -> Result<CandidateResult, RunError> {
+        self.inner.run(invariant, plan)
+    }
+
+    fn at(&mut self, smallest: Size, runs: u64) {
+        self.inner.at(smallest, runs);
+    }
 }
 
 /// Accepts a candidate only if it fails [`REQUIRED_FAILURES`] times in a row.

@@ -10,7 +10,7 @@
 //! | `entry_options`, `plan_extensions`, `streams_plan` | How later additions are stored in the released types of a plan |
 //! | `plan_format_1` | The migration of plans that 0.1.0 wrote |
 //! | `request_file` | The request files of 0.1.4 |
-//! | `streams_model`, `text` | Released functions that have since been replaced |
+//! | `streams_model`, `text`, `unmatched_answers` | Released functions that have since been replaced |
 
 mod entry_options;
 #[doc(hidden)]
@@ -34,3 +34,5 @@ mod streams_model;
 #[cfg(feature = "streams")]
 mod streams_plan;
 pub mod text;
+#[cfg(feature = "external")]
+pub(crate) mod unmatched_answers;

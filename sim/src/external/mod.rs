@@ -41,11 +41,13 @@ mod protection;
 mod protocol;
 mod system;
 
+pub use crate::compat::unmatched_answers::unmatched_answers;
 pub use boot::outside_server::outside_server_warning;
 pub use command::{ExternalProgram, SetupError};
 pub use diagnosis::invariants::NOT_TESTED_WITHOUT_TRACE;
+#[doc(hidden)]
+pub use diagnosis::service_invariants::{has_never_matched, with_short_wait};
 pub use diagnosis::{Diagnosis, Investigation, OperationLog, SmallCases, diagnose};
-pub use node::http::unmatched_answers;
 pub use process::stderr::split_abort_reason;
 pub use protection::protection;
 pub use system::workspace::shut_down;

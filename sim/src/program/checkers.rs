@@ -6,7 +6,7 @@
 use super::attacks::forgeries::{Forgery, ForgeryStage};
 use super::drills;
 use super::prelude::*;
-use super::service_events::{Fact, Finding};
+use super::service_events::Finding;
 use super::tested_topics::{TestedTopics, TopicReport};
 use crate::invariants::View;
 use crate::invariants::checker::Checkers;
@@ -100,9 +100,8 @@ impl ProgramMonitor {
                     *self.refusals_by_reason.entry(why).or_default() += 1;
                 }
                 // The response of a service counted as a delivery only until the effects were known.
-                if let Some(Finding {
-                    message, fact: Fact::Lost { .. } | Fact::Refused | Fact::Excused, ..
-                }) = event.seen()
+                if let Some(Finding { message, fact, .. }) = event.seen()
+                    && fact.is_absence()
                     && let Some(status @ DeliveryStatus::Dispatched) = self.statuses.get_mut(message)
                 {
                     *status = DeliveryStatus::Lost(NO_EFFECT);

@@ -28,6 +28,12 @@ pub(crate) struct PlanFields {
     /// The time that an HTTP service gets for its background work, before its effects are counted.
     #[serde(skip_serializing_if = "is_default")]
     pub settle_ms: u64,
+    /// How long a missing effect of an HTTP service is awaited after `recovery_ms`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub overtime_ms: u64,
+    /// Whether an effect that comes in that time is no violation.
+    #[serde(skip_serializing_if = "is_default")]
+    pub may_be_late: bool,
 }
 
 impl PlanFields {

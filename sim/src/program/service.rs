@@ -3,13 +3,13 @@
 //! The response of a service is not its decision: an *effect*, such as a row or a log line, can follow the
 //! response, or never come. Senders may also retry at any replica.
 
+use super::Peer;
 use super::attacks::forgeries::{Forgery, ForgeryStage};
 use super::attacks::history;
-use super::event::NodeEvent;
 use super::guarantee::{Guarantee, Scope};
+use super::service_events::{Fact, Finding, Response};
 use super::transport::{self, Transport, Verdict, replays};
 use super::work::{Message, Packet, Sent, Work};
-use super::{Peer, service_events::Response};
 use crate::plan::Plan;
 use crate::units::{FrameNumber, MessageId, NodeId, REPLAYED};
 use crate::world::World;
@@ -147,9 +147,12 @@ pub(crate) fn record_accepted_forgery(world: &mut World, node: NodeId, forged: &
     world.record_event(&Forgery { from: forged.sender(), to: node, stage: ForgeryStage::Accepted });
 }
 
-/// The act for which an effect at `node` stands.
-pub(crate) fn act_on(world: &World, node: NodeId, packet: &Packet) -> NodeEvent {
-    packet.acted_by(node, world.life(node))
+/// Records that a count has found an effect for a packet that no response had reported as accepted. Attackers
+/// replay it from now on.
+pub(crate) fn record_unannounced_act(world: &mut World, node: NodeId, packet: &Packet) {
+    let fact = Fact::Unannounced(packet.acted_by(node, world.life(node)));
+    world.record_event(&Finding { message: packet.id(), node, fact });
+    transport::packet_decided(world, node, packet.frameless_copy(), Verdict::Accepted);
 }
 
 /// Whether all nodes together may act on a message only once.

@@ -2,7 +2,7 @@
 
 use super::event::NodeEvent;
 use crate::ledger::event::{Copy as CopyLabel, DiagramStep, Observation};
-use crate::units::{Life, MessageId, NodeId};
+use crate::units::{Life, MessageId, NodeId, SimTime};
 use groundhog_engine::host::observe::{self, Encode, NodeLookup, Reported};
 use std::any::Any;
 use std::fmt;
@@ -41,17 +41,26 @@ pub(crate) enum Fact {
     /// Its sender did not get the acknowledgement.
     AcknowledgementLost,
     /// Its sender has given up after this many attempts, of which the last ended with `status`.
-    NeverAcknowledged { attempts: u32, status: &'static str, limit_ms: u64 },
+    NeverAcknowledged { attempts: u32, status: &'static str, limit_ms: u64, has_effect: bool },
     /// It has an effect, although no response was a success.
     Unannounced(NodeEvent),
     /// It has this many effects, and may have only one.
     Repeated(u64),
     /// It has no effect, and a response has promised one. Nothing came for `waited_ms`.
     Lost { status: &'static str, waited_ms: u64 },
+    /// Its effect was missing when it was due, and was found `waited_ms` after the response that promised it.
+    Late { status: &'static str, promised_at: SimTime, waited_ms: u64, is_allowed: bool },
     /// It has no effect, so its refusal stands.
     Refused,
-    /// It has no effect, and needs none.
+    /// It has no effect, and needs none, or the run has ended too early to tell.
     Excused,
+}
+
+impl Fact {
+    /// Whether it states that the message has no effect.
+    pub(crate) const fn is_absence(self) -> bool {
+        matches!(self, Self::Lost { .. } | Self::Refused | Self::Excused)
+    }
 }
 
 impl Observation for Response {
@@ -113,6 +122,7 @@ impl Reported for Finding {
             Fact::AcknowledgementLost => out.write_str("loses its acknowledgement"),
             Fact::NeverAcknowledged { .. } => out.write_str("is given up by its sender"),
             Fact::Unannounced(_) => out.write_str("has an effect"),
+            Fact::Late { .. } => out.write_str("has a late effect"),
             Fact::Repeated(count) => write!(out, "has {count} effects"),
             Fact::Lost { .. } | Fact::Refused | Fact::Excused => out.write_str("has no effect"),
         }
@@ -140,6 +150,7 @@ impl Encode for Finding {
             Fact::Lost { .. } => (4, 0),
             Fact::Refused => (5, 0),
             Fact::Excused => (6, 0),
+            Fact::Late { .. } => (7, 0),
         };
         (tag, count).encode(out);
     }

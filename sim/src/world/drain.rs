@@ -94,6 +94,11 @@ impl World {
         self.ledger.backlog()
     }
 
+    /// Keeps a run with unfinished work from counting as stuck before `deadline`.
+    pub(crate) fn await_until(&mut self, deadline: SimTime) {
+        self.awaited_until = self.awaited_until.max(deadline);
+    }
+
     /// Ends the run, or schedules another check if work is still in progress.
     pub(super) fn end_or_drain(&mut self) {
         let backlog = self.backlog();
@@ -128,7 +133,8 @@ impl World {
         });
         drain.record_check(now, idle_from, unfinished, disk_operations);
         let waits_for_disk = self.disk_calls.any_waiting() && drain.may_be_in_long_batch(now);
-        let is_stuck = !waits_for_disk && now >= drain.idle_from.plus_ns(drain.stuck_after_ns);
+        let is_stuck =
+            !waits_for_disk && now >= drain.idle_from.max(self.awaited_until).plus_ns(drain.stuck_after_ns);
         self.is_abandoned = !is_stuck && now >= TIME_LIMIT;
         if is_stuck || self.is_abandoned {
             self.ended = true;

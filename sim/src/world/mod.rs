@@ -151,6 +151,8 @@ pub struct World {
     drain: Option<Drain>,
     /// Whether the run ended with work in progress, which is then not a violation.
     is_abandoned: bool,
+    /// The latest deadline that the protection waits for. Until then, a run without progress is not stuck.
+    awaited_until: SimTime,
     /// The latest arrival time of any frame sent so far. After it, no frame is in flight.
     last_arrival_due: SimTime,
     ended: bool,
@@ -228,6 +230,11 @@ impl World {
     pub(crate) fn abort(&mut self, cause: String) {
         self.failure.get_or_insert(cause);
         self.ended = true;
+    }
+
+    #[cfg(feature = "external")]
+    pub(crate) const fn is_aborted(&self) -> bool {
+        self.failure.is_some()
     }
 
     /// Ends the run if it has a violation and its faults have ended. In a minimal case, only the invariant

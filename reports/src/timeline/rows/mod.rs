@@ -45,8 +45,10 @@ pub struct Row {
     pub role: Role,
     /// The node at which the event happened. The text uses that node's aliases for messages.
     pub source_node: Option<NodeId>,
-    /// The messages that the text names. Set by [`Rows::finish`].
+    /// The messages that the event concerns. [`Rows::finish`] adds those that the text names.
     pub messages: BTreeSet<MessageId>,
+    /// Whether it is a call that may have committed an effect for them.
+    pub may_be_effect: bool,
     /// Whether the text names a record that a violation concerns.
     pub names_violated_record: bool,
     /// Whether a violation was found at this event.
@@ -72,6 +74,7 @@ impl Row {
             role,
             source_node: None,
             messages: BTreeSet::new(),
+            may_be_effect: false,
             names_violated_record: false,
             is_violating: false,
             matches_filter: true,
@@ -196,6 +199,10 @@ impl Rows {
             row.accepted = self.names.rename(line.node, &caption.text).messages.pop_first();
         }
         row.matches_filter = matches_filter;
+        if let Event::Seen { event } = *line.event {
+            row.messages.extend(event.mentioned());
+            row.may_be_effect = event.may_be_effect();
+        }
         if row.role == Role::Detail {
             self.add_detail(row);
         } else {
@@ -265,7 +272,7 @@ impl Rows {
             while let Some(detail) = details.next_if(|detail| detail.position <= index) {
                 rows.push(detail.row);
             }
-            if self.handshakes.rows.contains(&index) {
+            if self.handshakes.rows.contains(&index) && row.messages.is_empty() {
                 row.role = Role::Detail;
             }
             rows.push(row);
@@ -274,7 +281,7 @@ impl Rows {
         for row in &mut rows {
             let renamed = self.names.rename(row.source_node, &row.text);
             row.text = renamed.text;
-            row.messages = renamed.messages;
+            row.messages.extend(renamed.messages);
         }
         rows
     }

@@ -23,6 +23,7 @@ pub mod run_identity;
 pub mod saved;
 mod statistics;
 mod unfinished;
+mod unmatched;
 
 use crate::runner::backlog::Backlog;
 use crate::runner::campaign::monitor::Reason;
@@ -232,8 +233,8 @@ impl<'a> Results<'a> {
     }
 
     fn causes(&self) -> Vec<Cause> {
-        // If `acted` never matched, every answer counted as a refusal, so the violations mean nothing.
-        if groundhog_sim::external::unmatched_answers().is_some() {
+        // These violations will be withdrawn, so they are not worth shrinking.
+        if self.is_unmatched() {
             return Vec::new();
         }
         causes::group_by_cause(&self.tally().by_target, self.minimal_case_invariant())

@@ -117,6 +117,7 @@ impl Results<'_> {
     /// Writes and prints the final results. `stopped` is the reason if the runs were stopped early.
     pub fn finish(&self, stopped: Option<&Reason>) -> Exit {
         let state = stopped.map_or(State::Done, State::Stopped);
+        self.withdraw_unmatched();
         let mut write_errors = std::mem::take(&mut self.other_results().write_errors);
         // A command with a single run writes the report of that run. Any other writes a report of all runs.
         let single_run = self.tally().single_run.take();

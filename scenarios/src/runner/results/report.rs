@@ -189,11 +189,6 @@ impl Results<'_> {
                 Failure::new(Exit::NothingChecked, "seeds", description).repeat(&self.repeat_all_command),
             );
         }
-        if let Some(sample) = groundhog_sim::external::unmatched_answers() {
-            let description = "the service answered, but `acted` never matched";
-            let failure = Failure::new(Exit::NothingChecked, "--http", description);
-            return vec![failure.detail("sample", sample.join("\n"))];
-        }
         for target_results in &tally.by_target {
             failures.extend(failures::nothing_checked_failure(&target_results.totals));
         }

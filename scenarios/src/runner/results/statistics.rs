@@ -19,8 +19,8 @@ impl Results<'_> {
             return;
         }
         // If nothing has run, or `acted` of a service never matched, the failures say all that there is.
-        let has_results = (report.seeds_and_passed().0 > 0 || !report.parts.is_empty())
-            && groundhog_sim::external::unmatched_answers().is_none();
+        let has_results =
+            (report.seeds_and_passed().0 > 0 || !report.parts.is_empty()) && !self.is_unmatched();
         if !has_results && !report.failures.is_empty() && !self.is_nightly() {
             return;
         }

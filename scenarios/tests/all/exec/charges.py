@@ -4,10 +4,15 @@ It charges the last word of the path, and logs that before its commit. GET lists
 claims-first     Commits the id before the charge.
 orphans          The same, and answers 409 for an id that has no charge.
 charges-first    Commits the charge before the id.
+forgets          Does not read its charges when it starts.
 refuses          Answers 409 to a duplicate.
 recharges        Logs its last charge again when it starts.
 later            Charges five seconds after its response.
+late             Charges 90 seconds after its response.
 later-unchecked  The same, but it charges every request.
+odd-status       Answers 418, and charges every request.
+broken           Answers 500, and says why.
+loses-worker     Charges nothing after its first event, which ends its worker.
 slow             Takes 12 seconds, and keeps its ids in memory.
 slow-unchecked   Takes 12 seconds, and charges every request.
 trusts-early     Claims an id before it checks the signature.
@@ -51,6 +56,14 @@ def decide(event: str, signature: str) -> int:
         return 401
     if mode.startswith("slow"):
         time.sleep(12)
+    if mode == "broken":
+        print("no such table")
+        return 500
+    if mode == "odd-status":
+        charge(event)
+        return 418
+    if mode == "loses-worker" and stored["charges"]:
+        return 200
     if mode == "later-unchecked":
         queue.append(event)
         return 200
@@ -61,7 +74,7 @@ def decide(event: str, signature: str) -> int:
         commit("claims", event)
     if not is_authentic and mode != "trusts":
         return 401
-    if mode == "later":
+    if mode in ("late", "later"):
         queue.append(event)
     elif mode.startswith("slow"):
         print("charged", event)
@@ -70,17 +83,25 @@ def decide(event: str, signature: str) -> int:
         charge(event)
     if mode == "charges-first":
         commit("claims", event)
+    if mode == "loses-worker":
+        worker.communicate(b"last words\n")
     return 200
 
 
 stored = {name: load(name) for name in ("claims", "charges")}
 os.fsync(os.open(".", os.O_RDONLY))
 queue: list[str] = []
+if mode == "forgets":
+    stored["charges"].clear()
 if mode == "recharges":
     print("charged", *stored["charges"][-1:])
+if mode == "loses-worker":
+    import subprocess
+
+    worker = subprocess.Popen(["cat"], stdin=subprocess.PIPE)
 server = socket.create_server(("127.0.0.1", int(sys.argv[1])))
 while True:
-    server.settimeout(5 if queue else None)
+    server.settimeout((90 if mode == "late" else 5) if queue else None)
     try:
         client = server.accept()[0]
     except TimeoutError:

@@ -35,6 +35,12 @@ fn a_fault_between_two_commits_is_shrunk_to_the_story_of_one_message() {
     // A file of the user's with the same name must not be read instead of the node's.
     let project = project(BY_FILE).with_file("charges", "");
     project.assert_run(&exec(&format!("{CRASHES} --seeds 2 --check"), ""), exit::SUCCESS, "PASSED");
+    let run = exec("--seeds 2 --set crashes.at_time=6 --set crashes.down_us=20000", "");
+    let text = project.assert_run(&run, exit::SUCCESS, "never sent, because the sending node was down");
+    assert!(!text.contains("not delivered"), "{text}");
+    // A finished request is enough, so the order of its commits is not blamed.
+    let run = exec("--set crashes.at_time=2 --set crashes.down_us=1000", "forgets");
+    project.assert_run(&run, exit::FAILED, "restarted and it then accepted the");
     for (mode, case, finding) in [
         ("claims-first", "not-lost.json", "was acknowledged with status-200, and had no effect"),
         ("orphans", "acknowledged.json", "still got status-409"),
@@ -58,6 +64,67 @@ fn an_effect_counts_whenever_it_appears() {
     project(BY_FILE).assert_run(&run, exit::FAILED, "committed effects");
     project(BY_LOG).assert_run(&exec(CRASHES, "recharges"), exit::FAILED, "FAILED program/acted-once");
     project(BY_LOG).assert_run(&exec(CRASHES, ""), exit::FAILED, "use `acted = { command");
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_late_effect_is_not_lost() {
+    let project = project(BY_FILE);
+    // A guarantee must not displace the time limits from the plan.
+    let options = "--seed 0 --no-shrink --set guarantee.new_packets=may-refuse --set attacks.retries=0";
+    project.assert_run(&exec(options, "late"), exit::SUCCESS, "took effect after server.recovery_ms");
+    let limited = |limit| exec(&format!("{options} --set server.recovery_ms={limit}"), "late");
+    project.assert_run(&limited("60s"), exit::FAILED, "FAILED exec/in-time");
+    let text = project.assert_run(&limited("1h"), exit::SUCCESS, "PASSED");
+    assert!(!text.contains("late effects"), "{text}");
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_sender_that_gives_up_has_its_effects_counted() {
+    let project = project(BY_FILE);
+    // The run must outlast the ten minutes after which a backlog counts as stuck.
+    let run = exec("--seed 0 --no-shrink --set attacks.retries=4 --set server.recovery_ms=1h", "refuses");
+    project.assert_run(&run, exit::FAILED, "had its effect, but status-409 is not in `acknowledged`");
+    let text = project.assert_run(&exec("--seed 0 --no-shrink", "broken"), exit::FAILED, "| no such table");
+    assert!(text.contains("exec/acknowledged") && !text.contains("never matched"), "{text}");
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn an_effect_is_attacked_whatever_its_status() {
+    let run = exec("--seed 0 --no-shrink", "odd-status");
+    project("acted.command = 'cat charges'").assert_run(&run, exit::FAILED, "committed effects");
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_process_that_exits_is_the_cause_of_a_loss() {
+    let run = exec("--seed 0 --no-shrink", "loses-worker");
+    let text = project(BY_FILE).assert_run(&run, exit::FAILED, "the process `cat` exited");
+    assert!(text.contains("| last words"), "{text}");
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn every_output_says_that_acted_never_matched() {
+    let project = project("acted.command = 'true'\nacknowledged = [200]");
+    for seeds in ["--seed 0", "--seeds 2"] {
+        project.assert_run(&exec(&format!("{seeds} --out all"), ""), exit::INCOMPLETE, "never matched");
+        for file in ["summary.json", "junit.xml"] {
+            let text = std::fs::read_to_string(project.path("all").join(file)).unwrap();
+            assert!(text.contains("NOTHING CHECKED") && !text.contains("FAILED"), "{text}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_redelivery_that_is_refused_is_lost() {
+    let project = project("").with_file("redelivers.py", include_str!("redelivers.py"));
+    let run = "exec --scenario few.toml --seed 0 --no-shrink -- python3 redelivers.py";
+    project.assert_run(&format!("{run} keeps-id"), exit::FAILED, "never acted on and is lost");
+    project.assert_run(run, exit::SUCCESS, "PASSED");
 }
 
 #[test]

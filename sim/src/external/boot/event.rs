@@ -23,7 +23,7 @@ pub enum Step {
     Lost(Arc<[Loss]>),
     /// The program is asked to decide a genuine packet or a copy of one. `altered` names the field that an
     /// attacker has changed.
-    Asked { message: MessageId, altered: Option<&'static str> },
+    Asked { message: MessageId, copy: u32, altered: Option<&'static str> },
     /// The program refuses a packet that is not a replay. This holds its standard error so far.
     Stderr(Vec<String>),
     /// The simulated disk begins this operation of the program.
@@ -36,15 +36,21 @@ pub enum Step {
     /// The program exited instead of answering. `was_ready` is whether it had already reported that it was
     /// ready.
     Exited { status: ExitStatus, was_ready: bool, stderr: Vec<String> },
+    /// A service goes on without the process that had this command line.
+    ProcessGone { command: String, stderr: Vec<String> },
+    /// It has as many processes as before.
+    ProcessReplaced,
+    /// The run ends, and `acted` has named none of the messages that the service acknowledged. This holds a sample
+    /// of its answers and its output.
+    Unmatched(Vec<String>),
     /// The server takes calls from now on.
     Listening,
-    /// The server gets a call from a replica. If there are several servers, the text of a call or a reply
-    /// begins with the name of one.
-    Called { from: NodeId, server_index: usize, connection: u64, text: String, is_tls_handshake: bool },
+    /// The server gets a call from a replica.
+    Called { from: NodeId, server_index: usize, chunk: Chunk, is_tls_handshake: bool },
     /// A replica gets a reply from the server.
-    Replied { from: NodeId, server_index: usize, text: String },
+    Replied { from: NodeId, server_index: usize, chunk: Chunk },
     /// The server's reply will never arrive.
-    ReplyLost { to: NodeId, text: String },
+    ReplyLost { to: NodeId, chunk: Chunk },
     /// A replica has tried to connect during an outage.
     ConnectionRefused { server_index: usize },
     /// A replica finds that a connection to the server is broken.
@@ -53,6 +59,20 @@ pub enum Step {
     CallLost { server_index: usize, text: String },
     /// A timer of a replica has ended its wait for a reply.
     GaveUp { server_index: usize, timeout: Timeout },
+}
+
+/// A call or a reply.
+#[derive(Clone, Debug)]
+pub struct Chunk {
+    pub connection: u64,
+    /// The number of calls that the server had got on the connection. A reply thus has the number of its call.
+    pub number: u64,
+    /// If there are several servers, it begins with the name of one.
+    pub text: String,
+    /// The messages to an HTTP service that its bytes name.
+    pub messages: Vec<MessageId>,
+    /// Whether it shares a word with `acted.command`, such as the name of a table.
+    pub names_effects: bool,
 }
 
 /// A replica's wait for a reply, which one of its timers has ended.
@@ -110,6 +130,9 @@ impl ProgramEvent {
             Step::Answered(_) => (59, "answer"),
             Step::Numbered { .. } => (53, "number"),
             Step::Exited { .. } => (54, "exit"),
+            Step::ProcessGone { .. } => (74, "exit"),
+            Step::ProcessReplaced => (75, "start"),
+            Step::Unmatched(_) => (76, "acted"),
             Step::Listening => (60, "listen"),
             Step::Called { .. } => (61, "server-call"),
             Step::Replied { .. } => (62, "server-reply"),
@@ -151,8 +174,8 @@ impl Reported for ProgramEvent {
                 let descriptions: Vec<&str> = losses.iter().map(|loss| loss.description.as_str()).collect();
                 out.write_str(&descriptions.join("; "))
             }
-            Step::Asked { message, altered: None } => write!(out, "about message {message}"),
-            Step::Asked { message, altered: Some(field) } => {
+            Step::Asked { message, altered: None, .. } => write!(out, "about message {message}"),
+            Step::Asked { message, altered: Some(field), .. } => {
                 write!(out, "about message {message} with {field} changed")
             }
             // The lines themselves may differ between runs.
@@ -161,11 +184,14 @@ impl Reported for ProgramEvent {
             Step::File(operation) => write!(out, "{operation}"),
             Step::Numbered { to, number } => write!(out, "{number} for {to}"),
             Step::Exited { status, .. } => write!(out, "with {status}"),
+            Step::ProcessGone { command, .. } => write!(out, "of the process {command}"),
+            Step::ProcessReplaced => out.write_str("of another process"),
+            Step::Unmatched(_) => out.write_str("has never matched"),
             Step::Listening => out.write_str("as the server"),
-            Step::Called { from, text, .. } | Step::Replied { from, text, .. } => {
-                write!(out, "from n{}: {text}", from.0)
+            Step::Called { from, chunk, .. } | Step::Replied { from, chunk, .. } => {
+                write!(out, "from n{}: {}", from.0, chunk.text)
             }
-            Step::ReplyLost { to, text } => write!(out, "to n{}: {text}", to.0),
+            Step::ReplyLost { to, chunk } => write!(out, "to n{}: {}", to.0, chunk.text),
             Step::ConnectionRefused { server_index } => match ExternalProgram::server_name(*server_index) {
                 Some(name) => write!(out, "to {name} is refused"),
                 None => out.write_str("is refused"),
@@ -186,14 +212,28 @@ impl Observation for ProgramEvent {
         (Some(self.node), Some(self.life))
     }
 
+    fn mentioned(&self) -> &[MessageId] {
+        match &self.step {
+            Step::Called { chunk, .. } | Step::Replied { chunk, .. } | Step::ReplyLost { chunk, .. } => {
+                &chunk.messages
+            }
+            _ => &[],
+        }
+    }
+
+    fn may_be_effect(&self) -> bool {
+        matches!(&self.step, Step::Called { chunk, .. } if chunk.names_effects)
+    }
+
     fn diagram_step(&self) -> Option<DiagramStep<'_>> {
         match &self.step {
-            Step::Called { from, connection, text, .. } => {
-                Some(DiagramStep::Call { from: *from, connection: *connection, label: text })
+            Step::Called { from, chunk, .. } => {
+                Some(DiagramStep::Call { from: *from, connection: chunk.connection, label: &chunk.text })
             }
-            Step::Replied { from, text, .. } => Some(DiagramStep::Arrow { from: *from, label: text }),
-            &Step::Asked { message, altered } => Some(DiagramStep::Request { message, altered }),
+            Step::Replied { from, chunk, .. } => Some(DiagramStep::Arrow { from: *from, label: &chunk.text }),
+            &Step::Asked { message, altered, .. } => Some(DiagramStep::Request { message, altered }),
             Step::ReplyLost { .. }
+            | Step::ProcessGone { .. }
             | Step::ConnectionRefused { .. }
             | Step::Disconnected { .. }
             | Step::CallLost { .. }

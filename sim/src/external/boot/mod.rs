@@ -5,6 +5,8 @@
 //! [`gate::server`](crate::external::gate::server) uses one for the shared server. A simulated crash drops
 //! the `Boot`, so the process itself is kept in the node's [`Session`].
 
+mod census;
+pub(super) mod credentials;
 pub(super) mod event;
 pub(super) mod mirror;
 pub(super) mod outside_server;
@@ -108,6 +110,13 @@ impl Boot {
         }
         self.peer.ready();
         Ok(())
+    }
+
+    /// Reports if a service that is ready and asleep has lost a process, or has replaced it.
+    pub fn check_processes(&self) {
+        if let Some(step) = self.with_session(|session| session.census.take(session.process.as_mut()?)) {
+            self.report(step);
+        }
     }
 
     /// Ends the boot.

@@ -1,6 +1,7 @@
 //! The state that outlasts the boots of each node that runs an external program. Every run has its own
 //! thread, so the state is thread-local.
 
+use super::census::Census;
 use crate::external::command::ExternalProgram;
 use crate::external::command::Role;
 use crate::external::files::directory::Directory;
@@ -40,6 +41,7 @@ pub struct Session {
     pub numbering: Numbering,
     /// What is needed to describe the writes that its crashes lose.
     pub losses: LossTracker,
+    pub(super) census: Census,
 }
 
 /// Calls `action` with the node's session, which is created on first use.
@@ -100,6 +102,7 @@ impl Session {
         let verified =
             self.process.as_mut().map_or(Ok(()), Process::verify).map_err(|cause| self.append_stderr(cause));
         self.process = None;
+        self.census.is_short = false;
         verified
     }
 }

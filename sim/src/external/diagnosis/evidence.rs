@@ -1,7 +1,7 @@
 //! What is known about one violation, as sentences for a report.
 
-use super::repetition::Incident;
-use super::story::{Request, SuspectCall};
+use super::record::{Call, Decision};
+use super::story::Handling;
 use crate::external::command::settings::Config;
 use crate::external::files::directory::Directory;
 use crate::external::process::stderr::mentions_certificate;
@@ -12,6 +12,31 @@ use crate::program::prelude::*;
 use crate::units::FaultId;
 use std::path::Path;
 use std::sync::Arc;
+
+/// The requests that a violation is about.
+#[derive(Clone, Copy, Debug)]
+pub struct Incident {
+    pub message: MessageId,
+    /// The first acceptance, if the message was accepted twice.
+    pub earlier: Option<Decision>,
+    /// The decision that violated the invariant.
+    pub violating: Decision,
+}
+
+impl Incident {
+    /// Whether the message was accepted twice by requests that were in progress at the same time.
+    pub fn is_overlap(&self) -> bool {
+        self.earlier.is_some_and(|earlier| self.violating.asked_at < earlier.at)
+    }
+}
+
+/// A call whose reply a small case may lose.
+#[derive(Clone, Debug)]
+pub struct SuspectCall {
+    pub call: Call,
+    /// Whether a worker made it, which may run on any replica.
+    pub is_background: bool,
+}
 
 /// The evidence for one violation.
 #[derive(Clone, Debug, Default)]
@@ -34,6 +59,8 @@ pub struct Diagnosis {
     pub(super) files: Option<Arc<Directory>>,
     /// The planned crashes that `crashes` names, the likeliest cause first.
     pub(super) blamed_crashes: Vec<FaultId>,
+    /// A planned crash that followed the first request, even if it is not blamed.
+    pub(super) suspect_crash: Option<FaultId>,
     /// Whether `crashes` only suggests where to look, and blames neither a race nor a fault.
     pub(super) is_only_advice: bool,
     /// Whether a crash really lost the record of the repeated action, or found it unwritten.
@@ -48,13 +75,20 @@ pub struct Diagnosis {
     /// For an HTTP service: what happened to the message, in sentences.
     pub(super) story: Vec<String>,
     /// The first request for the message that a fault interrupted.
-    pub(super) interrupted: Option<Request>,
+    pub(super) interrupted: Option<Handling>,
     pub(super) calls: Vec<SuspectCall>,
     pub(super) was_forged: bool,
     pub(super) was_altered: bool,
+    pub(super) unmatched_sample: Vec<String>,
 }
 
 impl Diagnosis {
+    /// Some answers and some output of an HTTP service, if its `acted` has not matched in the run.
+    #[doc(hidden)]
+    pub fn unmatched_sample(&self) -> &[String] {
+        &self.unmatched_sample
+    }
+
     /// The sentences about the message that hold whatever the cause.
     #[doc(hidden)]
     pub fn describe_message(&self) -> Vec<String> {

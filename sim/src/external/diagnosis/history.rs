@@ -10,7 +10,8 @@
 use super::cause::{self, Crash, FirstRequest};
 use super::evidence::Diagnosis;
 use super::invariants::NoExit;
-use super::server_use::Acceptance;
+use super::record::ServerUse;
+use super::service_invariants::Acknowledged;
 use crate::external::boot::event::{ProgramEvent, Step};
 use crate::external::command::settings::is_traced;
 use crate::external::files::losses::RequestWork;
@@ -27,7 +28,7 @@ use std::sync::Arc;
 const ACCEPTED: &str = "accepted the message";
 
 fn is_about_refusals(invariant: &str) -> bool {
-    [Accepted::ID, Delivers::ID].contains(&invariant)
+    [Accepted::ID, Delivers::ID, Acknowledged::ID].contains(&invariant)
 }
 
 /// Something that a node must do at most once.
@@ -162,29 +163,32 @@ impl History {
         cause::describe_crashes(&self.crashes[number..=number], None)
     }
 
+    /// In the history of a shared server: whether it wrote something for a request, and no crash has harmed that.
+    pub fn has_kept(&self, server_use: &ServerUse) -> bool {
+        let request =
+            FirstRequest { action: ACCEPTED, work: Arc::clone(&server_use.work), is_at_server: true };
+        cause::has_request_survived(&self.crashes[server_use.server_crashes..], &request)
+    }
+
     fn crashes_since(&self, occurrence: &Occurrence) -> &[Crash] {
         &self.crashes[occurrence.crashes_before..]
     }
 
     /// In the history of a shared server: records that one of its replicas has accepted a message.
-    pub fn record_replica_acceptance(&mut self, acceptance: &Acceptance) {
+    pub fn record_replica_acceptance(&mut self, message: MessageId, server_use: &ServerUse) {
         let first_request =
-            FirstRequest { action: ACCEPTED, work: Arc::clone(&acceptance.work), is_at_server: true };
-        let occurrence = Occurrence { crashes_before: acceptance.server_crashes, first_request };
-        self.repeated = self.occurrences.insert(AtMostOnceAction::Acceptance(acceptance.message), occurrence);
+            FirstRequest { action: ACCEPTED, work: Arc::clone(&server_use.work), is_at_server: true };
+        let occurrence = Occurrence { crashes_before: server_use.server_crashes, first_request };
+        self.repeated = self.occurrences.insert(AtMostOnceAction::Acceptance(message), occurrence);
     }
 
-    /// In the history of a shared server: explains the acceptance that was just recorded. Returns `None` if
-    /// no replica had accepted the message before.
-    pub fn diagnose_replica_acceptance(&self, acceptance: &Acceptance, invariant: &str) -> Option<Diagnosis> {
+    /// In the history of a shared server: explains the acceptance that was just recorded, which came `apart_us`
+    /// after the previous one. Returns `None` if no replica had accepted the message before.
+    pub fn diagnose_replica_acceptance(&self, apart_us: u64, invariant: &str) -> Option<Diagnosis> {
         let earlier = self.repeated.as_ref()?;
         let advice_only =
             |sentence| Diagnosis { crashes: vec![sentence], is_only_advice: true, ..Diagnosis::default() };
-        // The replicas' calls may already explain the repetition, for example by a race.
-        if !acceptance.causes.is_empty() {
-            return Some(Diagnosis { crashes: acceptance.causes.clone(), ..Diagnosis::default() });
-        }
-        let apart = time(round_down_to_ms(acceptance.since_previous_us));
+        let apart = time(round_down_to_ms(apart_us));
         let advice = format!(
             "the two times are {apart} apart, so look for expiry, eviction, a reply that is ignored, a call \
              that removes the record, or calls that use different keys"

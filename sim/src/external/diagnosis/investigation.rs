@@ -1,17 +1,18 @@
 //! Finds the crashes behind a violation, what they lost, and the files that they left.
 //!
-//! An [`Investigation`] reads the timeline of a run, one [`Line`] per event, and keeps a [`History`] for each
-//! node. At the first violation, it asks the history of the violating node for a [`Diagnosis`].
+//! An [`Investigation`] reads the timeline of a run, one [`Line`] per event. It keeps a [`Record`] of the requests
+//! and calls, and a [`History`] of each node's files. At the first violation, the [`narrator`] and the history of
+//! the violating node make a [`Diagnosis`].
 //!
 //! Only a crash of a shared server can lose the state of its replicas, so their acceptances are also added to
 //! the server's history, which explains them.
 
-use super::effects::{self, Account};
-use super::evidence::Diagnosis;
+use super::evidence::{Diagnosis, Incident};
 use super::history::History;
-use super::repetition::{Decisions, Incident, Repetitions};
-use super::server_use::{Acceptance, ServerUse};
-use super::story::Stories;
+use super::narrator::{self, Account};
+use super::record::{Crash, Decision, Record, ServerUse};
+use super::story::Story;
+use crate::external::boot::event::{ProgramEvent, Step};
 use crate::external::command::ExternalProgram;
 use crate::external::command::request_file::{Acted, RequestFile};
 use crate::ledger::LedgerOptions;
@@ -19,7 +20,7 @@ use crate::ledger::observer::Line;
 use crate::outcome::Violation;
 use crate::program::drills::StallManner;
 use crate::program::prelude::*;
-use crate::program::service_events::{Fact, Finding};
+use crate::program::service_events::Finding;
 use crate::run::{RunOptions, run};
 use crate::sorted::SortedMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -30,10 +31,8 @@ pub struct Investigation {
     /// The only invariant to investigate, or `None` for all.
     invariant: Option<String>,
     histories: SortedMap<NodeId, History>,
-    decisions: Decisions,
-    repetitions: Repetitions,
-    server_use: ServerUse,
-    stories: Stories,
+    record: Record,
+    unmatched_sample: Vec<String>,
     /// The replica that was stalled, and since when.
     stall: Option<(NodeId, SimTime)>,
     /// The diagnosis of the first violation of each invariant.
@@ -44,14 +43,10 @@ pub struct Investigation {
 
 /// What is known about the event that caused a violation.
 struct ViolatingEvent {
-    incident: Option<Incident>,
-    /// Set if the event is an acceptance by a replica.
-    replica_acceptance: Option<Acceptance>,
-    /// Describes the packet if the node has accepted its message before.
-    repetition: Option<String>,
+    decision: Option<(MessageId, Decision)>,
+    /// Whether that decision is an acceptance, and so the latest one of the record.
+    is_acceptance: bool,
     finding: Option<Finding>,
-    /// The message that the event acts on.
-    acted_on: Option<MessageId>,
 }
 
 impl Investigation {
@@ -62,10 +57,11 @@ impl Investigation {
 
     /// Processes the next line of the run's timeline.
     pub fn follow(&mut self, line: &Line<'_>) {
-        let incident = self.decisions.record_event(line);
-        let repetition = self.repetitions.describe_repetition(line.event);
-        if ExternalProgram::http().is_some() {
-            self.stories.follow(line);
+        let acceptance_count = self.record.acceptances.len();
+        let decision = self.record.follow(line);
+        let is_acceptance = self.record.acceptances.len() > acceptance_count;
+        if let Some((_, Step::Unmatched(sample))) = ProgramEvent::node_and_step(line.event) {
+            self.unmatched_sample = sample;
         }
         if let Some(node) = line.node {
             self.histories.entry(node).or_default().record_event(node, line);
@@ -75,13 +71,10 @@ impl Investigation {
         {
             self.stall.get_or_insert((node, line.at));
         }
-        let replica_acceptance = self.server_use.record_event(line);
-        if let Some(acceptance) = &replica_acceptance {
-            self.record_at_server(acceptance);
+        if is_acceptance {
+            self.record_at_server();
         }
-        let finding = line.event.seen();
-        let acted_on = line.event.dispatched();
-        let event = ViolatingEvent { incident, replica_acceptance, repetition, finding, acted_on };
+        let event = ViolatingEvent { decision, is_acceptance, finding: line.event.seen() };
         for violation in line.broken {
             if self.invariant.as_ref().is_none_or(|invariant| invariant == violation.invariant) {
                 self.record_violation(violation, &event);
@@ -89,10 +82,14 @@ impl Investigation {
         }
     }
 
-    /// Adds a replica's acceptance to the history of the server, whose disk holds the record of the message.
-    fn record_at_server(&mut self, acceptance: &Acceptance) {
-        let Some(server) = self.server_use.server else { return };
-        self.histories.entry(server).or_default().record_replica_acceptance(acceptance);
+    /// Adds the latest acceptance to the history of the server, whose disk holds the record of the message.
+    fn record_at_server(&mut self) {
+        let (Some(server), Some(acceptance)) = (self.record.server, self.record.acceptances.last()) else {
+            return;
+        };
+        let unused = ServerUse::default();
+        let server_use = acceptance.request.map_or(&unused, |index| &self.record.requests[index].server_use);
+        self.histories.entry(server).or_default().record_replica_acceptance(acceptance.message, server_use);
     }
 
     fn record_violation(&mut self, violation: &Violation, event: &ViolatingEvent) {
@@ -101,7 +98,7 @@ impl Investigation {
             self.first_diagnoses.insert(violation.invariant, diagnosis);
         }
         // The crashes of a replica do not matter, because its state is on the server.
-        if event.replica_acceptance.is_none()
+        if !(event.is_acceptance && self.record.server.is_some())
             && self.history(violation).is_some_and(History::has_repeated_without_crash)
         {
             self.repeated_without_crash_at.entry(violation.invariant).or_insert(violation.at);
@@ -112,56 +109,81 @@ impl Investigation {
         if let Some(diagnosis) = event.finding.and_then(|finding| self.diagnose_finding(finding, violation)) {
             return diagnosis;
         }
-        let acceptance = event.replica_acceptance.as_ref();
-        let at_server = acceptance.and_then(|acceptance| self.diagnosis_at_server(acceptance, violation));
-        let mut diagnosis = at_server.unwrap_or_else(|| self.diagnosis_at_node(violation));
-        // A refusal can be judged late, at the decision of another node.
-        let incident = event.incident.filter(|incident| Some(incident.violating.node) == violation.node);
-        if let Some(Incident { earlier: Some(earlier), violating, .. }) = incident
-            && earlier.node != violating.node
-            && self.server_use.server.is_none()
-        {
-            let advice = format!(
-                "{} accepted it first, and the nodes share no storage without --server",
-                earlier.node
-            );
-            diagnosis = Diagnosis { crashes: vec![advice], is_only_advice: true, ..Diagnosis::default() };
-        } else if let Some(incident) = incident
-            && incident.is_overlap()
-            && !diagnosis.blames_race_or_fault()
-        {
-            let race = "the second request began before the first was answered, so look for a race";
-            diagnosis = Diagnosis { crashes: vec![race.to_owned()], ..Diagnosis::default() };
-        }
-        if let Some(incident) = event.incident {
-            self.add_own_timeout(&mut diagnosis, incident.message);
-        }
-        diagnosis = Diagnosis { repetition: event.repetition.clone(), incident, ..diagnosis };
-        if let Some(story) = event.acted_on.and_then(|message| self.stories.of(message)) {
-            effects::explain_second_line(&mut diagnosis, &self.stories, story, violation.at);
-        }
+        let Some((message, violating)) = event.decision else { return self.diagnosis_at_node(violation) };
+        let mut diagnosis = if event.is_acceptance {
+            self.diagnose_acceptance(message, violation)
+        } else {
+            // A refusal can be judged late, at the decision of another node.
+            let is_own = Some(violating.node) == violation.node;
+            let incident = is_own.then_some(Incident { message, earlier: None, violating });
+            Diagnosis { incident, ..self.diagnosis_at_node(violation) }
+        };
+        self.add_own_timeout(&mut diagnosis, message);
         diagnosis
     }
 
-    /// Explains what a sender or a count has found at an HTTP service.
+    /// Explains a violation at the latest acceptance, which is of `message`.
+    fn diagnose_acceptance(&self, message: MessageId, violation: &Violation) -> Diagnosis {
+        let record = &self.record;
+        let latest = record.acceptances.len() - 1;
+        let second = &record.acceptances[latest];
+        let node = second.decision.node;
+        let mut previous = record.acceptances_of(message).skip(1);
+        // Unless the scope is `group`, only an acceptance by the same node is a violation.
+        let by_same_node = previous.clone().find(|index| record.acceptances[*index].decision.node == node);
+        let previous = previous.next();
+        let at_server = previous.and_then(|index| self.diagnosis_at_server(index, latest, violation));
+        let mut diagnosis = at_server.unwrap_or_else(|| self.diagnosis_at_node(violation));
+        if Some(node) != violation.node {
+            return diagnosis;
+        }
+        let earlier = by_same_node.or(previous).map(|index| record.acceptances[index].decision);
+        if let Some(earlier) = earlier {
+            if earlier.node != node && record.server.is_none() {
+                let advice = format!(
+                    "{} accepted it first, and the nodes share no storage without --server",
+                    earlier.node
+                );
+                diagnosis = Diagnosis { crashes: vec![advice], is_only_advice: true, ..Diagnosis::default() };
+            } else if record.may_race(earlier, second.decision) && !diagnosis.blames_race_or_fault() {
+                let race = "the second request began before the first was answered, so look for a race";
+                diagnosis = Diagnosis { crashes: vec![race.to_owned()], ..Diagnosis::default() };
+            }
+        }
+        diagnosis.repetition =
+            by_same_node.and_then(|index| narrator::describe_repetition(record, index, latest));
+        diagnosis.incident = Some(Incident { message, earlier, violating: second.decision });
+        let is_logged = ExternalProgram::http().is_some_and(|file| matches!(file.acted, Acted::Log(_)));
+        match Story::of(record, message) {
+            Some(story) if is_logged => narrator::explain_second_line(diagnosis, &story, second),
+            _ => diagnosis,
+        }
+    }
+
+    /// Explains the verdict on a message to an HTTP service.
     fn diagnose_finding(&self, finding: Finding, violation: &Violation) -> Option<Diagnosis> {
         let is_log = matches!(ExternalProgram::http()?.acted, Acted::Log(_));
-        let Account { mut diagnosis, crash } =
-            effects::explain(&self.stories, finding.message, finding.fact, self.server_use.server, is_log)?;
-        let Some(crash) = crash.filter(|_| !matches!(finding.fact, Fact::Refused)) else {
+        let story = Story::of(&self.record, finding.message)?;
+        let Account { mut diagnosis, mut crash, server_use } =
+            narrator::explain_verdict(&story, finding.fact, is_log);
+        let is_innocent = |crash: &mut Crash| {
+            Some(crash.node) == self.record.server && self.histories[&crash.node].has_kept(&server_use)
+        };
+        if crash.take_if(is_innocent).is_some() {
+            diagnosis.crashes.clear();
+        }
+        let Some(crash) = crash else {
             self.add_own_timeout(&mut diagnosis, finding.message);
-            return Some(Diagnosis { stderr: self.diagnosis_at_node(violation).stderr, ..diagnosis });
+            if diagnosis.stderr.is_empty() {
+                diagnosis.stderr = self.diagnosis_at_node(violation).stderr;
+            }
+            return Some(diagnosis);
         };
         let earlier_crashes =
-            self.stories.crashes.iter().filter(|other| other.node == crash.node && other.at < crash.at);
-        let mut of_crash = self.histories.get(&crash.node)?.describe_crash(earlier_crashes.count());
-        if let Fact::Lost { .. } = finding.fact {
-            let advice =
-                "a crash followed the request, so look for an acknowledgement before the effect is durable";
-            of_crash.crashes.insert(0, advice.to_owned());
-        }
+            self.record.crashes.iter().filter(|other| other.node == crash.node && other.at < crash.at);
+        let of_crash = self.histories.get(&crash.node)?.describe_crash(earlier_crashes.count());
+        diagnosis.crashes.extend(of_crash.crashes);
         Some(Diagnosis {
-            crashes: of_crash.crashes,
             lost: of_crash.lost,
             files: of_crash.files,
             blamed_crashes: Vec::from_iter(crash.fault),
@@ -170,17 +192,23 @@ impl Investigation {
     }
 
     fn add_own_timeout(&self, diagnosis: &mut Diagnosis, message: MessageId) {
-        if let Some(timeout) = self.server_use.own_timeouts.get(&message) {
+        if let Some(timeout) = narrator::describe_own_timeout(&self.record, message) {
             diagnosis.is_only_advice |= diagnosis.crashes.is_empty();
             diagnosis.has_evidence = true;
-            diagnosis.crashes.insert(0, timeout.clone());
+            diagnosis.crashes.insert(0, timeout);
         }
     }
 
-    /// Explains why replicas have accepted a message twice. `None` if this is its first acceptance.
-    fn diagnosis_at_server(&self, acceptance: &Acceptance, violation: &Violation) -> Option<Diagnosis> {
-        let server = self.server_use.server?;
-        self.histories.get(&server)?.diagnose_replica_acceptance(acceptance, violation.invariant)
+    /// Explains two acceptances of a message by replicas, given their indices. `None` without a server.
+    fn diagnosis_at_server(&self, first: usize, second: usize, violation: &Violation) -> Option<Diagnosis> {
+        let history = self.histories.get(&self.record.server?)?;
+        let [first, second] = [first, second].map(|index| &self.record.acceptances[index]);
+        let causes = narrator::causes_without_server_crash(&self.record, first, second);
+        if !causes.is_empty() {
+            return Some(Diagnosis { crashes: causes, ..Diagnosis::default() });
+        }
+        let apart_us = second.decision.at.as_us() - first.decision.at.as_us();
+        history.diagnose_replica_acceptance(apart_us, violation.invariant)
     }
 
     /// Explains `violation`, which must be the run's first of its invariant.
@@ -188,8 +216,9 @@ impl Investigation {
         // A violation that is found at the end of the run has no line.
         let first_diagnosis = self.first_diagnoses.get(&violation.invariant).cloned();
         let mut diagnosis = first_diagnosis.unwrap_or_else(|| self.diagnosis_at_node(violation));
-        diagnosis.usual_request_us = self.decisions.usual_request_us();
-        diagnosis.has_only_tls_handshakes = self.server_use.has_only_tls_handshakes();
+        diagnosis.usual_request_us = self.record.usual_request_us();
+        diagnosis.has_only_tls_handshakes = self.record.has_seen_tls && self.record.acceptances.is_empty();
+        diagnosis.unmatched_sample.clone_from(&self.unmatched_sample);
         diagnosis.stalled = self.stall.filter(|(_, began)| *began <= violation.at).map(|(node, _)| node);
         if let Some(repetition) = &mut diagnosis.repetition
             && let Some(advice) = ExternalProgram::http().and_then(RequestFile::cached_answer_advice)

@@ -1,14 +1,13 @@
 //! Checks the invariants of an external program, explains their violations, and proposes minimal cases.
 
 mod cause;
-mod effects;
 mod evidence;
 mod history;
 pub(super) mod invariants;
 mod investigation;
+mod narrator;
 mod operation_log;
-mod repetition;
-mod server_use;
+mod record;
 pub(super) mod service_invariants;
 mod small_cases;
 mod story;

@@ -1,12 +1,39 @@
-//! The invariants about the effects of an HTTP service. They judge what its senders and the counts of its
-//! effects have found.
+//! The invariants about the effects of an HTTP service. They report the verdicts that its messages have got.
 
-use crate::external::node::http::Counted;
-use crate::program::ActedOnce;
+use crate::external::boot::event::{ProgramEvent, Step};
+use crate::external::node::http::{Counted, Matched};
+use crate::figures::Span;
+use crate::outcome::Violation;
+use crate::program::plan_fields::PlanFields;
 use crate::program::prelude::*;
 use crate::program::service_events::{Fact, Finding};
+use crate::program::{Accepted, ActedOnce, Delivers};
 use crate::words::{counted, time};
 use std::any::Any;
+
+/// The coverage points that count the runs in which `acted` has named a message, and those in which it should have.
+const MATCHED: &str = "acted-matched";
+const UNMATCHED: &str = "acted-unmatched";
+
+/// Whether runs with this coverage show only that `acted` is wrong: the service has acknowledged messages, no
+/// effect was ever found, and each of the `violated` invariants follows from that.
+pub fn has_never_matched<'i>(
+    coverage: &BTreeMap<&str, u64>,
+    mut violated: impl Iterator<Item = &'i str>,
+) -> bool {
+    coverage.contains_key(UNMATCHED)
+        && !coverage.contains_key(MATCHED)
+        && violated.all(|invariant| [NotLost::ID, Accepted::ID, Delivers::ID].contains(&invariant))
+}
+
+/// `plan` with no more overtime for its effects than the `observed` violation needs. Waiting is slow, but a plan
+/// without it may take a late effect for a lost one.
+pub fn with_short_wait(mut plan: Plan, observed: &Violation) -> Plan {
+    let is_missing_effect = [NotLost::ID, Accepted::ID].contains(&observed.invariant);
+    let needed_ms = if is_missing_effect { 0 } else { observed.at.as_us() / 1_000 };
+    plan.own.change(|fields: &mut PlanFields| fields.overtime_ms = fields.overtime_ms.min(needed_ms));
+    plan
+}
 
 /// Replaces [`ActedOnce`] if a command lists the effects, because it does not show when they were committed.
 pub struct CommittedOnce;
@@ -34,25 +61,70 @@ pub struct NotLost;
 
 impl Judge for NotLost {
     const ID: &'static str = "exec/not-lost";
-    const STATES: &'static str = "A message that an HTTP service has acknowledged has an effect within \
-        server.recovery_ms of the last fault.";
+    const STATES: &'static str = "A message that an HTTP service has acknowledged has an effect, at the latest \
+        two hours after server.recovery_ms has passed without faults.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Some(Finding { message, node, fact: Fact::Lost { status, waited_ms } }) = event.seen() {
-            let waited = time(waited_ms * 1_000);
+            let waited = time(waited_ms / 1_000 * 1_000_000);
             report(
                 found,
                 node,
                 message,
                 format!("was acknowledged with {status}, and had no effect {waited} later"),
             );
+        } else if let Some((_, Step::Unmatched(_))) = ProgramEvent::node_and_step(event) {
+            found.reached(UNMATCHED);
         }
     }
 
     fn observation(&mut self, _: NodeId, value: &dyn Any, found: &mut Found<'_>) {
         if let Some(&Counted { promised, .. }) = value.downcast_ref() {
             (0..promised).for_each(|_| found.checked());
+        } else if value.is::<Matched>() {
+            found.reached(MATCHED);
         }
+    }
+}
+
+#[derive(Default)]
+pub struct InTime {
+    /// The waits for the effects that were allowed to be late.
+    late: Vec<Span>,
+}
+
+impl Judge for InTime {
+    const ID: &'static str = "exec/in-time";
+    const STATES: &'static str = "If server.recovery_ms is set, a message that an HTTP service has acknowledged has \
+        its effect within that time of the last fault.";
+
+    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        let Some(Finding { message, node, fact }) = event.seen() else { return };
+        let Fact::Late { status, promised_at, waited_ms, is_allowed } = fact else { return };
+        if is_allowed {
+            let label = format!("message {} took effect after server.recovery_ms", found.name(message));
+            self.late.push(Span {
+                label,
+                from: promised_at,
+                until: promised_at.plus_ns(waited_ms * 1_000_000),
+            });
+        } else {
+            let problem = format!(
+                "was acknowledged with {status}, and took effect late, up to {} later; if that is by design, raise \
+                 server.recovery_ms",
+                time(waited_ms.div_ceil(1_000) * 1_000_000)
+            );
+            report(found, node, message, problem);
+        }
+    }
+
+    fn figures(&mut self) -> Vec<(&'static str, Figure)> {
+        if self.late.is_empty() {
+            return Vec::new();
+        }
+        self.late.sort_by_key(|span| span.from);
+        let spans = Shape::Spans(std::mem::take(&mut self.late));
+        vec![("late-effects", Figure::new("Late effects", "messages", spans))]
     }
 }
 
@@ -65,7 +137,7 @@ impl Judge for Acknowledged {
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some(Finding { message, node, fact }) = event.seen() else { return };
-        let Fact::NeverAcknowledged { attempts, status, limit_ms } = fact else { return };
+        let Fact::NeverAcknowledged { attempts, status, limit_ms, .. } = fact else { return };
         found.checked();
         let problem = format!(
             "still got {status} after {} and {} without faults; if that is by design, raise server.recovery_ms",

@@ -1,139 +1,247 @@
-//! Follows the requests to an HTTP service, so that a failure can tell the *story* of one message: each request
-//! with its calls and its status, and the crashes in between.
+//! The *story* of one message to an HTTP service: each request with its calls and its status, the calls of workers,
+//! and the crashes in between. It has only the calls that can be attributed to the message.
 
-use crate::external::boot::event::{ProgramEvent, Step};
+use super::record::{Call, Crash, Decision, Ending, Record, Request};
 use crate::external::command::ExternalProgram;
-use crate::ledger::observer::Line;
 use crate::plan::Death;
-use crate::program::attacks::forgeries::{Forgery, ForgeryStage};
-use crate::program::prelude::*;
-use crate::program::service_events::{Fact, Finding, Response};
-use crate::sorted::{SortedMap, SortedSet};
-use crate::units::{FaultId, REPLAYED};
+use crate::units::{MessageId, REPLAYED, SimTime};
 
-/// A sentence shows this many calls of a request at most: those that name its message, and its last ones.
+/// A sentence shows this many calls of a request at most. Those that made an effect are shown in any case.
 const MAX_CALLS: usize = 5;
 const LAST_CALLS: usize = 2;
 
-/// A story shows the first calls outside its requests.
+/// A story shows this many of the calls outside its requests, and this many of the requests that acted.
 const MAX_BACKGROUND_CALLS: usize = 4;
+const MAX_ACTORS: usize = 4;
+
+/// Besides those, it shows the first requests and the last one.
+const FIRST_REQUESTS: usize = 2;
 
 /// Only the start of a call or a reply is shown.
 const MAX_CHARACTERS: usize = 48;
 
-/// A story shows the first requests and the last one.
-const FIRST_REQUESTS: usize = 3;
-
-#[derive(Clone, Copy, Debug)]
-pub struct Crash {
-    pub node: NodeId,
-    pub at: SimTime,
-    pub death: Death,
-    pub fault: Option<FaultId>,
-}
-
-/// A call that reached the server.
+/// A request, and what is attributed to it.
 #[derive(Clone, Debug)]
-pub struct Call {
-    pub server_index: usize,
-    connection: u64,
-    pub text: String,
-    pub names_message: bool,
-    reply: Option<String>,
-    pub is_reply_lost: bool,
-}
-
-/// A call whose reply a small case may lose.
-#[derive(Clone, Debug)]
-pub struct SuspectCall {
-    pub call: Call,
-    /// When a worker made it, which may run on any replica.
-    pub outside_request_at: Option<SimTime>,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub enum Ending {
-    Responded { copy: u32, status: &'static str },
-    Crashed(Crash),
-}
-
-#[derive(Clone, Debug)]
-pub struct Request {
-    pub node: NodeId,
-    pub asked_at: SimTime,
-    /// The field that an attacker has changed.
-    pub altered: Option<&'static str>,
+pub struct Handling {
+    pub request: Request,
     pub calls: Vec<Call>,
     /// The index of the first server to which a connection failed or a call timed out.
     pub failed_server: Option<usize>,
-    /// Whether it may have stored the id: a call named the message, or the service began a file operation.
-    pub may_have_stored: bool,
-    /// Whether a line of the log reported an act while it was in progress.
-    pub has_logged: bool,
-    is_acknowledgement_lost: bool,
-    pub end: Option<(SimTime, Ending)>,
 }
 
-impl Request {
-    pub const fn is_interrupted(&self) -> bool {
-        self.failed_server.is_some() || matches!(self.end, Some((_, Ending::Crashed(_))))
-    }
+pub struct Story<'r> {
+    pub record: &'r Record,
+    pub message: MessageId,
+    /// There is at least one.
+    pub requests: Vec<Handling>,
+    /// The calls that named it outside its requests, such as those of a worker.
+    pub background: Vec<Call>,
+    /// Recognises the calls that made its effects, if it has several and the calls show that.
+    is_effect: fn(&Call) -> bool,
+}
 
-    pub fn overlaps(&self, later: &Self) -> bool {
-        self.end.is_none_or(|(ended_at, _)| later.asked_at < ended_at)
-    }
-
-    pub fn notable_calls(&self) -> impl Iterator<Item = &Call> {
-        let first_of_last = self.calls.len().saturating_sub(LAST_CALLS);
-        let calls = self.calls.iter().enumerate();
-        calls.filter(move |(index, call)| call.names_message || *index >= first_of_last).map(|(_, call)| call)
-    }
-
-    fn describe(&self) -> String {
-        let kind = match self.end {
-            Some((_, Ending::Responded { copy: REPLAYED, .. })) => "replay",
-            Some((_, Ending::Responded { copy: 1.., .. })) => "retry",
-            _ => "request",
+impl<'r> Story<'r> {
+    pub fn of(record: &'r Record, message: MessageId) -> Option<Self> {
+        let indices = &record.messages.get(&message).filter(|facts| !facts.requests.is_empty())?.requests;
+        let handling = |index: &usize| {
+            let request = record.requests[*index].clone();
+            let failure = request.failure.filter(|(_, was_oldest)| *was_oldest || record.is_interleaved);
+            Handling {
+                request,
+                calls: Vec::new(),
+                failed_server: failure.map(|(server_index, _)| server_index),
+            }
         };
-        let mut steps: Vec<String> = self.notable_calls().take(MAX_CALLS).map(Call::describe).collect();
-        if let Some(index) = self.failed_server
-            && !self.calls.iter().any(|call| call.is_reply_lost)
+        let requests = indices.iter().map(handling).collect();
+        let mut story = Self { record, message, requests, background: Vec::new(), is_effect: |_| false };
+        for call in &record.calls {
+            match story.owner_of(call).and_then(|owner| indices.iter().position(|index| *index == owner)) {
+                Some(position) => story.requests[position].calls.push(call.clone()),
+                None if call.names(message) => story.background.push(call.clone()),
+                None => {}
+            }
+        }
+        // A server need not write its files, and a command need not share a word with the calls.
+        let tests: [fn(&Call) -> bool; 3] = [
+            |call| call.has_written && call.chunk.names_effects,
+            |call| call.chunk.names_effects,
+            |call| call.has_written,
+        ];
+        let is_repeated = |test: &fn(&Call) -> bool| story.calls().filter(|call| test(call)).count() > 1;
+        story.is_effect = tests.into_iter().find(is_repeated).unwrap_or(story.is_effect);
+        Some(story)
+    }
+
+    /// The index of the request for this message that made a call, if that can be told.
+    fn owner_of(&self, call: &Call) -> Option<usize> {
+        let record = self.record;
+        let mut own =
+            call.during.iter().copied().filter(|index| record.requests[*index].message == self.message);
+        if !call.chunk.messages.is_empty() {
+            return own.next().filter(|_| call.chunk.messages.contains(&self.message));
+        }
+        if record.worker_connections.contains(&call.chunk.connection) {
+            return None;
+        }
+        let is_certain = !record.is_interleaved || own.clone().count() == call.during.len();
+        own.next().filter(|owner| is_certain && *owner == call.during[0])
+    }
+
+    pub fn calls(&self) -> impl Iterator<Item = &Call> {
+        self.requests.iter().flat_map(|handling| &handling.calls).chain(&self.background)
+    }
+
+    pub fn effect_calls(&self) -> impl Iterator<Item = &Call> {
+        self.calls().filter(|call| (self.is_effect)(call))
+    }
+
+    /// The requests that can have made its effects. Those are all, unless their calls or their writes tell.
+    pub fn actors(&self) -> Vec<&Handling> {
+        let matching = |test: &dyn Fn(&Handling) -> bool| -> Vec<&Handling> {
+            self.requests.iter().filter(|handling| test(handling)).collect()
+        };
+        let callers = matching(&|handling| handling.calls.iter().any(self.is_effect));
+        let writers = matching(&|handling| handling.request.file_writes > 0);
+        match (callers.is_empty(), writers.len()) {
+            (false, _) => callers,
+            (true, 2..) => writers,
+            (true, _) => matching(&|_| true),
+        }
+    }
+
+    /// The story in sentences, with the first crash of the server between its first request and its last.
+    pub fn describe(&self, interrupted: Option<&Handling>) -> Vec<String> {
+        let actors = self.actors();
+        let shown: Vec<&Handling> = if actors.len() < self.requests.len() { actors } else { Vec::new() };
+        let shown = shown.into_iter().take(MAX_ACTORS).chain(interrupted);
+        let is_shown = |index: usize| {
+            index < FIRST_REQUESTS
+                || index + 1 == self.requests.len()
+                || shown.clone().any(|handling| std::ptr::eq(handling, &self.requests[index]))
+        };
+        let mut lines: Vec<(SimTime, String)> = Vec::new();
+        let indices: Vec<usize> = (0..self.requests.len()).collect();
+        for group in indices.chunk_by(|left, right| !is_shown(*left) && !is_shown(*right)) {
+            let handling = &self.requests[group[0]];
+            let text = if group.len() == 1 {
+                self.describe_request(handling)
+            } else {
+                format!("[... {} more]", group.len())
+            };
+            lines.push((handling.request.asked_at, text));
+        }
+        for call in self.most_telling(self.background.iter().collect(), MAX_BACKGROUND_CALLS) {
+            lines.push((
+                call.at,
+                format!("t={}, {} outside a request: {}", call.at, call.node, call.describe()),
+            ));
+        }
+        let span = self.requests[0].request.asked_at..self.requests[self.requests.len() - 1].request.asked_at;
+        let is_between = |crash: &&Crash| Some(crash.node) == self.record.server && span.contains(&crash.at);
+        if let Some(crash) = self.record.crashes.iter().find(is_between) {
+            lines.push((crash.at, format!("t={}, {}", crash.at, crash.describe())));
+        }
+        lines.sort_by_key(|(at, _)| *at);
+        lines.into_iter().map(|(_, line)| line).collect()
+    }
+
+    /// At most `limit` of `calls`, in order of time.
+    fn most_telling<'c>(&self, mut calls: Vec<&'c Call>, limit: usize) -> Vec<&'c Call> {
+        calls.sort_by_key(|call| {
+            (!call.chunk.names_effects || !(self.is_effect)(call), !call.is_reply_lost, !call.has_written)
+        });
+        calls.truncate(limit);
+        calls.sort_by_key(|call| call.at);
+        calls
+    }
+
+    fn describe_request(&self, handling: &Handling) -> String {
+        let request = &handling.request;
+        let kind = match request.copy {
+            0 => "request",
+            REPLAYED => "replay",
+            _ => "retry",
+        };
+        let calls = self.most_telling(handling.notable_calls().collect(), MAX_CALLS);
+        let mut steps: Vec<String> = calls.into_iter().map(Call::describe).collect();
+        if let Some(index) = handling.failed_server
+            && !handling.calls.iter().any(|call| call.is_reply_lost)
         {
             steps.push(format!("a call to {} fails", ExternalProgram::describe_server(index)));
         }
-        if self.has_logged {
+        if request.has_logged {
             steps.push("it logs the act".to_owned());
         }
-        steps.push(match self.end {
-            Some((_, Ending::Responded { status, .. })) if self.is_acknowledgement_lost => {
+        steps.push(match request.end {
+            Some((_, Ending::Answered(status))) if request.is_acknowledgement_lost => {
                 format!("{status}, which the sender does not get")
             }
-            Some((_, Ending::Responded { status, .. })) => status.to_owned(),
+            Some((_, Ending::Answered(status))) => status.to_owned(),
             Some((_, Ending::Crashed(crash))) => crash.describe(),
             None => "no response yet".to_owned(),
         });
-        let change = self.altered.map(|field| format!(" with {field} changed")).unwrap_or_default();
-        format!("t={}, {kind} to {}{change}: {}", self.asked_at, self.node, steps.join("; "))
+        let change = request.altered.map(|field| format!(" with {field} changed")).unwrap_or_default();
+        format!("t={}, {kind} to {}{change}: {}", request.asked_at, request.node, steps.join("; "))
+    }
+}
+
+impl Handling {
+    pub const fn is_interrupted(&self) -> bool {
+        self.failed_server.is_some() || matches!(self.request.end, Some((_, Ending::Crashed(_))))
+    }
+
+    pub const fn status(&self) -> Option<&'static str> {
+        self.request.answer()
+    }
+
+    /// The number of its writes, to its node's files or at the server.
+    pub fn writes(&self) -> usize {
+        self.request.file_writes + self.calls.iter().filter(|call| call.has_written).count()
+    }
+
+    pub fn may_have_stored(&self) -> bool {
+        self.writes() > 0
+            || self.calls.iter().any(|call| call.is_reply_lost || call.names(self.request.message))
+    }
+
+    pub fn decision(&self) -> Decision {
+        let Request { node, asked_at, end, .. } = self.request;
+        Decision { node, asked_at, at: end.map_or(asked_at, |(at, _)| at) }
+    }
+
+    /// The calls that name the message or change something, and the last ones. That leaves out handshakes.
+    pub fn notable_calls(&self) -> impl Iterator<Item = &Call> {
+        let is_notable =
+            |call: &Call| call.names(self.request.message) || call.has_written || call.is_reply_lost;
+        let after_notable = self.calls.iter().rposition(is_notable).unwrap_or(0);
+        let first_of_last = after_notable.max(self.calls.len().saturating_sub(LAST_CALLS));
+        let calls = self.calls.iter().enumerate();
+        calls.filter(move |(index, call)| is_notable(call) || *index >= first_of_last).map(|(_, call)| call)
     }
 }
 
 impl Call {
+    /// Whether it or its reply names the message.
+    pub fn names(&self, message: MessageId) -> bool {
+        self.reply.iter().chain([&self.chunk]).any(|chunk| chunk.messages.contains(&message))
+    }
+
     fn describe(&self) -> String {
         let shortened = |text: &str| match text.char_indices().nth(MAX_CHARACTERS) {
             Some((end, _)) => format!("{}...", &text[..end]),
             None => text.to_owned(),
         };
-        let call = shortened(&self.text);
+        let call = shortened(&self.chunk.text);
         match &self.reply {
-            Some(reply) if self.is_reply_lost => format!("`{call}` -> `{}` is lost", shortened(reply)),
-            Some(reply) => format!("`{call}` -> `{}`", shortened(reply)),
+            Some(reply) if self.is_reply_lost => format!("`{call}` -> `{}` is lost", shortened(&reply.text)),
+            Some(reply) => format!("`{call}` -> `{}`", shortened(&reply.text)),
             None => format!("`{call}`"),
         }
     }
 }
 
 impl Crash {
-    pub fn describe(&self) -> String {
+    fn describe(&self) -> String {
         match self.death {
             Death::Power => format!("{} loses power", self.node),
             Death::Process => format!("{} crashes", self.node),
@@ -141,209 +249,61 @@ impl Crash {
     }
 }
 
-#[derive(Clone, Debug, Default)]
-pub struct Story {
-    pub requests: Vec<Request>,
-    /// The calls that named it while their node had no request for it, such as those of a worker.
-    pub background: Vec<(SimTime, NodeId, Call)>,
-    /// Whether a forgery with its id preceded it.
-    pub was_forged: bool,
-    /// The latest line of the log that reported an act while its node had no request for it.
-    pub unrequested_act: Option<(NodeId, SimTime)>,
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::external::boot::event::{Chunk, Step};
+    use crate::units::{ActionId, NodeId};
 
-/// The stories of all messages of a run.
-#[derive(Default)]
-pub struct Stories {
-    by_message: SortedMap<MessageId, Story>,
-    by_name: SortedMap<String, MessageId>,
-    /// The message of each node's latest call, if that was outside a request and has had no reply.
-    awaiting_reply: SortedMap<NodeId, MessageId>,
-    /// The requests in progress, oldest first: the node, the message and the index in its story.
-    open: Vec<(NodeId, MessageId, usize)>,
-    /// The connections on which a call has named a message.
-    established: SortedSet<u64>,
-    pub crashes: Vec<Crash>,
-    is_next_packet_forged: bool,
-}
+    const REPLICA: NodeId = NodeId(0);
+    const SERVER: NodeId = NodeId(1);
 
-impl Stories {
-    pub fn of(&self, message: MessageId) -> Option<&Story> {
-        self.by_message.get(&message).filter(|story| !story.requests.is_empty())
+    const fn message(ordinal: u32) -> MessageId {
+        MessageId { action: ActionId(0), ordinal }
     }
 
-    pub fn follow(&mut self, line: &Line<'_>) {
-        if let Some(alias) = line.alias() {
-            self.by_name.insert(alias.name.clone(), alias.message);
+    /// The calls of message 0. `?1` is a request for message 1, and `7>get:1` a call on connection 7 that names
+    /// that message. `7<ok` is the reply to the connection's only call.
+    fn attributed(steps: &str) -> Vec<String> {
+        let mut record = Record::default();
+        for step in steps.split(' ') {
+            let (head, text) = step.split_once(['?', '>', '<']).unwrap();
+            let messages = text.split_once(':').map(|(_, ordinal)| message(ordinal.parse().unwrap()));
+            let chunk = || Chunk {
+                connection: head.parse().unwrap(),
+                number: 1,
+                text: text.to_owned(),
+                messages: Vec::from_iter(messages),
+                names_effects: false,
+            };
+            let (node, step) = if head.is_empty() {
+                (REPLICA, Step::Asked { message: message(text.parse().unwrap()), copy: 0, altered: None })
+            } else if step.contains('>') {
+                (
+                    SERVER,
+                    Step::Called { from: REPLICA, server_index: 0, chunk: chunk(), is_tls_handshake: false },
+                )
+            } else {
+                (REPLICA, Step::Replied { from: SERVER, server_index: 0, chunk: chunk() })
+            };
+            record.record_step(node, step, SimTime(0));
         }
-        match *line.event {
-            Event::Died { node, death, fault, .. } => {
-                let crash = Crash { node, at: line.at, death, fault };
-                self.for_requests_at(node, |request, _| {
-                    request.end = Some((crash.at, Ending::Crashed(crash)))
-                });
-                self.open.retain(|(open_at, ..)| *open_at != node);
-                self.crashes.push(crash);
-            }
-            Event::FrameSent { message: Some(message), .. } if self.is_next_packet_forged => {
-                self.is_next_packet_forged = false;
-                self.story(message).was_forged = true;
-            }
-            _ => {}
+        Story::of(&record, message(0)).unwrap().calls().map(Call::describe).collect()
+    }
+
+    #[test]
+    fn a_story_has_only_its_own_calls_each_with_its_own_reply() {
+        for (steps, expected) in [
+            // A node that waits for each reply serves its oldest request.
+            ("?0 ?1 7>begin 7<ok 8>get:0 8<nil", &["`begin` -> `ok`", "`get:0` -> `nil`"][..]),
+            ("?1 ?0 7>begin 7<ok", &[]),
+            // Once it has two calls in flight, a call without a name may be for either request.
+            ("?0 ?1 7>hash 8>hash 8<nil 7<ok", &[]),
+            ("?0 ?1 7>get:0 8>get:1 8<one 7<zero", &["`get:0` -> `zero`"]),
+            // A worker's reply names the message.
+            ("?0 ?1 7>get:1 8>pop 8<job:0", &["`pop` -> `job:0`"]),
+        ] {
+            assert_eq!(attributed(steps), expected, "{steps}");
         }
-        if let Some((node, step)) = ProgramEvent::node_and_step(line.event) {
-            self.record_step(node, step, line.at);
-        } else if let Some(Response { node, message, copy, status, .. }) = line.event.seen() {
-            let Some(position) = self.position(node, message) else { return };
-            let (.., index) = self.open.remove(position);
-            self.story(message).requests[index].end = Some((line.at, Ending::Responded { copy, status }));
-        } else if let Some(Finding { message, node, fact }) = line.event.seen() {
-            let mut requests = self.story(message).requests.iter_mut();
-            let has_just_ended = |request: &&mut Request| request.end.is_some_and(|(at, _)| at == line.at);
-            if let Fact::AcknowledgementLost = fact
-                && let Some(request) =
-                    requests.rfind(|request| request.node == node && has_just_ended(request))
-            {
-                request.is_acknowledgement_lost = true;
-            }
-        } else if let Some(NodeEvent::Acted { node, message, .. }) = line.event.seen() {
-            let index = self.position(node, message).map(|position| self.open[position].2);
-            let story = self.story(message);
-            match index {
-                Some(index) => story.requests[index].has_logged = true,
-                None => story.unrequested_act = Some((node, line.at)),
-            }
-        } else if let Some(Forgery { stage: ForgeryStage::Sent { ahead: 0 }, .. }) = line.event.seen() {
-            self.is_next_packet_forged = true;
-        }
-    }
-
-    /// A replica's calls count for all of its requests in progress, except those that name another message.
-    fn record_step(&mut self, node: NodeId, step: Step, at: SimTime) {
-        match step {
-            Step::Asked { message, altered } => {
-                let requests = &mut self.story(message).requests;
-                requests.push(Request {
-                    node,
-                    asked_at: at,
-                    altered,
-                    calls: Vec::new(),
-                    failed_server: None,
-                    may_have_stored: false,
-                    has_logged: false,
-                    is_acknowledgement_lost: false,
-                    end: None,
-                });
-                let index = requests.len() - 1;
-                self.open.push((node, message, index));
-            }
-            Step::Called { from, server_index, connection, text, .. } => {
-                let call = Call {
-                    server_index,
-                    connection,
-                    text,
-                    names_message: false,
-                    reply: None,
-                    is_reply_lost: false,
-                };
-                self.record_call(from, call, at);
-            }
-            Step::File(_) => self.for_requests_at(node, |request, _| request.may_have_stored = true),
-            Step::Replied { text, .. } => self.record_reply(node, &text, false),
-            Step::ReplyLost { to, text, .. } => self.record_reply(to, &text, true),
-            Step::ConnectionRefused { server_index }
-            | Step::Disconnected { server_index }
-            | Step::CallLost { server_index, .. }
-            | Step::GaveUp { server_index, .. } => {
-                self.for_requests_at(node, |request, _| {
-                    _ = request.failed_server.get_or_insert(server_index)
-                });
-            }
-            _ => {}
-        }
-    }
-
-    /// The message whose id is in this text.
-    fn named_in(&self, text: &str) -> Option<MessageId> {
-        let mut words = text.split(|character: char| !character.is_ascii_digit() && character != '-');
-        words.find_map(|word| self.by_name.get(word.trim_matches('-'))).copied()
-    }
-
-    fn record_call(&mut self, node: NodeId, mut call: Call, at: SimTime) {
-        let named = self.named_in(&call.text);
-        call.names_message = named.is_some();
-        // What precedes the first such call on a connection is its handshake.
-        let ends_handshake = call.names_message && self.established.insert(call.connection);
-        self.for_requests_at(node, |request, message| {
-            if ends_handshake {
-                request.calls.retain(|earlier| earlier.connection != call.connection);
-            }
-            if named.is_none_or(|named| named == message) {
-                request.calls.push(call.clone());
-                request.may_have_stored |= call.names_message;
-            }
-        });
-        self.awaiting_reply.remove(&node);
-        if let Some(message) = named.filter(|message| self.position(node, *message).is_none()) {
-            self.story(message).background.push((at, node, call));
-            self.awaiting_reply.insert(node, message);
-        }
-    }
-
-    fn record_reply(&mut self, node: NodeId, text: &str, is_lost: bool) {
-        let answer = |call: Option<&mut Call>| {
-            if let Some(call) = call.filter(|call| call.reply.is_none()) {
-                call.reply = Some(text.to_owned());
-                call.is_reply_lost = is_lost;
-            }
-        };
-        if let Some(message) = self.awaiting_reply.remove(&node) {
-            let mut calls = self.story(message).background.iter_mut();
-            return answer(calls.rfind(|(_, caller, _)| *caller == node).map(|(.., call)| call));
-        }
-        self.for_requests_at(node, |request, _| answer(request.calls.last_mut()));
-    }
-
-    fn story(&mut self, message: MessageId) -> &mut Story {
-        self.by_message.entry(message).or_default()
-    }
-
-    /// The position in `open` of the node's oldest request for this message.
-    fn position(&self, node: NodeId, message: MessageId) -> Option<usize> {
-        self.open.iter().position(|open| (open.0, open.1) == (node, message))
-    }
-
-    /// Calls `action` with each request in progress at `node`, and its message.
-    fn for_requests_at(&mut self, node: NodeId, mut action: impl FnMut(&mut Request, MessageId)) {
-        for (_, message, index) in self.open.iter().filter(|(open_at, ..)| *open_at == node) {
-            let story = self.by_message.entry(*message).or_default();
-            action(&mut story.requests[*index], *message);
-        }
-    }
-
-    /// The story in sentences, with the crashes of `server` between its first request and its last.
-    pub fn describe(&self, story: &Story, server: Option<NodeId>) -> Vec<String> {
-        let count = story.requests.len();
-        let mut lines: Vec<(SimTime, String)> = Vec::new();
-        for (index, request) in story.requests.iter().enumerate() {
-            if index < FIRST_REQUESTS || index + 1 == count {
-                lines.push((request.asked_at, request.describe()));
-            } else if index == FIRST_REQUESTS {
-                lines.push((request.asked_at, format!("[... {} more]", count - 1 - FIRST_REQUESTS)));
-            }
-        }
-        let background = story.background.iter().take(MAX_BACKGROUND_CALLS);
-        lines.extend(
-            background.map(|(at, node, call)| {
-                (*at, format!("t={at}, {node} outside a request: {}", call.describe()))
-            }),
-        );
-        let span = story.requests[0].asked_at..story.requests[count - 1].asked_at;
-        let crashes =
-            self.crashes.iter().filter(|crash| Some(crash.node) == server && span.contains(&crash.at));
-        lines
-            .extend(crashes.take(1).map(|crash| (crash.at, format!("t={}, {}", crash.at, crash.describe()))));
-        lines.sort_by_key(|(at, _)| *at);
-        lines.into_iter().map(|(_, line)| line).collect()
     }
 }

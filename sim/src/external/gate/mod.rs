@@ -19,6 +19,7 @@ mod delays;
 pub(super) mod faults;
 pub(super) mod generate;
 mod mailbox;
+mod mentions;
 pub(super) mod replica;
 pub(super) mod server;
 mod wording;
@@ -78,6 +79,8 @@ pub(super) enum ToReplica {
     /// `is_last` means that the server has closed its side of the connection.
     Reply {
         connection: ConnectionId,
+        /// The number of calls that the server had got on the connection.
+        call_count: u64,
         bytes: Vec<u8>,
         is_last: bool,
     },
@@ -132,6 +135,7 @@ pub(super) struct Gate {
     /// The active faults, by their index in the plan.
     faults: SortedMap<usize, GateFault>,
     stall: Option<CurrentStall>,
+    names: mentions::Names,
 }
 
 /// Calls `action` with the gate, which is created on first use. The run must have a server.
@@ -171,6 +175,7 @@ impl Gate {
             server: fields.server.expect("only a plan with a server has a gate"),
             max_latency_us: fields.call_latency_us,
             fault_met_at: None,
+            names: mentions::Names::default(),
             is_server_ready: false,
             server_needs_real_time: false,
             calls: Mailbox::default(),

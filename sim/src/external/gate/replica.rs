@@ -107,6 +107,13 @@ impl Replica {
         self.messages = messages;
     }
 
+    /// Lets calls and replies name a message by these words.
+    pub fn name_message(&self, message: MessageId, names: Vec<String>) {
+        with_peer_gate(&self.peer, |gate| {
+            names.into_iter().for_each(|name| _ = gate.names.0.insert(name, message))
+        });
+    }
+
     /// The text of a call that has had no reply since the calls were last forgotten.
     pub fn unanswered_call(&self) -> Option<&String> {
         self.connections.unanswered_call()
@@ -151,16 +158,16 @@ impl Replica {
     /// notice that.
     pub(in crate::external) fn deliver(&mut self, boot: &mut Boot, delivery: ToReplica) -> bool {
         match delivery {
-            ToReplica::Reply { connection, bytes, is_last } => {
+            ToReplica::Reply { connection, call_count, bytes, is_last } => {
                 let is_open = self.connections.is_open(connection);
                 if is_open && !bytes.is_empty() {
                     let from = with_peer_gate(&self.peer, |gate| gate.server);
                     let server_index = connection.server_index;
-                    boot.report(Step::Replied {
-                        from,
-                        server_index,
-                        text: describe_reply(server_index, &bytes),
+                    let text = describe_reply(server_index, &bytes);
+                    let chunk = with_peer_gate(&self.peer, |gate| {
+                        gate.names.chunk(connection, call_count, &bytes, text)
                     });
+                    boot.report(Step::Replied { from, server_index, chunk });
                 }
                 self.connections.write_reply(connection, &bytes, is_last)
             }

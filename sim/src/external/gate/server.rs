@@ -37,6 +37,7 @@ struct Upstream {
     socket: Socket,
     /// The port by which the server's trace identifies it.
     port: u16,
+    call_count: u64,
 }
 
 /// A reply that waits for the simulated disk.
@@ -148,12 +149,15 @@ impl Server {
         let from = connection.replica;
         if !bytes.is_empty() {
             let text = describe_call(connection.server_index, &bytes);
-            with_peer_gate(&self.boot.peer, |gate| gate.record_call(connection, &text));
+            let number = self.call_count(connection) + 1;
+            let chunk = with_peer_gate(&self.boot.peer, |gate| {
+                gate.record_call(connection, &text);
+                gate.names.chunk(connection, number, &bytes, text)
+            });
             self.boot.report(Step::Called {
                 from,
                 server_index: connection.server_index,
-                connection: connection.number,
-                text,
+                chunk,
                 is_tls_handshake: bytes.starts_with(&TLS_HANDSHAKE),
             });
             for message in messages {
@@ -174,12 +178,17 @@ impl Server {
         }
         if let Some(upstream) = self.upstreams.get_mut(&connection) {
             upstream.socket.send(&bytes, is_last);
+            upstream.call_count += u64::from(!bytes.is_empty());
         }
         self.take_turn().await?;
         if !bytes.is_empty() {
             with_peer_gate(&self.boot.peer, |gate| gate.record_call_end(connection));
         }
         Ok(())
+    }
+
+    fn call_count(&self, connection: ConnectionId) -> u64 {
+        self.upstreams.get(&connection).map_or(0, |upstream| upstream.call_count)
     }
 
     fn is_intact(&self, connection: ConnectionId) -> bool {
@@ -253,7 +262,7 @@ impl Server {
     /// Reads the replies that the server wrote during a turn, ordered by their position in `batch`.
     fn receive_replies(&mut self, batch: &Batch) -> Vec<PendingReply> {
         let mut replies = Vec::new();
-        for (connection, Upstream { socket, port }) in self.upstreams.iter_mut() {
+        for (connection, Upstream { socket, port, .. }) in self.upstreams.iter_mut() {
             if let Some(Received { bytes, is_last }) = socket.receive() {
                 // If the trace does not show the reply, it is assumed to follow everything.
                 let position = batch.reply_positions.get(port).copied().unwrap_or(batch.operations.len());
@@ -271,8 +280,11 @@ impl Server {
             return;
         }
         let to = connection.replica;
+        let call_count = self.call_count(connection);
         if !bytes.is_empty() && with_world(peer, |world| faults::loses_reply(world, connection)) {
-            self.boot.report(Step::ReplyLost { to, text: describe_reply(connection.server_index, &bytes) });
+            let text = describe_reply(connection.server_index, &bytes);
+            let chunk = with_peer_gate(peer, |gate| gate.names.chunk(connection, call_count, &bytes, text));
+            self.boot.report(Step::ReplyLost { to, chunk });
             peer.observe(&TopicReport::Tried(Topic::LostReplies));
             return with_peer_gate(peer, |gate| gate.break_connections(|other| other == connection));
         }
@@ -283,12 +295,12 @@ impl Server {
             if starts_race {
                 gate.hold_next_reply(connection);
             }
-            gate.send_to_replica(ToReplica::Reply { connection, bytes, is_last })
+            gate.send_to_replica(ToReplica::Reply { connection, call_count, bytes, is_last })
         });
     }
 }
 
 fn connect(port: u16) -> io::Result<Upstream> {
     let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
-    Ok(Upstream { port: stream.local_addr()?.port(), socket: Socket::new(stream)? })
+    Ok(Upstream { port: stream.local_addr()?.port(), socket: Socket::new(stream)?, call_count: 0 })
 }

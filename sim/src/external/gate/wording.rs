@@ -1,13 +1,14 @@
 //! Shows calls and replies as one line of words, for the timeline and the diagram.
 //!
-//! The protocols of Redis and PostgreSQL are recognised by their framing, and anything else is shown as its
-//! printable bytes. No verdict depends on the result.
+//! The protocols of Redis, PostgreSQL and HTTP are recognised by their framing, and anything else is shown as its
+//! printable bytes. Credentials are hidden. No verdict depends on the result.
 
+use crate::external::boot::credentials::{HIDDEN, without_secrets};
 use crate::external::boot::event::printable;
 use crate::external::command::ExternalProgram;
 
 pub(super) fn describe_call(server_index: usize, bytes: &[u8]) -> String {
-    describe(server_index, bytes, postgres_call)
+    describe(server_index, if is_mysql_login(bytes) { HIDDEN } else { bytes }, postgres_call)
 }
 
 pub(super) fn describe_reply(server_index: usize, bytes: &[u8]) -> String {
@@ -18,12 +19,29 @@ pub(super) fn describe_reply(server_index: usize, bytes: &[u8]) -> String {
 type PostgresText = fn(u8, &[u8]) -> Option<Vec<u8>>;
 
 fn describe(server_index: usize, bytes: &[u8], postgres_text: PostgresText) -> String {
-    let words = redis_words(bytes).or_else(|| postgres_words(bytes, postgres_text));
-    let text = printable(words.as_deref().unwrap_or(bytes));
+    let words =
+        redis_words(bytes).or_else(|| postgres_words(bytes, postgres_text)).or_else(|| http_words(bytes));
+    let text = printable(&without_secrets(words.as_deref().unwrap_or(bytes)));
     match ExternalProgram::server_name(server_index) {
         Some(name) => format!("{name}: {text}"),
         None => text,
     }
+}
+
+/// A MySQL packet begins with its length and a sequence number, which is 0 for a command.
+fn is_mysql_login(bytes: &[u8]) -> bool {
+    const CHANGE_USER: u8 = 0x11;
+    let [low, middle, high, sequence, payload @ ..] = bytes else { return false };
+    let is_packet = u32::from_le_bytes([*low, *middle, *high, 0]) as usize == payload.len();
+    is_packet && (*sequence > 0 || payload.first() == Some(&CHANGE_USER))
+}
+
+/// The first line and the body of an HTTP message. Any of its headers may hold a key.
+fn http_words(bytes: &[u8]) -> Option<Vec<u8>> {
+    let find = |part: &[u8]| bytes.windows(part.len()).position(|window| window == part);
+    let first_line = &bytes[..find(b"\r\n")?];
+    let is_http = first_line.split(|byte| *byte == b' ').any(|word| word.starts_with(b"HTTP/1."));
+    is_http.then(|| [first_line, &bytes[find(b"\r\n\r\n").unwrap_or(bytes.len())..]].concat())
 }
 
 /// Flattens values in the Redis protocol, RESP. A semicolon separates pipelined commands or replies.
@@ -75,6 +93,8 @@ fn postgres_call(tag: u8, body: &[u8]) -> Option<Vec<u8>> {
         // Query, and Parse with the name of the statement first.
         b'Q' => Some(strings.next()?.to_vec()),
         b'P' => Some(strings.nth(1)?.to_vec()),
+        // A password, or a proof of one.
+        b'p' => Some(HIDDEN.to_vec()),
         // Bind has two names, the formats of the parameters, and their values.
         b'B' => {
             let (format_count, rest) = strings.nth(2)?.split_first_chunk()?;
@@ -90,6 +110,8 @@ fn postgres_reply(tag: u8, body: &[u8]) -> Option<Vec<u8>> {
         // CommandComplete, DataRow, and ErrorResponse, whose field `M` is the message.
         b'C' => Some(strings.next()?.to_vec()),
         b'D' => postgres_values(body),
+        // Authentication, which may hold a salt or a signature.
+        b'R' => Some(HIDDEN.to_vec()),
         b'E' => Some([b"ERROR: ", strings.find_map(|field| field.strip_prefix(b"M"))?].concat()),
         _ => None,
     }
@@ -141,6 +163,23 @@ mod tests {
         let row = b"D\0\x01\0\0\0\x02\0\x07";
         assert_eq!(describe_reply(0, &framed(&[row, b"CSELECT 1\0", b"ZI"])), "(0x0007) SELECT 1");
         assert_eq!(describe_reply(0, &framed(&[b"ESERROR\0Mduplicate key\0\0"])), "ERROR: duplicate key");
+    }
+
+    #[test]
+    fn credentials_are_hidden() {
+        for (call, shown) in [
+            (&b"*2\r\n$4\r\nauth\r\n$6\r\nsecret\r\n"[..], "auth (hidden)"),
+            (b"HELLO 3 AUTH user secret\r\n", "HELLO 3 AUTH (hidden)"),
+            (b"p\0\0\0\x0bsecret\0", "(hidden)"),
+            (b"\x06\0\0\x01secret", "(hidden)"),
+            (b"POST /pay HTTP/1.1\r\nX-Key: secret\r\n\r\n{}", "POST /pay HTTP/1.1 {}"),
+            (b"Authorization: Bearer secret\r\n", "Authorization: (hidden)"),
+            (br#"CONNECT {"user":"a","pass":"secret"}"#, r#"CONNECT {"user":"a","pass (hidden)"#),
+            (b"SET url redis://:secret@host\r\n", "SET url redis (hidden)"),
+            (b"GET auth:1-7\r\n", "GET auth:1-7"),
+        ] {
+            assert_eq!(describe_call(0, call), shown);
+        }
     }
 
     #[test]

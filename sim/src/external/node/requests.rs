@@ -227,7 +227,7 @@ impl ProgramNode {
         let is_forged = header.authentic == Some(false);
         let message = if is_forged { None } else { Some(packet.id()) };
         if let Some(message) = message {
-            self.boot.report(Step::Asked { message, altered: altered_field(&header) });
+            self.boot.report(Step::Asked { message, copy: packet.copy, altered: altered_field(&header) });
             self.peer.observe(&ServerAccess::Began(message));
             if self.pending.values().any(|pending| pending.message == Some(message)) {
                 self.peer.observe(&TopicReport::Tried(Topic::Overlaps));
@@ -299,7 +299,7 @@ impl ProgramNode {
         self.send_packet(&message, wire.encode(message.bytes));
     }
 
-    pub(super) fn decide(&self, packet: Packet, Decision { verdict, reply }: Decision) {
+    fn decide(&self, packet: Packet, Decision { verdict, reply }: Decision) {
         if matches!(verdict, Verdict::Refuse { .. }) && packet.copy != REPLAYED {
             self.boot.report(Step::Stderr(self.boot.with_session(Session::stderr)));
         }

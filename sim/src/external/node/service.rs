@@ -4,21 +4,22 @@
 //! without one is a refusal until a line comes. With `acted.command`, the first successful response counts as the
 //! act, and the counts of the effects show whether that was true.
 
-use super::http::deliveries::{self, Answer, AttemptState, Delivery, Named};
-use super::http::{ServiceOutput, counts, file_with_effects, provider, record_match, record_output};
+use super::http::deliveries::{self, Delivery, Named};
+use super::http::history::{Answer, AttemptState, Count, Moment};
+use super::http::{Response, ServiceOutput, counts, file_with_effects, provider};
 use super::requests::Task;
 use super::{ProgramNode, intern};
 use crate::external::boot::event::Step;
 use crate::external::boot::sessions::Session;
 use crate::external::command::ExternalProgram;
 use crate::external::command::request_file::{Acted, RequestFile};
-use crate::external::protocol::{Decision, Header, Verdict};
+use crate::external::protocol::Header;
 use crate::program::service::{self, Presumption};
 use crate::program::service_events::{Fact, Finding};
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Message, Packet};
 use crate::tested::Topic;
-use crate::units::REPLAYED;
+use crate::units::{NodeId, REPLAYED};
 use crate::world::World;
 use bytes::Bytes;
 
@@ -45,11 +46,16 @@ impl ProgramNode {
                 deliveries::with(|deliveries| {
                     deliveries.receivers.insert(node);
                     if packet.is_authentic() {
-                        record_taken(world, deliveries.of(packet.id()), &packet);
+                        record_taken(world, node, deliveries.of(packet.id()), packet.copy);
                     }
                 });
-                counts::record_activity(world);
+                counts::record_activity(world, file);
             });
+        }
+        if let (Some(file), Some(replica), true) =
+            (ExternalProgram::http(), &self.replica, packet.is_authentic())
+        {
+            replica.name_message(packet.id(), file.names_of(header));
         }
         if !ExternalProgram::http().is_some_and(RequestFile::needs_shared_numbers) || packet.copy == REPLAYED
         {
@@ -67,24 +73,31 @@ impl ProgramNode {
     pub(super) fn handle_service_output(&mut self, output: ServiceOutput) {
         match output {
             ServiceOutput::Logged(copy) => self.record_line(copy),
-            ServiceOutput::Responded { request, status, is_success } => {
+            ServiceOutput::Responded { request, response } => {
                 if let Some(task) = self.finish_request(request) {
-                    self.record_response(task, intern(status), is_success);
+                    self.record_response(task, response);
                 }
             }
         }
     }
 
     fn record_line(&mut self, copy: Packet) {
-        if copy.is_authentic() {
-            deliveries::with(|deliveries| deliveries.of(copy.id()).has_effect = true);
-        }
+        let Some(file) = file_with_effects() else { return };
+        let Some(at) = self.peer.node.alive(|world| world.now()) else { return };
+        deliveries::with(|deliveries| {
+            deliveries.matching.has_matched = true;
+            if copy.is_authentic() {
+                let history = &mut deliveries.of(copy.id()).history;
+                let effects = history.effects() + 1;
+                history.counts.push(Count { at, effects, moment: Moment::Busy, last_fault_at: None });
+            }
+        });
         match self.take_undecided(&copy) {
             Some(packet) => self.peer.act(packet),
             None if copy.is_authentic() => self.peer.act_without_request(copy),
             None => self.peer.act(copy),
         }
-        self.peer.node.alive(counts::record_activity);
+        self.peer.node.alive(|world| counts::record_activity(world, file));
     }
 
     /// Takes the packet out of the oldest request that is for the same message as `copy`, or the same forgery.
@@ -102,24 +115,36 @@ impl ProgramNode {
         })
     }
 
-    fn record_response(&self, task: Task, status: &'static str, is_success: bool) {
+    fn record_response(&self, task: Task, response: Response) {
+        let Response { status, body, is_success, is_2xx } = response;
+        let status = intern(status);
+        let (packet, presumption) = match task {
+            Task::Decide(packet) => (packet, Presumption::Refused),
+            Task::Respond(packet) => (packet, Presumption::None),
+            Task::Open | Task::Number(_) => return,
+        };
         let file = file_with_effects();
-        record_output(|| self.boot.with_session(Session::stderr));
-        match (task, file) {
-            (Task::Decide(packet), Some(file)) if packet.is_authentic() => {
-                self.record_answer(file, packet, status, is_success, Presumption::Refused);
+        let stderr = || self.boot.with_session(Session::stderr);
+        deliveries::with(|deliveries| {
+            let matching = &mut deliveries.matching;
+            matching.record_answer(status, &body);
+            matching.record_output(stderr);
+            // A wrong `acted.status` would have no success of its own.
+            matching.has_success |= packet.is_authentic() && if file.is_some() { is_success } else { is_2xx };
+            matching.has_matched |= file.is_none() && is_success;
+        });
+        let is_logged = file.is_some_and(|file| matches!(file.acted, Acted::Log(_)));
+        if presumption == Presumption::Refused && packet.copy != REPLAYED && (is_logged || !is_success) {
+            let mut lines = stderr();
+            lines.push(format!("[answer: {}]", format!("{status} {body}").trim_end()));
+            self.boot.report(Step::Stderr(lines));
+        }
+        match file {
+            Some(file) if packet.is_authentic() => {
+                self.record_answer(file, packet, status, is_success, presumption)
             }
-            (Task::Respond(packet), Some(file)) if packet.is_authentic() => {
-                self.record_answer(file, packet, status, is_success, Presumption::None);
-            }
-            (Task::Decide(packet), None) if is_success => {
-                record_match();
-                self.peer.act(packet);
-            }
-            (Task::Decide(packet), _) => {
-                let verdict = Verdict::Refuse { reason: Some(status.to_owned()) };
-                self.decide(packet, Decision { verdict, reply: None });
-            }
+            None if is_success => self.peer.act(packet),
+            _ if presumption == Presumption::Refused => self.peer.refuse(packet, status),
             _ => {}
         }
     }
@@ -134,27 +159,25 @@ impl ProgramNode {
         mut presumption: Presumption,
     ) {
         let node = self.peer.id();
-        let copy = packet.frameless_copy();
+        let message = packet.id();
+        let copy = packet.copy;
         let may_be_act = is_success && matches!(file.acted, Acted::Command(_));
         let presume_act = |world: &mut World| {
-            deliveries::with(|deliveries| deliveries.of(packet.id()).presume_act(world, node))
+            deliveries::with(|deliveries| deliveries.of(message).presume_act(world, node))
         };
         if may_be_act && self.peer.node.alive(presume_act) == Some(true) {
             presumption = Presumption::Accepted;
-        } else if presumption == Presumption::Refused && packet.copy != REPLAYED {
-            self.boot.report(Step::Stderr(self.boot.with_session(Session::stderr)));
         }
         self.peer.respond(packet, status, presumption);
         self.peer.node.alive(|world| {
-            let answer = Answer { node, status, at: world.now() };
             deliveries::with(|deliveries| {
-                let delivery = deliveries.of(copy.id());
-                delivery.last_answer = Some(answer);
-                if copy.copy != REPLAYED {
-                    inform_sender(world, delivery, copy.copy, answer, is_success);
-                }
+                let delivery = deliveries.of(message);
+                set_state(delivery, copy, AttemptState::Answered(status));
+                let is_promise = is_success && copy != REPLAYED && reaches_sender(world, delivery, node);
+                delivery.is_retried &= !is_promise;
+                delivery.history.answers.push(Answer { node, status, at: world.now(), is_promise });
             });
-            counts::record_activity(world);
+            counts::record_activity(world, file);
         });
     }
 }
@@ -176,27 +199,24 @@ fn record_names(file: &RequestFile, header: &Header, packet: &Packet) {
     });
 }
 
-fn record_taken(world: &World, delivery: &mut Delivery, packet: &Packet) {
-    delivery.first_asked_at.get_or_insert(world.now());
-    if packet.copy == delivery.attempt.copy {
-        delivery.attempt.state =
-            AttemptState::Taken { boot: world.life(delivery.attempt.target), at: world.now() };
+fn record_taken(world: &World, node: NodeId, delivery: &mut Delivery, copy: u32) {
+    delivery.history.first_asked_at.get_or_insert(world.now());
+    set_state(delivery, copy, AttemptState::Taken { boot: world.life(node), at: world.now() });
+}
+
+/// A replay is no attempt of the sender, so it changes nothing.
+fn set_state(delivery: &mut Delivery, copy: u32, state: AttemptState) {
+    if let Some(attempt) = delivery.history.attempts.get_mut(copy as usize) {
+        attempt.state = state;
     }
 }
 
-/// Passes on the answer to this copy of a message.
-fn inform_sender(world: &mut World, delivery: &mut Delivery, copy: u32, answer: Answer, is_success: bool) {
-    if copy == delivery.attempt.copy {
-        delivery.attempt.state = AttemptState::Answered(answer.status);
+/// Whether an acknowledgement from `node` arrives. The plan loses some.
+fn reaches_sender(world: &mut World, delivery: &Delivery, node: NodeId) -> bool {
+    let is_lost = delivery.is_retried && service::take_armed_retry(world, &delivery.packet);
+    if is_lost {
+        world.record_event(&Finding { message: delivery.packet.id(), node, fact: Fact::AcknowledgementLost });
+        world.observe(node, &TopicReport::Tried(Topic::Retries));
     }
-    if !is_success {
-        return;
-    }
-    if delivery.is_retried && service::take_armed_retry(world, &delivery.packet) {
-        let message = delivery.packet.id();
-        world.record_event(&Finding { message, node: answer.node, fact: Fact::AcknowledgementLost });
-        return world.observe(answer.node, &TopicReport::Tried(Topic::Retries));
-    }
-    delivery.is_retried = false;
-    delivery.promise.get_or_insert(answer);
+    !is_lost
 }

@@ -83,6 +83,10 @@ impl ProgramNode {
         }
         match end {
             TurnEnd::Asleep if is_woken => Ok(true),
+            TurnEnd::Asleep if self.service.is_some() && self.declarations.ready => {
+                self.boot.check_processes();
+                Ok(false)
+            }
             TurnEnd::Asleep => self.open_service(),
             TurnEnd::Exited(status) => Err(Stop::Exited(status)),
             TurnEnd::TimedOut => Err(self.timeout_message()?.into()),

@@ -359,6 +359,11 @@ impl Process {
         if self.unanswered == 0 { self.output.check_no_extra_output() } else { Ok(()) }
     }
 
+    /// Its processes when it last fell asleep.
+    pub const fn sleeping_processes(&self) -> &SortedSet<u32> {
+        &self.threads.sleeping_processes
+    }
+
     /// The first and the last lines of standard error.
     pub fn stderr(&mut self) -> Vec<String> {
         self.output.stderr_lines()

@@ -14,7 +14,7 @@ use crate::external::boot::with_world;
 use crate::external::command::request_file::{Acted, RequestFile};
 use crate::external::command::{ExternalProgram, settings};
 use crate::external::diagnosis::invariants::{NoExit, NumberOnce};
-use crate::external::diagnosis::service_invariants::{Acknowledged, CommittedOnce, NotLost};
+use crate::external::diagnosis::service_invariants::{Acknowledged, CommittedOnce, InTime, NotLost};
 use crate::external::gate::{self, faults, generate, server};
 use crate::external::node::{self, http};
 use crate::external::protocol::NUMBER_BITS;
@@ -79,8 +79,13 @@ impl Program for Proxy {
         let mut invariants = default_invariants();
         // The list is ordered by severity. Insert these after its first entry, `program/acted-once`. A reused
         // number also causes refusals, so it must outrank their invariants.
-        let own =
-            [judged(NumberOnce::default()), judged(NotLost), judged(Acknowledged), judged(NoExit::default())];
+        let own = [
+            judged(NumberOnce::default()),
+            judged(NotLost),
+            judged(Acknowledged),
+            judged(InTime::default()),
+            judged(NoExit::default()),
+        ];
         invariants.splice(1..1, own);
         if ExternalProgram::http().is_some_and(|file| matches!(file.acted, Acted::Command(_))) {
             invariants[0] = judged(CommittedOnce);
@@ -169,11 +174,11 @@ impl Protection for Supervised {
         }
     }
 
-    /// Kills all processes at the end of a run.
+    /// Counts the effects of a service and kills all processes at the end of a run.
     fn over(&self, world: &mut World) {
         self.inner.over(world);
+        http::end_run(world);
         gate::remove();
-        http::end_run();
         if let Err(cause) = sessions::take_all().try_for_each(|mut session| session.stop()) {
             world.abort(cause);
         }
@@ -184,10 +189,6 @@ impl Protection for Supervised {
     }
 
     fn set_up(&self, plan: &Arc<Plan>, invariants: &InvariantSelection) -> Result<Setup, PlanError> {
-        // A minimal case may have only a lost message, but `acted` has matched in the run that it came from.
-        if plan.shows.is_some() {
-            http::record_match();
-        }
         self.inner.set_up(plan, invariants)
     }
 

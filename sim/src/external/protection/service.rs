@@ -10,6 +10,9 @@ use crate::program::Act;
 use crate::program::attacks::Attack;
 use crate::program::plan_fields::PlanFields;
 
+/// Queues redeliver a job after minutes, and some after an hour.
+const OVERTIME_MS: u64 = 2 * 3_600_000;
+
 /// Whether senders retry until they get an acknowledgement.
 pub fn is_retried() -> bool {
     ExternalProgram::http().is_some_and(|file| file.acknowledged.is_some())
@@ -22,7 +25,10 @@ pub fn record_time_limits(draft: &mut Draft) {
     }
     let settle_ms = (draft.end_us - draft.chaos_us) / 1_000;
     let recovery_ms = sample(draft, &SERVER.recovery_ms);
+    let may_be_late = !draft.scenario.draws.contains_key(SERVER.recovery_ms.path);
     draft.own.change(|fields: &mut PlanFields| {
+        fields.overtime_ms = OVERTIME_MS;
+        fields.may_be_late = may_be_late;
         fields.settle_ms = settle_ms;
         fields.recovery_ms = recovery_ms;
     });

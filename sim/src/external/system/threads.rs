@@ -51,11 +51,13 @@ pub struct Threads {
     is_traced: bool,
     /// The threads of the program and of its descendants.
     known: SortedSet<u32>,
+    /// The processes that were alive when all threads were last found blocked.
+    pub sleeping_processes: SortedSet<u32>,
 }
 
 impl Threads {
     pub const fn new(leader: u32, is_traced: bool) -> Self {
-        Self { leader, is_traced, known: SortedSet::new() }
+        Self { leader, is_traced, known: SortedSet::new(), sleeping_processes: SortedSet::new() }
     }
 
     /// Adds threads that appeared in the trace.
@@ -70,9 +72,13 @@ impl Threads {
         let Some(first_scan) = self.scan() else { return false };
         // The first status is that of the leader, which may be strace. Without tracing, the leader is the
         // program itself, and is listed again among the threads.
-        first_scan.len() > 1
+        let are_asleep = first_scan.len() > 1
             && first_scan.iter().all(|(thread, _)| !is_runnable(*thread))
-            && self.scan().is_some_and(|second_scan| second_scan == first_scan)
+            && self.scan().is_some_and(|second_scan| second_scan == first_scan);
+        if are_asleep {
+            self.sleeping_processes = first_scan[1..].iter().map(|(_, status)| status.process).collect();
+        }
+        are_asleep
     }
 
     /// The status of the leader and of each thread, or `None` if one of them can run.

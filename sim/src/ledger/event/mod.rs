@@ -132,6 +132,18 @@ pub trait Observation: Reported {
         None
     }
 
+    /// The messages that it concerns, even if its text does not show their names.
+    #[doc(hidden)]
+    fn mentioned(&self) -> &[MessageId] {
+        &[]
+    }
+
+    /// Whether it may have committed an effect for those messages.
+    #[doc(hidden)]
+    fn may_be_effect(&self) -> bool {
+        false
+    }
+
     /// Another observation that [`Event::seen`] also finds in this one.
     #[doc(hidden)]
     fn stands_for(&self) -> Option<&dyn Any> {

@@ -133,7 +133,7 @@ declare! {
         lasts_ms = 20, TIME_MS;
         /// Longest time for which one replica is cut off from the server while it decides a packet, in milliseconds. The stall ends when it answers. With 0, there is none.
         stall_ms = 0, 0..=MAX_DRILL_MS;
-        /// Time within which every replica must accept a new packet after the faults have ended, in milliseconds. With 0, it may refuse only the packets whose calls fail. An HTTP service has this long, or else the default, to acknowledge each message and commit its effect.
-        recovery_ms = 60_000, 0..=MAX_DRILL_MS;
+        /// Time within which every replica must accept a new packet after the faults have ended, in milliseconds. With 0, it may refuse only the packets whose calls fail. An HTTP service has this long, or else the default, to acknowledge each message and commit its effect. Unless the key is set, an effect that comes within two more hours passes as late.
+        recovery_ms = 60_000, TIME_MS;
     }
 }

@@ -25,7 +25,7 @@ use crate::metrics::Instrument;
 use crate::plan::check::{MAX_RUN_US, ensure, ensure_in_range};
 use crate::plan::cycles::{Cycle, Load};
 use crate::plan::fault::check_fault_kind;
-use crate::plan::keys::program::MAX_DRILL_MS;
+use crate::plan::scenario::TIME_MS;
 use crate::plan::scenario::{Scenario, merge_sections};
 use crate::plan::traffic::Traffic;
 use crate::plan::{Draft, Entry, FaultKind, Plan, PlanError, Section};
@@ -169,13 +169,15 @@ impl<P: Program> Protection for ProgramProtection<P> {
 
     fn check(&self, plan: &Plan) -> Result<(), PlanError> {
         Guarantee::check(plan, &self.guarantee_keys)?;
-        let PlanFields { server, call_latency_us, recovery_ms, settle_ms, .. } = PlanFields::of(plan);
+        let PlanFields { server, call_latency_us, recovery_ms, settle_ms, overtime_ms, .. } =
+            PlanFields::of(plan);
         let has_server = server.is_some() && plan.protection.is_external();
         ensure(has_server || server.is_none(), "server", "only an external program can have one")?;
         ensure(has_server || call_latency_us == 0, "call_latency_us", "the plan has no server")?;
         ensure(has_server || settle_ms > 0 || recovery_ms == 0, "recovery_ms", "the plan has no server")?;
         ensure_in_range("settle_ms", settle_ms, 0, MAX_RUN_US / 1_000)?;
-        ensure_in_range("recovery_ms", recovery_ms, 0, MAX_DRILL_MS.unsigned_abs())?;
+        ensure_in_range("recovery_ms", recovery_ms, 0, TIME_MS.end().unsigned_abs())?;
+        ensure_in_range("overtime_ms", overtime_ms, 0, TIME_MS.end().unsigned_abs())?;
         for fault in &plan.faults {
             if let FaultKind::Own(own) = &fault.kind {
                 // A program has no kinds of fault of its own, so the list of valid kinds is empty.

@@ -217,6 +217,9 @@ impl Drill {
         let now = world.now();
         let began = self.began.unwrap_or(now);
         let deadline = began.plus_ns(limit_ns);
+        if self.began.is_some() {
+            world.await_until(deadline);
+        }
         let has_failed = self.last_message.is_some() && self.last_sent_at >= deadline && is_idle(world);
         if self.accepted_at.is_some() || has_failed {
             let Self { to, accepted_at, last_message, .. } = *self;

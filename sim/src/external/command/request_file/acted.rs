@@ -1,11 +1,9 @@
 //! The key `acted`: what shows that the service has acted.
 
 use super::fields::Statuses;
-use super::placeholders::{ID, UUID, is_in_word, uuid_for};
+use super::placeholders::{ID, UUID, UUID_LENGTH, is_in_word, uuid_for};
 use crate::external::protocol::Header;
 use serde::Deserialize;
-
-const UUID_LENGTH: usize = 36;
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(try_from = "ActedFields")]

@@ -14,6 +14,8 @@ pub(super) const UNSIGNED: &str = "{unsigned}";
 pub(super) const SIGNATURE: &str = "{signature}";
 pub(super) const BODY: &str = "{body}";
 
+pub(in crate::external) const UUID_LENGTH: usize = 36;
+
 /// The placeholders that [`fill`] replaces.
 pub(super) const OF_PACKET: [&str; 7] = [ID, UUID, NUMBER, FROM, STAMP_MS, STAMP_S, UNSIGNED];
 

@@ -5,7 +5,9 @@
 
 use super::{Arrivals, CaseBuilder, PAUSE_US, with_several_seeds, without_faults};
 use crate::external::command::settings::server_count;
-use crate::external::diagnosis::story::{Ending, Request, SuspectCall};
+use crate::external::diagnosis::evidence::SuspectCall;
+use crate::external::diagnosis::record::Ending;
+use crate::external::diagnosis::story::Handling;
 use crate::external::gate::faults::GateFault;
 use crate::plan::{Entry, Fault, FaultKind, Plan, When};
 use crate::units::{FaultId, NodeId};
@@ -22,9 +24,14 @@ impl CaseBuilder<'_> {
     pub(super) fn interruptions(&self, copy_target: Option<NodeId>) -> Vec<Plan> {
         let request = self.diagnosis.interrupted.as_ref();
         let original_us =
-            request.map_or(self.incident.violating.asked_at, |request| request.asked_at).as_us();
-        let end = request.and_then(|request| request.end);
-        let background = self.diagnosis.calls.iter().filter_map(|suspect| suspect.outside_request_at);
+            request.map_or(self.incident.violating.asked_at, |handling| handling.request.asked_at).as_us();
+        let end = request.and_then(|handling| handling.request.end);
+        let background = self
+            .diagnosis
+            .calls
+            .iter()
+            .filter(|suspect| suspect.is_background)
+            .map(|suspect| suspect.call.at);
         let Some(ended_at) = background.chain(end.map(|(at, _)| at)).max() else { return Vec::new() };
         let until_us = ended_at.as_us().max(original_us) + self.request_us;
         let case = |fault: Fault| {
@@ -56,16 +63,20 @@ impl CaseBuilder<'_> {
         cases
     }
 
-    fn gate_faults(&self, request: Option<&Request>) -> Vec<GateFault> {
+    fn gate_faults(&self, request: Option<&Handling>) -> Vec<GateFault> {
         let receiver = self.burst.to;
         let any_replica = self.plan.protection.server(self.plan).unwrap_or(receiver);
         let mut faults: Vec<GateFault> = Vec::new();
-        for SuspectCall { call, outside_request_at } in &self.diagnosis.calls {
+        for SuspectCall { call, is_background } in &self.diagnosis.calls {
             // The message has another id in the case.
-            let start =
-                call.text.split(|character: char| character.is_ascii_digit()).next().unwrap_or_default();
+            let start = call
+                .chunk
+                .text
+                .split(|character: char| character.is_ascii_digit())
+                .next()
+                .unwrap_or_default();
             let words: Vec<&str> = start.split_whitespace().take(MAX_WORDS).collect();
-            let node = if outside_request_at.is_some() { any_replica } else { receiver };
+            let node = if *is_background { any_replica } else { receiver };
             let from_call = Some(words.join(" "));
             let fault = GateFault::LostReply { node, skip: 0, from_call, server_index: call.server_index };
             if faults.len() < MAX_CALLS && !faults.contains(&fault) {

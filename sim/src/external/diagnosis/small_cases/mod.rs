@@ -9,8 +9,8 @@
 
 mod interruptions;
 
-use super::evidence::{Diagnosis, follows_fault, is_stall};
-use super::repetition::{Decision, Incident};
+use super::evidence::{Diagnosis, Incident, follows_fault, is_stall};
+use super::record::Decision;
 use crate::explore::shrink::{Hints, without_unused_nodes};
 use crate::outcome::{Outcome, Violation};
 use crate::plan::{Action, ClockPlan, Entry, Fault, FaultKind, Plan, When};
@@ -254,7 +254,7 @@ impl<'a> CaseBuilder<'a> {
 
     /// The message, then the blamed crash, and then a replay to `copy_target`, with a pause between each.
     fn crashes_between(&self, first: Decision, copy_target: Option<NodeId>) -> Vec<Plan> {
-        let blamed = self.diagnosis.blamed_crashes.first();
+        let blamed = self.diagnosis.blamed_crashes.first().or(self.diagnosis.suspect_crash.as_ref());
         let Some(fault) = self.plan.faults.iter().find(|fault| Some(&fault.id) == blamed) else {
             return Vec::new();
         };

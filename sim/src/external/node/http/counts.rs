@@ -1,19 +1,22 @@
-//! Counts the effects of a service, and reports the messages that have none or several.
+//! Counts the effects of a service, and lets the [judge](super::judge)'s verdicts enter the run.
 //!
 //! A count is due once the faults have ended, and all nodes have been idle for `time.settle_ms` since the last
-//! request. If a promised effect is missing, the count is repeated until the recovery limit, because a worker
-//! may still commit it. Attackers wait until then.
+//! request. If a promised effect is missing, the count is repeated, because a worker may still commit it.
+//! Attackers wait until then. The effects are also counted when a sender gives up, and when a run ends early.
 
-use super::deliveries::{self, Deliveries, Delivery, NS_PER_MS, Named};
-use super::{listing, unmatched};
+use super::deliveries::{self, Deliveries, Delivery, Named};
+use super::history::{Count, Moment};
+use super::judge::{NS_PER_MS, Rules, Verdict, judge};
+use super::listing;
 use crate::external::command::request_file::{Acted, RequestFile};
 use crate::external::gate;
 use crate::program::plan_fields::PlanFields;
-use crate::program::service_events::{Fact, Finding};
+use crate::program::service_events::Finding;
 use crate::program::{drills, service};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{MessageId, NodeId, SimTime};
 use crate::world::World;
+use std::mem::discriminant;
 
 /// The timers of a program's retries are below this one, and those of drills far above.
 pub const TIMER: u32 = 1 << 30;
@@ -23,6 +26,9 @@ const DEFAULT_SETTLE_MS: u64 = 200;
 
 /// The time since the last request grows by this factor between two counts that miss an effect.
 const PATIENCE_FACTOR: u64 = 6;
+
+/// Once the effect is late, it grows only by itself divided by this, so that a report can say how late.
+const OVERTIME_DIVISOR: u64 = 8;
 
 /// The number of effects of each message, by the node that has them.
 type Effects = SortedMap<MessageId, SortedMap<NodeId, u64>>;
@@ -45,7 +51,7 @@ fn settle_ns(world: &World) -> u64 {
 }
 
 /// Notes that the effects may have changed, and schedules a count.
-pub fn record_activity(world: &mut World) {
+pub fn record_activity(world: &mut World, file: &RequestFile) {
     let now = world.now();
     let was_scheduled = deliveries::with(|deliveries| {
         deliveries.active_at = Some(now);
@@ -56,12 +62,12 @@ pub fn record_activity(world: &mut World) {
         world.due_at(faults_end, None, TIMER);
     }
     if now >= faults_end {
-        update_hold(world);
+        update_hold(world, file);
     }
 }
 
-fn update_hold(world: &mut World) {
-    let should_hold = deliveries::with(|deliveries| deliveries.has_unconfirmed_promise());
+fn update_hold(world: &mut World, file: &RequestFile) {
+    let should_hold = deliveries::with(|deliveries| deliveries.has_uncounted_message(file));
     service::hold_replays(world, should_hold);
 }
 
@@ -72,7 +78,7 @@ pub fn check(world: &mut World, file: &RequestFile) {
         Ok(None) => {}
         Err(cause) => world.abort(cause),
     }
-    update_hold(world);
+    update_hold(world, file);
     world.end_if_failed();
 }
 
@@ -86,39 +92,118 @@ fn try_count(
     let calm_since = deliveries.active_at.unwrap_or_default().max(SimTime::from_us(world.plan.quiesce_us));
     let settled_at = calm_since.plus_ns(settle_ns(world).max(deliveries.slowest_effect_ns));
     if now < settled_at {
+        if deliveries.slowest_effect_ns > 0 {
+            world.await_until(settled_at);
+        }
         return Ok(Some(settled_at));
     }
     let is_retrying = deliveries.all.iter().any(|delivery| delivery.is_retried);
     if is_retrying || !service::is_quiet(world) || drills::current_stall(world).is_some() {
         return Ok(Some(now.plus_ns(settle_ns(world))));
     }
-    if let Acted::Command(_) = file.acted {
-        let effects = read_effects(world, deliveries)?;
-        for delivery in &mut deliveries.all {
-            compare(world, delivery, effects.get(&delivery.packet.id()));
-        }
-    }
-    let awaited = deliveries.all.iter().filter(|delivery| delivery.may_be_missing());
-    let awaited = awaited.filter(|delivery| must_have_effect(world, file, deliveries, delivery));
-    let deadlines =
-        awaited.filter_map(|delivery| Some(deliveries.deadline(&world.plan, delivery.promise?.at)));
+    count(world, file, deliveries, Moment::Settled)?;
+    let rules = deliveries.rules(world, file);
     let waited_ns = now.0 - calm_since.0;
-    let deadline = deadlines.max();
-    if let Some(deadline) = deadline.filter(|deadline| now < *deadline) {
+    // Following the last deadline keeps the number of counts independent of the number of messages.
+    if let Some((due, until)) = announce(world, deliveries, &rules).into_iter().max() {
+        let at = if now < due {
+            due.min(calm_since.plus_ns(waited_ns * PATIENCE_FACTOR))
+        } else {
+            until.min(now.plus_ns(waited_ns / OVERTIME_DIVISOR + NS_PER_MS))
+        };
         deliveries.is_awaiting_effect = true;
-        return Ok(Some(deadline.min(calm_since.plus_ns(waited_ns * PATIENCE_FACTOR))));
+        world.await_until(at);
+        return Ok(Some(at));
     }
-    if std::mem::take(&mut deliveries.is_awaiting_effect) && deadline.is_none() {
+    let has_waited_in_vain = deliveries
+        .all
+        .iter()
+        .any(|Delivery { history, .. }| history.effects() == 0 && rules.is_effect_owed(history));
+    if std::mem::take(&mut deliveries.is_awaiting_effect) && !has_waited_in_vain {
         deliveries.slowest_effect_ns = deliveries.slowest_effect_ns.max(waited_ns);
     }
-    conclude(world, file, deliveries);
+    world.observe(NodeId(0), &cases(deliveries, &rules));
     deliveries.active_at = None;
     deliveries.is_count_scheduled = false;
     Ok(None)
 }
 
+/// Counts although the service may be busy, and announces the verdicts.
+pub fn count_unsettled(world: &mut World, file: &RequestFile, deliveries: &mut Deliveries, moment: Moment) {
+    // A node may be down, or too busy for the command. The histories then lack this count, which decides nothing.
+    if service::are_all_ready(world) {
+        let _ = count(world, file, deliveries, moment);
+    }
+    let rules = deliveries.rules(world, file);
+    announce(world, deliveries, &rules);
+}
+
+/// Adds a count to every history.
+fn count(
+    world: &mut World,
+    file: &RequestFile,
+    deliveries: &mut Deliveries,
+    moment: Moment,
+) -> Result<(), String> {
+    let listed =
+        if let Acted::Command(_) = file.acted { Some(read_effects(world, deliveries)?) } else { None };
+    let is_group = service::has_group_scope(&world.plan);
+    let shared_fault_at = world.plan.protection.server(&world.plan).map(|_| {
+        gate::with_gate(world, |gate| gate.fault_met_at).max(deliveries.crashed_at.values().copied().max())
+    });
+    for delivery in &mut deliveries.all {
+        let effects = listed.as_ref().map_or(delivery.history.effects(), |listed| {
+            let by_node = listed.get(&delivery.packet.id()).into_iter().flat_map(SortedMap::values).copied();
+            if is_group { by_node.sum() } else { by_node.max().unwrap_or(0) }
+        });
+        let own_crash_at = || deliveries.crashed_at.get(&delivery.history.promise()?.node).copied();
+        let last_fault_at = shared_fault_at.unwrap_or_else(own_crash_at);
+        delivery.history.counts.push(Count { at: world.now(), effects, moment, last_fault_at });
+        if listed.is_some() && effects > 0 && delivery.presumed_actors.is_empty() {
+            let node = delivery.history.last_node();
+            delivery.presumed_actors.push(node);
+            service::record_unannounced_act(world, node, &delivery.packet);
+        }
+    }
+    Ok(())
+}
+
+/// Records each new verdict as an event. Returns when each awaited effect is due, and when it is lost.
+fn announce(world: &mut World, deliveries: &mut Deliveries, rules: &Rules) -> Vec<(SimTime, SimTime)> {
+    let mut awaited = Vec::new();
+    for Delivery { packet, history, announced, .. } in &mut deliveries.all {
+        match judge(history, rules) {
+            Verdict::Awaited { due, until } => awaited.push((due, until)),
+            Verdict::Found(fact) => {
+                // The end of a run does not withdraw an earlier verdict.
+                let is_known = announced.is_some_and(|known| {
+                    discriminant(&known) == discriminant(&fact) || (known.is_absence() && fact.is_absence())
+                });
+                if !is_known {
+                    *announced = Some(fact);
+                    world.record_event(&Finding { message: packet.id(), node: history.last_node(), fact });
+                }
+            }
+            Verdict::Open | Verdict::Done => {}
+        }
+    }
+    awaited
+}
+
+fn cases(deliveries: &Deliveries, rules: &Rules) -> Counted {
+    let mut counted = Counted { messages: 0, beyond_horizon: 0, promised: 0, acknowledged: 0 };
+    for Delivery { history, .. } in &deliveries.all {
+        let is_owed = rules.is_effect_owed(history);
+        counted.messages += u64::from(!history.answers.is_empty());
+        counted.beyond_horizon += u64::from(rules.is_beyond_horizon(history));
+        counted.promised += u64::from(is_owed && rules.judges_loss());
+        counted.acknowledged += u64::from(is_owed && rules.is_retried);
+    }
+    counted
+}
+
 /// Runs the command, and attributes each line of its output.
-fn read_effects(world: &mut World, deliveries: &Deliveries) -> Result<Effects, String> {
+fn read_effects(world: &mut World, deliveries: &mut Deliveries) -> Result<Effects, String> {
     let nodes: SortedSet<NodeId> = match world.plan.protection.server(&world.plan) {
         Some(server) => [server].into(),
         None => deliveries.receivers.clone(),
@@ -128,20 +213,19 @@ fn read_effects(world: &mut World, deliveries: &Deliveries) -> Result<Effects, S
         let output = listing::run(node)?;
         // Without any effect, the output of the service says more.
         if !output.trim().is_empty() {
-            unmatched::record_output(|| output.lines().map(str::to_owned).collect());
+            deliveries.matching.record_output(|| output.lines().map(str::to_owned).collect());
         }
         for line in output.lines() {
             match named_in(line, deliveries)? {
                 Some(Named::Genuine(message)) => {
-                    unmatched::record_match();
                     *effects.entry(*message).or_default().entry(node).or_default() += 1;
                 }
                 Some(Named::Forged(packet)) => {
-                    unmatched::record_match();
                     service::record_accepted_forgery(world, packet.receiver(), packet);
                 }
-                None => {}
+                None => continue,
             }
+            deliveries.matching.has_matched = true;
         }
     }
     Ok(effects)
@@ -165,77 +249,4 @@ fn named_in<'d>(line: &str, deliveries: &'d Deliveries) -> Result<Option<&'d Nam
         ));
     }
     Ok(first)
-}
-
-/// Records the effects that a command has listed for a message, and reports a surplus.
-fn compare(world: &mut World, delivery: &mut Delivery, effects: Option<&SortedMap<NodeId, u64>>) {
-    delivery.has_effect = effects.is_some();
-    let Some(effects) = effects else { return };
-    let message = delivery.packet.id();
-    let node = delivery.last_node();
-    if delivery.presumed_actors.is_empty() {
-        delivery.presumed_actors.push(node);
-        let fact = Fact::Unannounced(service::act_on(world, node, &delivery.packet));
-        world.record_event(&Finding { message, node, fact });
-    }
-    let counts = effects.values().copied();
-    let count = if service::has_group_scope(&world.plan) { counts.sum() } else { counts.max().unwrap_or(0) };
-    if count > 1 && !delivery.is_surplus_reported && !is_beyond_horizon(world, delivery) {
-        delivery.is_surplus_reported = true;
-        world.record_event(&Finding { message, node, fact: Fact::Repeated(count) });
-    }
-}
-
-/// Whether the service was allowed to act again on some copy. A count cannot tell which copy an effect is from.
-fn is_beyond_horizon(world: &World, delivery: &Delivery) -> bool {
-    let (Some(horizon_ms), Some(first), Some(last)) =
-        (service::horizon_ms(&world.plan), delivery.first_asked_at, delivery.last_answer)
-    else {
-        return false;
-    };
-    // Clocks report whole milliseconds, so a correct store can expire an id one early.
-    last.at >= first.plus_ns((horizon_ms - 1) * NS_PER_MS)
-}
-
-/// Without `acknowledged`, a service only promises not to act twice, so a fault may lose its work in progress.
-fn must_have_effect(world: &World, file: &RequestFile, deliveries: &Deliveries, delivery: &Delivery) -> bool {
-    let (Some(promise), Some(asked_at)) = (delivery.promise, delivery.first_asked_at) else { return false };
-    if file.acknowledged.is_some() {
-        return true;
-    }
-    let last_fault_at = match world.plan.protection.server(&world.plan) {
-        Some(_) => gate::with_gate(world, |gate| gate.fault_met_at)
-            .max(deliveries.crashed_at.values().copied().max()),
-        None => deliveries.crashed_at.get(&promise.node).copied(),
-    };
-    last_fault_at < Some(asked_at)
-}
-
-/// Reports the messages that have had a response and have no effect.
-fn conclude(world: &mut World, file: &RequestFile, deliveries: &mut Deliveries) {
-    let judges_loss = file.acknowledged.is_some() || matches!(file.acted, Acted::Command(_));
-    let mut counted = Counted { messages: 0, beyond_horizon: 0, promised: 0, acknowledged: 0 };
-    for index in 0..deliveries.all.len() {
-        let is_owed = must_have_effect(world, file, deliveries, &deliveries.all[index]);
-        let delivery = &mut deliveries.all[index];
-        counted.messages += u64::from(delivery.last_answer.is_some());
-        counted.beyond_horizon += u64::from(is_beyond_horizon(world, delivery));
-        counted.promised += u64::from(is_owed && judges_loss);
-        counted.acknowledged += u64::from(is_owed && file.acknowledged.is_some());
-        if delivery.last_answer.is_none() || !delivery.may_be_missing() {
-            continue;
-        }
-        let fact = match delivery.promise {
-            Some(promise) if is_owed && judges_loss => {
-                Fact::Lost { status: promise.status, waited_ms: (world.now().0 - promise.at.0) / NS_PER_MS }
-            }
-            Some(_) if is_owed => Fact::Refused,
-            None if file.acknowledged.is_none() => Fact::Refused,
-            _ => Fact::Excused,
-        };
-        delivery.is_absence_reported = true;
-        let node = delivery.last_node();
-        world.record_event(&Finding { message: delivery.packet.id(), node, fact });
-    }
-    world.observe(NodeId(0), &counted);
 }

@@ -1,21 +1,23 @@
 //! Tests an HTTP service as it is: each packet becomes one request on a connection of its own.
 //!
 //! A [`RequestFile`] describes the request, and whether the status of the response, a line of the service's
-//! output or a command shows that it has acted.
+//! output or a command shows that it has acted. The run records a [`history`] for each message, and the [`judge`]
+//! turns that into its result.
 
 pub(super) mod counts;
 pub(super) mod deliveries;
+pub(super) mod history;
+mod judge;
 mod listing;
+mod matching;
 pub(super) mod provider;
 mod response;
 mod run;
-mod unmatched;
 
 pub(in crate::external) use counts::Counted;
-pub(in crate::external) use deliveries::remove as end_run;
-pub(in crate::external) use run::{file_with_effects, handle_timer, record_crash, unfinished_work};
-pub use unmatched::unmatched_answers;
-pub(in crate::external) use unmatched::{record_match, record_output};
+pub(in crate::external) use run::{
+    Matched, end_run, file_with_effects, handle_timer, record_crash, unfinished_work,
+};
 
 use crate::external::command::request_file::{Acted, NO_RESPONSE, RequestFile};
 use crate::external::files::trace::Batch;
@@ -29,13 +31,29 @@ use deliveries::Named;
 use response::ResponseReader;
 use std::io;
 use std::net::{Ipv4Addr, TcpStream};
+use std::ops::Range;
+
+const SUCCESSES: Range<u16> = 200..300;
+const REDIRECTS: Range<u16> = 300..400;
 
 /// What a service has done in a turn.
 pub(in crate::external) enum ServiceOutput {
     /// It has reported an act on the message of this packet.
     Logged(Packet),
-    /// `status` is a refusal reason, such as `status-200`.
-    Responded { request: u64, status: String, is_success: bool },
+    Responded {
+        request: u64,
+        response: Response,
+    },
+}
+
+pub(in crate::external) struct Response {
+    /// A refusal reason, such as `status-200`.
+    pub status: String,
+    /// The start of the body.
+    pub body: String,
+    /// Whether the request file takes the status for an acknowledgement, or for an act.
+    pub is_success: bool,
+    pub is_2xx: bool,
 }
 
 /// A request that awaits its response.
@@ -109,7 +127,6 @@ impl Service {
             for line in lines {
                 let text = String::from_utf8_lossy(&line.bytes);
                 for packet in pattern.ids_in(&text).filter_map(packet_named) {
-                    unmatched::record_match();
                     outputs.push((line.position, ServiceOutput::Logged(packet)));
                 }
             }
@@ -120,14 +137,15 @@ impl Service {
             let Some(received) = exchange.socket.receive() else { continue };
             let Some(response) = exchange.response.feed(&received.bytes, received.is_last)? else { continue };
             let is_success = response.status.is_some_and(|status| is_success(self.file, status));
+            let is_2xx = response.status.is_some_and(|status| SUCCESSES.contains(&status));
             let status = response.status.map_or(NO_RESPONSE.to_owned(), |status| format!("status-{status}"));
-            unmatched::record_answer(&status, &response.summary);
             // A response that promises nothing takes effect last, so that it follows the lines of its turn.
             let is_promise =
                 is_success && (self.file.acknowledged.is_some() || !matches!(self.file.acted, Acted::Log(_)));
             let sent_at = if is_promise { batch.reply_positions.get(&exchange.port) } else { None };
             let position = sent_at.copied().unwrap_or(batch.operations.len());
-            outputs.push((position, ServiceOutput::Responded { request, status, is_success }));
+            let response = Response { status, body: response.summary, is_success, is_2xx };
+            outputs.push((position, ServiceOutput::Responded { request, response }));
             finished.push(request);
         }
         self.exchanges.retain(|request, _| !finished.contains(request));
@@ -147,6 +165,8 @@ fn packet_named(name: &str) -> Option<Packet> {
 fn is_success(file: &RequestFile, status: u16) -> bool {
     match (&file.acted, &file.acknowledged) {
         (Acted::Status(statuses), _) | (_, Some(statuses)) => statuses.contains(&status),
-        _ => (200..300).contains(&status),
+        // A login link or a form answers with a redirect.
+        _ if REDIRECTS.contains(&status) => !file.expected_refusals().contains(&format!("status-{status}")),
+        _ => SUCCESSES.contains(&status),
     }
 }

@@ -1,5 +1,6 @@
 //! Reads the response of a service as it arrives, and keeps only the start of its body.
 
+use crate::external::boot::credentials::without_secrets;
 use crate::external::boot::event::printable;
 use std::fmt::Display;
 use ureq_proto::BodyMode;
@@ -59,7 +60,11 @@ impl ResponseReader {
             self.unparsed = rest.to_vec();
             return Ok(None);
         }
-        let summary = if self.status.is_some() { printable(&self.body_start) } else { String::new() };
+        let summary = if self.body_start.is_empty() {
+            String::new()
+        } else {
+            printable(&without_secrets(&self.body_start))
+        };
         Ok(Some(Response { status: self.status, summary }))
     }
 

@@ -1,11 +1,17 @@
 //! The calls with which the simulator drives the senders of a service and the counts of its effects.
 
+use super::history::Moment;
 use super::{counts, deliveries, provider};
+use crate::compat::unmatched_answers;
+use crate::external::boot::event::{ProgramEvent, Step};
 use crate::external::command::ExternalProgram;
-use crate::external::command::request_file::RequestFile;
+use crate::external::command::request_file::{Acted, RequestFile};
 use crate::program::{drills, service};
 use crate::units::NodeId;
 use crate::world::World;
+
+/// An observation that `acted` has named a message in this run.
+pub struct Matched;
 
 pub(in crate::external) fn file_with_effects() -> Option<&'static RequestFile> {
     ExternalProgram::http().filter(|file| file.has_effects())
@@ -19,7 +25,7 @@ pub fn handle_timer(world: &mut World, timer: u32) -> bool {
     }
     match timer {
         counts::TIMER => counts::check(world, file),
-        provider::FIRST_TIMER..provider::TIMER_LIMIT => provider::check(world, timer),
+        provider::FIRST_TIMER..provider::TIMER_LIMIT => provider::check(world, file, timer),
         _ => return false,
     }
     true
@@ -27,8 +33,29 @@ pub fn handle_timer(world: &mut World, timer: u32) -> bool {
 
 pub fn record_crash(world: &mut World, node: NodeId) {
     let Some(file) = file_with_effects() else { return };
-    deliveries::with(|deliveries| deliveries.record_crash(file, node, world.now()));
-    counts::record_activity(world);
+    deliveries::with(|deliveries| deliveries.crashed_at.insert(node, world.now()));
+    counts::record_activity(world, file);
+}
+
+/// Counts the effects unless that has been done, and records whether `acted` has matched.
+pub fn end_run(world: &mut World) {
+    let mut deliveries = deliveries::take();
+    let Some(file) = ExternalProgram::http().filter(|_| !world.is_aborted()) else { return };
+    if deliveries.active_at.is_some() {
+        counts::count_unsettled(world, file, &mut deliveries, Moment::CutShort);
+    }
+    let has_looked = !matches!(file.acted, Acted::Command(_))
+        || deliveries.all.iter().any(|delivery| !delivery.history.counts.is_empty());
+    // A minimal case may have only a lost message, but `acted` has matched in the run that it came from.
+    if deliveries.matching.has_matched || world.plan.shows.is_some() {
+        unmatched_answers::record_run(None);
+        world.observe(NodeId(0), &Matched);
+    } else if deliveries.matching.has_success && has_looked {
+        let sample = deliveries.matching.sample();
+        unmatched_answers::record_run(Some(&sample));
+        let node = NodeId(0);
+        world.record_event(&ProgramEvent { node, life: world.life(node), step: Step::Unmatched(sample) });
+    }
 }
 
 /// The messages that their senders still retry, and the next count.

@@ -1,0 +1,418 @@
+//! Says what the [`Record`] shows about a message that was accepted twice, or lost. Each piece of advice is given
+//! only together with the facts that support it.
+
+use super::evidence::{Diagnosis, Incident, SuspectCall};
+use super::record::{Acceptance, Call, Crash, Decision, Exit, Record, ServerUse};
+use super::story::{Handling, Story};
+use crate::external::boot::event::Timeout;
+use crate::external::command::ExternalProgram;
+use crate::plan::Death;
+use crate::plan::keys::program::SERVER;
+use crate::program::service_events::Fact;
+use crate::units::{MessageId, NodeId, REPLAYED};
+use crate::words::{count, counted, time};
+use std::cmp::Reverse;
+
+const LOG_ADVICE: &str = "a log line is outside the store, so it cannot appear exactly once if a fault interrupts its \
+    request; to judge what was committed, use `acted = { command = \"...\" }`";
+
+const FORGERY_ADVICE: &str =
+    "a forgery with the same id came first, so look for an id that is stored before its signature is checked";
+
+/// What a story shows, apart from the files that a crash lost.
+pub struct Account {
+    pub diagnosis: Diagnosis,
+    /// The crash that the diagnosis blames.
+    pub crash: Option<Crash>,
+    /// What the server wrote for the request whose work that crash should have lost.
+    pub server_use: ServerUse,
+}
+
+/// The sentences of a cause, and the crash that they blame.
+type Cause = (Vec<String>, Option<Crash>);
+
+fn advice(sentence: &str) -> Cause {
+    (vec![sentence.to_owned()], None)
+}
+
+/// Explains the verdict on a message to a service. `is_log` is whether lines of the log are the effects.
+pub fn explain_verdict(story: &Story<'_>, fact: Fact, is_log: bool) -> Account {
+    let actors = if let Fact::Repeated(_) = fact { story.actors() } else { story.requests.iter().collect() };
+    let is_promise =
+        |handling: &&Handling| matches!(fact, Fact::Lost { status, .. } if handling.status() == Some(status));
+    let first = actors.iter().copied().find(is_promise).unwrap_or(actors[0]);
+    // The first request that got far enough to matter.
+    let interrupted =
+        actors.iter().copied().filter(|handling| handling.is_interrupted()).min_by_key(|handling| {
+            Reverse((is_promise(handling), handling.may_have_stored(), !handling.calls.is_empty()))
+        });
+    let mut incident = Incident {
+        message: story.message,
+        earlier: None,
+        violating: interrupted.unwrap_or(first).decision(),
+    };
+    let mut crash = crash_after(story.record, first, None);
+    let (mut sentences, mut blamed) = match fact {
+        Fact::Repeated(effects) => {
+            let second = second_actor(story, &actors, effects);
+            incident = Incident { earlier: Some(first.decision()), violating: second.decision(), ..incident };
+            crash = crash_after(story.record, first, Some(second));
+            explain_surplus(story, first, second, crash)
+        }
+        Fact::Lost { status, .. } => explain_loss(story, interrupted, status, crash, is_log),
+        Fact::NeverAcknowledged { status, has_effect, .. } => {
+            explain_refusals(story, interrupted, status, has_effect)
+        }
+        Fact::Late { .. } => {
+            advice("the effect came in the end, so look for a timeout after which work is resumed")
+        }
+        _ => Cause::default(),
+    };
+    let mut stderr = Vec::new();
+    let is_missing = fact.is_absence() || matches!(fact, Fact::NeverAcknowledged { has_effect: false, .. });
+    if is_missing && let Some((sentence, exit)) = describe_exit(story.record, first.request.node) {
+        // The other causes of a loss are guesses, and this one is a fact.
+        if fact.is_absence() {
+            sentences.clear();
+            blamed = None;
+        }
+        sentences.insert(0, sentence);
+        stderr.clone_from(&exit.stderr);
+    }
+    let diagnosis = Diagnosis {
+        // These causes state facts, which hold with or without the faults.
+        has_evidence: !stderr.is_empty() || matches!(fact, Fact::NeverAcknowledged { has_effect: true, .. }),
+        crashes: sentences,
+        stderr,
+        incident: Some(incident),
+        suspect_crash: crash.and_then(|crash| crash.fault),
+        was_forged: was_forged(story),
+        was_altered: story.requests.iter().any(|handling| handling.request.altered.is_some()),
+        ..Diagnosis::default()
+    };
+    let server_use = first.request.server_use.clone();
+    Account { diagnosis: with_story(diagnosis, story, interrupted), crash: blamed, server_use }
+}
+
+/// Describes a process that `receiver` lacks. With a server, the worker of any replica may be the one that is missed.
+fn describe_exit(record: &Record, receiver: NodeId) -> Option<(String, &Exit)> {
+    let mut exits = record.exits.iter().filter(|(node, _)| record.server.is_some() || **node == receiver);
+    let (node, exit) = exits.next()?;
+    let others = match exits.count() {
+        0 => String::new(),
+        others => format!(" and on {}", counted(others as u64, "other node")),
+    };
+    let Exit { command, at, .. } = exit;
+    let advice = "if production restarts it, do so in the command";
+    Some((format!("the process `{command}` exited on {node} (t={at}){others}; {advice}"), exit))
+}
+
+/// The request that probably made the second effect.
+fn second_actor<'s>(story: &'s Story<'_>, actors: &[&'s Handling], effects: u64) -> &'s Handling {
+    let first = actors[0].decision();
+    let mut others = actors[1..].iter().copied();
+    let rival = others.clone().find(|other| story.record.may_race(first, other.decision()));
+    let later = others.find(|other| !story.record.may_race(first, other.decision()));
+    let last = &story.requests[story.requests.len() - 1];
+    if actors.len() as u64 <= effects {
+        // All of them have acted, and one that needed no race shows the simpler bug.
+        later.or(rival).unwrap_or(last)
+    } else if crash_after(story.record, actors[0], Some(last)).is_some() && story.calls().next().is_none() {
+        last
+    } else {
+        rival.unwrap_or(last)
+    }
+}
+
+fn explain_surplus(story: &Story<'_>, first: &Handling, second: &Handling, crash: Option<Crash>) -> Cause {
+    let effect_calls: Vec<&Call> = story.effect_calls().collect();
+    let is_own_effect = |call: &&Call| effect_calls.iter().any(|effect| std::ptr::eq(*effect, *call));
+    let is_single_actor = story.actors().len() == 1;
+    if story.background.iter().filter(is_own_effect).count() > 1
+        || (story.requests.len() == 1 && !story.background.is_empty())
+    {
+        return advice("work on the message went on outside its requests, so look for a job that runs twice");
+    }
+    if !is_single_actor && story.record.may_race(first.decision(), second.decision()) {
+        return advice(
+            "two requests were in progress at once, so look for a race between the check and the write",
+        );
+    }
+    if let Some(effect) = effect_calls.first()
+        && effect_calls.iter().all(|call| call.server_index == effect.server_index)
+        && story.calls().any(|call| call.server_index != effect.server_index && call.has_written)
+        && first.is_interrupted()
+    {
+        let server = ExternalProgram::describe_server(effect.server_index);
+        return advice(&format!(
+            "the effect is a call to {server}, which cannot commit together with the id, so pass it an idempotency key"
+        ));
+    }
+    if is_single_actor && first.calls.iter().filter(is_own_effect).any(|call| call.is_reply_lost) {
+        return advice(
+            "a reply was lost and the request repeated its call, so look for a client that retries by itself",
+        );
+    }
+    // Only a request that commits twice has an order, and a node that forgets finished requests has another bug.
+    let has_two_commits = second.writes() > 1 || second.notable_calls().count() > 1;
+    if first.is_interrupted() && has_two_commits && !forgets_finished_requests(story.record) {
+        return advice(
+            "a fault interrupted a request, so look for an effect that is committed before its id",
+        );
+    }
+    if let Some(crash) = crash {
+        let copy = if second.request.copy == REPLAYED { "replay" } else { "retry" };
+        let acceptor =
+            if crash.node == second.request.node { "it".to_owned() } else { second.request.node.to_string() };
+        let sentence = format!(
+            "{} restarted and {acceptor} then accepted the {copy}, so look for an id that is only in memory or not yet durable",
+            crash.node
+        );
+        return (vec![sentence], Some(crash));
+    }
+    if second.request.altered.is_some() {
+        return advice(
+            "a replay had another unsigned field, so look for an id that is taken from that field",
+        );
+    }
+    Cause::default()
+}
+
+/// Whether a node has written for a message again although it had finished an earlier request that did.
+fn forgets_finished_requests(record: &Record) -> bool {
+    record.messages.values().any(|message| {
+        let requests = message.requests.iter().map(|index| &record.requests[*index]);
+        let mut writers = requests.filter(|request| request.file_writes > 0);
+        writers.any(|request| request.answer().is_some()) && writers.next().is_some()
+    })
+}
+
+fn explain_loss(
+    story: &Story<'_>,
+    interrupted: Option<&Handling>,
+    status: &str,
+    crash: Option<Crash>,
+    is_log: bool,
+) -> Cause {
+    let promise = story.requests.iter().find(|handling| handling.status() == Some(status));
+    if promise.is_some_and(|promise| {
+        promise.failed_server.is_some() && !promise.request.server_use.failed_servers.is_empty()
+    }) {
+        return advice("the service acknowledged the message although it had lost its server");
+    }
+    let is_cut_off = |call: &Call| {
+        call.is_reply_lost
+            || story.record.crashes.iter().any(|crash| crash.node == call.node && crash.at >= call.at)
+    };
+    if story.background.last().is_some_and(is_cut_off) && !is_log {
+        return advice(
+            "a fault followed the work of a worker, so look for a job that leaves its queue before its effect is committed",
+        );
+    }
+    if let Some(interrupted) =
+        interrupted.filter(|handling| handling.may_have_stored() || story.record.is_interleaved || is_log)
+    {
+        if is_log {
+            return advice(LOG_ADVICE);
+        }
+        // A retry that writes more than the interrupted request did has not been taken for a duplicate.
+        if promise.is_none_or(|promise| {
+            std::ptr::eq(promise, interrupted) || promise.writes() < interrupted.writes().max(1)
+        }) {
+            return advice(
+                "a fault interrupted a request and the retry had no effect, so look for an id that is claimed before \
+                 its effect is committed",
+            );
+        }
+    }
+    if was_forged(story) {
+        return advice(FORGERY_ADVICE);
+    }
+    let sentence =
+        "a crash followed the request, so look for an acknowledgement before the effect is durable";
+    if crash.is_some() { (vec![sentence.to_owned()], crash) } else { Cause::default() }
+}
+
+fn explain_refusals(
+    story: &Story<'_>,
+    interrupted: Option<&Handling>,
+    status: &str,
+    has_effect: bool,
+) -> Cause {
+    let mut sentences = Vec::new();
+    if has_effect {
+        sentences.push(format!(
+            "the message had its effect, but {status} is not in `acknowledged`; add it if it means that the message is done"
+        ));
+    }
+    if interrupted.is_some_and(Handling::may_have_stored)
+        && !(has_effect && answers_duplicates_with(story.record, status))
+    {
+        sentences.push(
+            "a fault interrupted a request, so look for a claim or an error that outlives it".to_owned(),
+        );
+    } else if was_forged(story) && !has_effect {
+        sentences.push(FORGERY_ADVICE.to_owned());
+    }
+    (sentences, None)
+}
+
+/// Whether a copy got this status after its message had been accepted.
+fn answers_duplicates_with(record: &Record, status: &str) -> bool {
+    let duplicates = record.acceptances.iter().flat_map(|acceptance| {
+        let requests =
+            record.messages[&acceptance.message].requests.iter().map(|index| &record.requests[*index]);
+        requests.filter(|request| acceptance.request.is_some() && request.asked_at > acceptance.decision.at)
+    });
+    duplicates.filter_map(|request| request.answer()).any(|answer| answer == status)
+}
+
+fn was_forged(story: &Story<'_>) -> bool {
+    story.record.messages[&story.message].was_forged
+}
+
+/// The crash after a request that is most likely to have lost its work: a power failure if there is one.
+fn crash_after(record: &Record, first: &Handling, before: Option<&Handling>) -> Option<Crash> {
+    let node = first.request.node;
+    let is_suspect = |crash: &&Crash| {
+        crash.at >= first.request.asked_at
+            && before.is_none_or(|second| crash.at <= second.request.asked_at)
+            && (crash.node == node || Some(crash.node) == record.server)
+    };
+    let loses_files =
+        |crash: &Crash| crash.death == Death::Power && crash.node == record.server.unwrap_or(node);
+    record.crashes.iter().filter(is_suspect).min_by_key(|crash| !loses_files(crash)).copied()
+}
+
+/// Adds the story, and the calls after which a fault may have mattered, the likeliest first.
+fn with_story(diagnosis: Diagnosis, story: &Story<'_>, interrupted: Option<&Handling>) -> Diagnosis {
+    let others = story.requests.iter().filter(|handling| handling.is_interrupted());
+    let in_requests = interrupted.into_iter().chain(others).flat_map(Handling::notable_calls);
+    let suspect = |is_background| move |call: &Call| SuspectCall { call: call.clone(), is_background };
+    let mut calls: Vec<SuspectCall> =
+        story.background.iter().map(suspect(true)).chain(in_requests.map(suspect(false))).collect();
+    calls.sort_by_key(|suspect| Reverse((suspect.call.names(story.message), suspect.call.is_reply_lost)));
+    Diagnosis { story: story.describe(interrupted), interrupted: interrupted.cloned(), calls, ..diagnosis }
+}
+
+/// Replaces the cause of a second line of the log if its story shows a more direct one.
+pub fn explain_second_line(mut diagnosis: Diagnosis, story: &Story<'_>, second: &Acceptance) -> Diagnosis {
+    let first_logged = story.requests.iter().find(|handling| handling.request.has_logged);
+    let is_overlap = diagnosis.incident.is_some_and(|incident| incident.is_overlap());
+    if second.request.is_none() {
+        let sentence =
+            format!("{} logged the second act while it had no request for the message", second.decision.node);
+        // Without a second request, it does not matter what a crash lost.
+        if story.requests.len() == 1 {
+            diagnosis.crashes = vec![sentence + ", so look for work that it repeats by itself"];
+            diagnosis.repetition = None;
+        } else {
+            diagnosis.repetition = Some(sentence);
+        }
+    } else if let Some(handling) = first_logged.filter(|handling| handling.is_interrupted() && !is_overlap) {
+        diagnosis = Diagnosis { crashes: vec![LOG_ADVICE.to_owned()], repetition: None, ..diagnosis };
+        return with_story(diagnosis, story, Some(handling));
+    }
+    diagnosis
+}
+
+/// The explanations for two acceptances by replicas that need no crash of the server. There may be none.
+pub fn causes_without_server_crash(record: &Record, first: &Acceptance, second: &Acceptance) -> Vec<String> {
+    let server_use =
+        |acceptance: &Acceptance| acceptance.request.map(|index| &record.requests[index].server_use);
+    let mut causes = Vec::new();
+    for acceptance in [first, second] {
+        let Decision { node, at, .. } = acceptance.decision;
+        let Some(server_use) = server_use(acceptance) else { continue };
+        if let Some(&server_index) = server_use.failed_servers.first() {
+            let server = ExternalProgram::describe_server(server_index);
+            causes.push(format!(
+                "{node} accepted the message (t={at}) although its connection to {server} had failed"
+            ));
+        } else if server_use.first_call_at.is_none() {
+            causes
+                .push(format!("{node} accepted the message (t={at}) before any call had reached the server"));
+        }
+    }
+    let called_at = server_use(second).and_then(|server_use| server_use.first_call_at);
+    let is_race = called_at.is_some_and(|at| at <= first.decision.at)
+        && record.may_race(first.decision, second.decision);
+    let [one, other] = [first, second].map(|acceptance| acceptance.decision.node);
+    if causes.is_empty() && is_race && one == other {
+        causes.push(format!(
+            "{one} handled both requests at once, and the server had run its calls before it accepted the message, so \
+             look for a race between the check and the write"
+        ));
+    } else if causes.is_empty() && is_race {
+        // The calls are opaque bytes, so an overlap does not prove that they touched the same record.
+        causes.push(format!(
+            "the server had run calls of both {one} and {other} before either accepted the message, so look for a \
+             race, or for calls that use different keys"
+        ));
+    }
+    causes
+}
+
+/// Describes the second packet that one node accepted for a message, and how much it had accepted in between. That
+/// shows, for example, whether the replay had fallen out of a window. The arguments are indices of acceptances.
+pub fn describe_repetition(record: &Record, first_index: usize, second_index: usize) -> Option<String> {
+    let first = &record.acceptances[first_index];
+    let second = &record.acceptances[second_index];
+    let node = second.decision.node;
+    let message = &record.messages[&second.message];
+    let sender = message.sender?;
+    let mut packet = match second.copy {
+        REPLAYED if message.was_retried => "a replay of the message or of its retry",
+        REPLAYED => "a replay",
+        // The sender sends each numbered copy once, so only the network can have repeated this one.
+        copy if copy == first.copy => "a duplicate from the network",
+        0 => "the original, which another copy had overtaken",
+        _ => "a retry by the sender",
+    }
+    .to_owned();
+    let requests =
+        message.requests.iter().map(|index| &record.requests[*index]).filter(|request| request.node == node);
+    if let Some(field) = requests.clone().find_map(|request| request.altered) {
+        // The output of a service does not show which of several requests has acted.
+        let mut candidates =
+            requests.filter(|request| request.end.is_none_or(|(at, _)| at == second.decision.at));
+        let is_certain = second.request.is_some() && candidates.all(|request| request.altered.is_some());
+        packet += &if is_certain {
+            format!(" with {field} changed")
+        } else {
+            format!(" (one of the copies had {field} changed)")
+        };
+    }
+    let between =
+        record.acceptances[first_index + 1..second_index].iter().filter(|other| other.decision.node == node);
+    let from_sender =
+        between.clone().filter(|other| record.messages[&other.message].sender == Some(sender)).count() as u64;
+    let from_others = between.count() as u64 - from_sender;
+    let newer = counted(from_sender, "newer packet");
+    let mut sentence =
+        format!("the second acceptance was of {packet}, after {node} had accepted {newer} from {sender}");
+    if from_others > 0 {
+        sentence += &format!(" and {} from other senders", count(from_others));
+    }
+    Some(sentence)
+}
+
+/// Describes a timeout during a request for the message that no fault explains.
+pub fn describe_own_timeout(record: &Record, message: MessageId) -> Option<String> {
+    let (replica, server_index, Timeout { waited_us, latency_us, .. }, at) =
+        record.messages.get(&message)?.own_timeout?;
+    let server = ExternalProgram::describe_server(server_index);
+    let mut sentence = format!(
+        "{replica} gave up on a call to {server} after {} (t={at}), although no fault had delayed it",
+        time(waited_us)
+    );
+    let round_trip_us = 2 * latency_us;
+    if waited_us <= round_trip_us {
+        sentence += &format!(
+            "; its timeout is shorter than a call, which takes up to {} with {}={latency_us}, plus the server's work",
+            time(round_trip_us),
+            SERVER.latency_us.path
+        );
+    }
+    Some(sentence)
+}

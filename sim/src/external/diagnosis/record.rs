@@ -1,0 +1,422 @@
+//! The facts of a run that explain a failure: each request with its answer, each call with its reply, each
+//! acceptance, each crash and each exit of a process. [`story`](super::story) selects those about one message.
+
+use crate::external::boot::event::{Chunk, ProgramEvent, Step, Timeout};
+use crate::external::files::losses::RequestWork;
+use crate::external::files::operation::Operation;
+use crate::external::node::http::file_with_effects;
+use crate::ledger::observer::Line;
+use crate::plan::Death;
+use crate::program::attacks::forgeries::{Forgery, ForgeryStage};
+use crate::program::prelude::*;
+use crate::program::service_events::{Fact, Finding, Response};
+use crate::sorted::{SortedMap, SortedSet};
+use crate::units::FaultId;
+use std::sync::Arc;
+
+#[derive(Clone, Copy, Debug)]
+pub struct Crash {
+    pub node: NodeId,
+    pub at: SimTime,
+    pub death: Death,
+    pub fault: Option<FaultId>,
+}
+
+/// A process that a service lacks.
+pub struct Exit {
+    pub at: SimTime,
+    pub command: String,
+    pub stderr: Vec<String>,
+}
+
+/// A call that reached the server.
+#[derive(Clone, Debug)]
+pub struct Call {
+    pub at: SimTime,
+    pub node: NodeId,
+    pub server_index: usize,
+    pub chunk: Chunk,
+    pub reply: Option<Chunk>,
+    pub is_reply_lost: bool,
+    /// Whether the server changed a file before it replied.
+    pub has_written: bool,
+    /// The requests that were in progress at its node, oldest first.
+    pub during: Vec<usize>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum Ending {
+    /// The answer is the decision, or the status of a service.
+    Answered(&'static str),
+    Crashed(Crash),
+}
+
+/// How a node used the server until it decided a request. The calls count for all of its requests in progress.
+#[derive(Clone, Debug, Default)]
+pub struct ServerUse {
+    pub first_call_at: Option<SimTime>,
+    /// The indices of the servers to which a connection has failed, and from which no reply has arrived since.
+    pub failed_servers: SortedSet<usize>,
+    /// What the server did to its files.
+    pub work: Arc<RequestWork>,
+    /// How often the server had crashed when it finished the latest call.
+    pub server_crashes: usize,
+}
+
+#[derive(Clone, Debug)]
+pub struct Request {
+    pub message: MessageId,
+    pub node: NodeId,
+    pub copy: u32,
+    pub asked_at: SimTime,
+    /// The field that an attacker has changed.
+    pub altered: Option<&'static str>,
+    is_decided: bool,
+    /// Whether a line of the log reported an act while it was in progress.
+    pub has_logged: bool,
+    pub is_acknowledgement_lost: bool,
+    pub end: Option<(SimTime, Ending)>,
+    /// The writes to its node's files while it was the oldest request there.
+    pub file_writes: usize,
+    /// The first server to which a call of its node failed, and whether it was then the oldest request.
+    pub failure: Option<(usize, bool)>,
+    pub server_use: ServerUse,
+}
+
+impl Request {
+    pub const fn answer(&self) -> Option<&'static str> {
+        if let Some((_, Ending::Answered(answer))) = self.end { Some(answer) } else { None }
+    }
+}
+
+/// A node's acceptance or refusal of a packet.
+#[derive(Clone, Copy, Debug)]
+pub struct Decision {
+    pub node: NodeId,
+    pub asked_at: SimTime,
+    pub at: SimTime,
+}
+
+#[derive(Clone, Copy)]
+pub struct Acceptance {
+    pub message: MessageId,
+    pub decision: Decision,
+    pub copy: u32,
+    /// `None` if a service reported it outside a request.
+    pub request: Option<usize>,
+}
+
+/// The facts about one message.
+#[derive(Default)]
+pub struct MessageRecord {
+    pub sender: Option<NodeId>,
+    pub requests: Vec<usize>,
+    pub acceptances: Vec<usize>,
+    /// Whether its sender sent a copy other than the original.
+    pub was_retried: bool,
+    /// Whether a forgery with its id preceded it.
+    pub was_forged: bool,
+    /// The latest timeout during one of its requests that no fault explains, with the node, the server and the time.
+    pub own_timeout: Option<(NodeId, usize, Timeout, SimTime)>,
+}
+
+/// The lists are in order of time, and refer to each other by index.
+#[derive(Default)]
+pub struct Record {
+    pub requests: Vec<Request>,
+    pub calls: Vec<Call>,
+    pub acceptances: Vec<Acceptance>,
+    pub crashes: Vec<Crash>,
+    pub messages: SortedMap<MessageId, MessageRecord>,
+    /// The process that each node lacks now.
+    pub exits: SortedMap<NodeId, Exit>,
+    /// `None` until a server has started to listen.
+    pub server: Option<NodeId>,
+    /// Whether a node was seen to work on two requests at once. Otherwise each serves its oldest.
+    pub is_interleaved: bool,
+    /// The connections on which a ready node has polled the server without a request.
+    pub worker_connections: SortedSet<u64>,
+    pub has_seen_tls: bool,
+    /// The requests in progress at each node, oldest first.
+    open: SortedMap<NodeId, Vec<usize>>,
+    /// The index of each call, by its connection and its number.
+    call_indices: SortedMap<(u64, u64), usize>,
+    /// The nodes with a request that waits for a reply.
+    waiting: SortedSet<NodeId>,
+    ready: SortedSet<NodeId>,
+    is_next_packet_forged: bool,
+}
+
+impl Record {
+    /// Records a line. If it is a decision, returns that with its message.
+    pub fn follow(&mut self, line: &Line<'_>) -> Option<(MessageId, Decision)> {
+        match *line.event {
+            Event::Intended { message, node, .. } => self.message(message).sender = Some(node),
+            Event::Ready { node, .. } => _ = self.ready.insert(node),
+            Event::Died { node, death, fault, .. } => {
+                self.record_crash(Crash { node, at: line.at, death, fault })
+            }
+            Event::FrameSent { message: Some(message), copy, .. } => {
+                let is_forged = std::mem::take(&mut self.is_next_packet_forged);
+                self.message(message).was_forged |= is_forged;
+                self.message(message).was_retried |= copy > 0 && !is_forged;
+            }
+            _ => {}
+        }
+        if let Some((node, step)) = ProgramEvent::node_and_step(line.event) {
+            self.record_step(node, step, line.at);
+        } else if let Some(Forgery { stage: ForgeryStage::Sent { ahead: 0 }, .. }) = line.event.seen() {
+            self.is_next_packet_forged = true;
+        } else if let Some(Finding { message, fact: Fact::AcknowledgementLost, .. }) = line.event.seen() {
+            let has_just_ended = |request: &&mut Request| {
+                request.message == message && request.end.is_some_and(|(at, _)| at == line.at)
+            };
+            if let Some(request) = self.requests.iter_mut().rfind(has_just_ended) {
+                request.is_acknowledgement_lost = true;
+            }
+        }
+        let response: Option<Response> = line.event.seen();
+        let decision =
+            line.event.seen().and_then(|event| self.record_decision(event, response.is_some(), line.at));
+        if let Some(Response { node, message, copy, status, .. }) = response {
+            self.end_request(node, message, copy, status, line.at);
+        }
+        decision
+    }
+
+    fn record_crash(&mut self, crash: Crash) {
+        for index in self.open.remove(&crash.node).unwrap_or_default() {
+            self.requests[index].end = Some((crash.at, Ending::Crashed(crash)));
+        }
+        self.ready.remove(&crash.node);
+        self.waiting.remove(&crash.node);
+        self.exits.remove(&crash.node);
+        self.crashes.push(crash);
+    }
+
+    fn record_decision(
+        &mut self,
+        event: NodeEvent,
+        is_response: bool,
+        at: SimTime,
+    ) -> Option<(MessageId, Decision)> {
+        let (message, node, copy, refusal) = match event {
+            NodeEvent::Acted { message, node, copy, .. } => (message, node, copy, None),
+            NodeEvent::Refused { message, node, copy, why, .. } => (message, node, copy, Some(why)),
+            _ => return None,
+        };
+        let request = self.find_open(node, message, copy, |request| !request.is_decided);
+        let first_request = self.message(message).requests.first().copied();
+        let asked_at = self.requests[request.or(first_request)?].asked_at;
+        let decision = Decision { node, asked_at, at };
+        if let Some(index) = request {
+            self.requests[index].is_decided = true;
+            if file_with_effects().is_none() {
+                self.end_request(node, message, copy, refusal.unwrap_or("accepted"), at);
+            } else if !is_response {
+                self.requests[index].has_logged = true;
+            }
+        }
+        if refusal.is_none() {
+            let index = self.acceptances.len();
+            self.message(message).acceptances.push(index);
+            self.acceptances.push(Acceptance { message, decision, copy, request });
+        }
+        Some((message, decision))
+    }
+
+    fn end_request(
+        &mut self,
+        node: NodeId,
+        message: MessageId,
+        copy: u32,
+        answer: &'static str,
+        at: SimTime,
+    ) {
+        let Some(index) = self.find_open(node, message, copy, |_| true) else { return };
+        self.requests[index].end = Some((at, Ending::Answered(answer)));
+        let open = self.open.entry(node).or_default();
+        self.is_interleaved |= self.requests[open[0]].message != message;
+        open.retain(|other| *other != index);
+    }
+
+    /// The node's oldest wanted request for this copy, or else for any copy of the message.
+    fn find_open(
+        &self,
+        node: NodeId,
+        message: MessageId,
+        copy: u32,
+        is_wanted: fn(&Request) -> bool,
+    ) -> Option<usize> {
+        let open = self.open.get(&node)?.iter().copied();
+        let wanted = open
+            .filter(|index| self.requests[*index].message == message && is_wanted(&self.requests[*index]));
+        wanted.min_by_key(|index| self.requests[*index].copy != copy)
+    }
+
+    pub(super) fn record_step(&mut self, node: NodeId, step: Step, at: SimTime) {
+        match step {
+            Step::Listening => self.server = Some(node),
+            Step::Asked { message, copy, altered } => {
+                let index = self.requests.len();
+                self.open.entry(node).or_default().push(index);
+                self.message(message).requests.push(index);
+                self.requests.push(Request {
+                    message,
+                    node,
+                    copy,
+                    asked_at: at,
+                    altered,
+                    is_decided: false,
+                    has_logged: false,
+                    is_acknowledgement_lost: false,
+                    end: None,
+                    file_writes: 0,
+                    failure: None,
+                    server_use: ServerUse::default(),
+                });
+            }
+            Step::File(Operation::Write { .. }) => {
+                if let Some(&oldest) = self.open_at(node).first() {
+                    self.requests[oldest].file_writes += 1;
+                }
+            }
+            Step::Called { from, server_index, chunk, is_tls_handshake } => {
+                self.has_seen_tls |= is_tls_handshake;
+                self.record_call(from, server_index, chunk, at);
+            }
+            Step::Answered(work) if Some(node) == self.server => {
+                let Some(call) = self.calls.last_mut() else { return };
+                call.has_written |= !work.changed.is_empty();
+                let caller = call.node;
+                let server_crashes = self.crashes.iter().filter(|crash| crash.node == node).count();
+                self.for_undecided(caller, |server_use| {
+                    server_use.work = Arc::new(server_use.work.followed_by(&work));
+                    server_use.server_crashes = server_crashes;
+                });
+            }
+            Step::Replied { server_index, chunk, .. } => {
+                self.for_undecided(node, |server_use| _ = server_use.failed_servers.remove(&server_index));
+                self.record_reply(node, chunk, false);
+            }
+            Step::ReplyLost { to, chunk } => self.record_reply(to, chunk, true),
+            Step::GaveUp { server_index, timeout } => {
+                self.record_failure(node, server_index, timeout.is_due_to_fault);
+                for index in if timeout.is_due_to_fault { Vec::new() } else { self.open_at(node) } {
+                    let message = self.requests[index].message;
+                    self.message(message).own_timeout = Some((node, server_index, timeout, at));
+                }
+            }
+            Step::ConnectionRefused { server_index }
+            | Step::Disconnected { server_index }
+            | Step::CallLost { server_index, .. } => self.record_failure(node, server_index, true),
+            Step::ProcessGone { command, stderr } => {
+                _ = self.exits.insert(node, Exit { at, command, stderr })
+            }
+            Step::ProcessReplaced => _ = self.exits.remove(&node),
+            _ => {}
+        }
+    }
+
+    fn record_call(&mut self, node: NodeId, server_index: usize, chunk: Chunk, at: SimTime) {
+        self.for_undecided(node, |server_use| _ = server_use.first_call_at.get_or_insert(at));
+        let during = self.open_at(node);
+        if during.is_empty() && chunk.messages.is_empty() && self.ready.contains(&node) {
+            self.worker_connections.insert(chunk.connection);
+        }
+        if let [oldest, younger @ ..] = &during[..]
+            && !self.worker_connections.contains(&chunk.connection)
+        {
+            let was_waiting = !self.waiting.insert(node);
+            let oldest_message = self.requests[*oldest].message;
+            let mut others = younger.iter().map(|index| self.requests[*index].message);
+            self.is_interleaved |= (was_waiting && !younger.is_empty())
+                || others.any(|other| other != oldest_message && chunk.messages.contains(&other));
+        }
+        self.call_indices.insert((chunk.connection, chunk.number), self.calls.len());
+        let call = Call {
+            at,
+            node,
+            server_index,
+            chunk,
+            reply: None,
+            is_reply_lost: false,
+            has_written: false,
+            during,
+        };
+        self.calls.push(call);
+    }
+
+    fn record_reply(&mut self, node: NodeId, chunk: Chunk, is_lost: bool) {
+        if !self.worker_connections.contains(&chunk.connection) {
+            self.waiting.remove(&node);
+        }
+        let Some(&index) = self.call_indices.get(&(chunk.connection, chunk.number)) else { return };
+        let call = &mut self.calls[index];
+        call.is_reply_lost |= is_lost;
+        // A later reply to the same call, such as a message of a subscription, is not shown.
+        call.reply.get_or_insert(chunk);
+    }
+
+    fn record_failure(&mut self, node: NodeId, server_index: usize, is_due_to_fault: bool) {
+        self.waiting.remove(&node);
+        if is_due_to_fault {
+            self.for_undecided(node, |server_use| _ = server_use.failed_servers.insert(server_index));
+        }
+        for (position, index) in self.open_at(node).into_iter().enumerate() {
+            let failure = &mut self.requests[index].failure;
+            if failure.is_none_or(|(_, was_oldest)| !was_oldest) {
+                *failure = Some((server_index, position == 0));
+            }
+        }
+    }
+
+    fn message(&mut self, message: MessageId) -> &mut MessageRecord {
+        self.messages.entry(message).or_default()
+    }
+
+    fn open_at(&self, node: NodeId) -> Vec<usize> {
+        self.open.get(&node).cloned().unwrap_or_default()
+    }
+
+    fn for_undecided(&mut self, node: NodeId, mut action: impl FnMut(&mut ServerUse)) {
+        for index in self.open.get(&node).into_iter().flatten() {
+            let request = &mut self.requests[*index];
+            if !request.is_decided {
+                action(&mut request.server_use);
+            }
+        }
+    }
+
+    /// The indices of the acceptances of a message, latest first.
+    pub fn acceptances_of(&self, message: MessageId) -> impl Iterator<Item = usize> + Clone {
+        self.messages[&message].acceptances.iter().rev().copied()
+    }
+
+    /// Whether two requests that were in progress together can have raced. A node that serves one request at a time
+    /// makes the calls of the second after it has answered the first.
+    pub fn may_race(&self, first: Decision, second: Decision) -> bool {
+        let is_later_call = |call: &Call| {
+            call.node == second.node
+                && (first.at..=second.at).contains(&call.at)
+                && !self.worker_connections.contains(&call.chunk.connection)
+        };
+        second.asked_at < first.at
+            && (first.node != second.node || self.is_interleaved || !self.calls.iter().any(is_later_call))
+    }
+
+    /// The time from the first request for a message until its first act or its first answer, whichever came later.
+    /// It is the median, because faults prolong some requests.
+    pub fn usual_request_us(&self) -> u64 {
+        let duration_us = |message: &MessageRecord| {
+            let mut requests = message.requests.iter().map(|index| &self.requests[*index]);
+            let asked_at = requests.clone().next()?.asked_at;
+            let accepted_at = self.acceptances[*message.acceptances.first()?].decision.at;
+            let answered_at = requests.find_map(|request| request.end).map_or(accepted_at, |(at, _)| at);
+            Some(accepted_at.max(answered_at).as_us() - asked_at.as_us())
+        };
+        let mut durations_us: Vec<u64> = self.messages.values().filter_map(duration_us).collect();
+        durations_us.sort_unstable();
+        durations_us.get(durations_us.len() / 2).copied().unwrap_or(0)
+    }
+}

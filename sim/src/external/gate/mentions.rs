@@ -1,0 +1,73 @@
+//! Finds the messages to an HTTP service that a call or a reply names.
+//!
+//! This reads all of its bytes, because the text that reports show is cut short and has no headers.
+
+use super::ConnectionId;
+use crate::external::boot::event::Chunk;
+use crate::external::command::ExternalProgram;
+use crate::external::command::request_file::Acted;
+use crate::external::command::request_file::placeholders::{UUID_LENGTH, is_in_word};
+use crate::sorted::SortedMap;
+use crate::units::MessageId;
+
+/// Shorter words of a command are options and numbers.
+const MIN_WORD_LENGTH: usize = 4;
+
+/// The words, in lower case, that name each message.
+#[derive(Default)]
+pub(super) struct Names(pub SortedMap<String, MessageId>);
+
+impl Names {
+    pub fn chunk(&self, connection: ConnectionId, number: u64, bytes: &[u8], text: String) -> Chunk {
+        let mut chunk =
+            Chunk { connection: connection.number, number, text, messages: Vec::new(), names_effects: false };
+        let Some(file) = ExternalProgram::http() else { return chunk };
+        let content = String::from_utf8_lossy(bytes).to_lowercase();
+        chunk.messages = self.messages_in(&content);
+        if let Acted::Command(command) = &file.acted {
+            let mut arguments = command[1..].iter().flat_map(|argument| long_words(argument));
+            chunk.names_effects = arguments
+                .any(|argument| long_words(&content).any(|word| word.eq_ignore_ascii_case(argument)));
+        }
+        chunk
+    }
+
+    fn messages_in(&self, content: &str) -> Vec<MessageId> {
+        let words = content.split(|character| !is_in_word(character));
+        let mut messages: Vec<MessageId> = words.filter_map(|word| self.named_by(word)).collect();
+        messages.sort_unstable();
+        messages.dedup();
+        messages
+    }
+
+    /// A service may add a prefix or a suffix to a name, as in `seen-1-7`.
+    fn named_by(&self, word: &str) -> Option<MessageId> {
+        let id = word.trim_matches(|character: char| !character.is_ascii_digit());
+        let last_uuid = word.get(word.len().saturating_sub(UUID_LENGTH)..);
+        let names = [Some(word), Some(id), word.get(..UUID_LENGTH), last_uuid];
+        names.into_iter().find_map(|name| self.0.get(name?).copied())
+    }
+}
+
+fn long_words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|character: char| !character.is_alphabetic()).filter(|word| word.len() >= MIN_WORD_LENGTH)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::units::ActionId;
+
+    #[test]
+    fn an_id_or_a_uuid_is_found_with_a_prefix_but_not_inside_another() {
+        let message = MessageId { action: ActionId(0), ordinal: 0 };
+        let uuid = "0a1b2c3d-1111-4222-8333-444455556666";
+        let names = Names(["1-4", uuid].map(|name| (name.to_owned(), message)).into_iter().collect());
+        for content in ["get lock:1-4", "get seen-1-4", "ev1-4", &format!("set key-{uuid} 1")] {
+            assert_eq!(names.messages_in(content), [message], "{content}");
+        }
+        for content in ["get 1-42", "get 11-4", "job 0a1b2c3d-9af1-4e2b-8333-444455556666"] {
+            assert_eq!(names.messages_in(content), [], "{content}");
+        }
+    }
+}
