@@ -212,6 +212,13 @@ fn a_journal_serves_on_a_disk_that_has_no_room_to_grow_for_large_batches() {
 }
 
 #[test]
+fn a_closed_loop_may_have_fewer_messages_in_flight_than_the_scenario_has_senders() {
+    let question = "steady-guard --vary traffic.in_flight=1,2 --require peers<=1";
+    let settings = "traffic.rate_per_s=0 traffic.warmup_ms=0 traffic.duration_ms=100";
+    assert_eq!(prove(question, 200, settings, exit::SUCCESS)["last_good"], 1);
+}
+
+#[test]
 fn a_small_lane_window_is_the_bottleneck() {
     let question =
         "steady-streams --profile laptop-ssd --vary traffic.rate_per_s=40,70 --require p90<100ms --seeds 1";

@@ -51,7 +51,10 @@ impl Results<'_> {
             let measured = |column: &Column| Some((column.label.clone(), column.value(&trial.metrics)?));
             let mut point = report::Trial::new(x_coordinate(trial.value), trial.passed());
             point.label = varied.readable(trial.value);
-            point.is_confirmation = trial.phase != Phase::Search;
+            if trial.phase == Phase::Long {
+                point.label += " (long run)";
+            }
+            point.is_confirmation = trial.phase == Phase::Confirm;
             point.measured = self.columns.iter().filter_map(measured).collect();
             chart.trials.push(point);
         }

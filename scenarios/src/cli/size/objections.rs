@@ -9,6 +9,7 @@ use crate::support::sizing::search::Finding;
 use crate::support::sizing::steady_state;
 use groundhog_reports::{adjustment_lines, count, counted};
 use groundhog_sim::plan::Adjustment;
+use groundhog_sim::plan::keys::TRAFFIC;
 use groundhog_sim::plan::series::is_fault_key;
 
 /// The first reason to withhold an answer although some values passed, as a clause.
@@ -115,7 +116,10 @@ fn weakens_question(
     // so does any scenario in the trials with few nodes.
     let hunts_bugs = experiment.is_from_catalogue() && !has_traffic(&trial.scenario);
     let is_cut_to_fit = (1..requested.unsigned_abs()).contains(&applied.unsigned_abs()) && hunts_bugs;
-    let is_incidental = (is_cut_to_fit || varied == "nodes") && !experiment.sets_key(key);
+    // A closed loop uses no more senders than it has messages in flight.
+    let follows_varied_key =
+        varied == "nodes" || (varied == TRAFFIC.in_flight.path && key == TRAFFIC.senders.path);
+    let is_incidental = (is_cut_to_fit || follows_varied_key) && !experiment.sets_key(key);
     !harmless && !is_incidental
 }
 
@@ -155,10 +159,12 @@ fn missed_traffic(experiment: &Experiment<'_>, trials: &[&Trial]) -> Option<Stri
         }
     };
     let value = experiment.varied.readable(value);
-    Some(format!(
-        "{value} passes, but no {} touched the measured traffic there: {remedy}",
-        kind.replace('-', " ")
-    ))
+    Some(format!("{value} passes, but no {} touched the measured traffic there: {remedy}", fault_name(kind)))
+}
+
+/// A kind of fault as a noun that can follow "no".
+pub fn fault_name(kind: &str) -> String {
+    if kind.starts_with("no-") { format!("{kind} fault") } else { kind.replace('-', " ") }
 }
 
 /// Objects if a passing value was not tested in its steady state.

@@ -48,7 +48,7 @@ pub struct Question {
     /// Seeds per confirmation trial; 0 skips the confirmation and the long run [default: at least twice --seeds, and more if they differ]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(0..=MAX_SEEDS))]
     pub confirm_seeds: Option<u32>,
-    /// Messages in the long run that proves the answer; 0 skips it [default: 50000, or 2000 for an external program]
+    /// Messages in the long run that proves the answer, up to 1000000; 0 skips it [default: 50000, or 2000 for an external program]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(0..=MAX_LONG_RUN))]
     pub long_run: Option<u32>,
     /// Bisect until the answer is known to this many percent; 0 for the exact value [default: 1]

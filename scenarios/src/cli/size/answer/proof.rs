@@ -38,7 +38,11 @@ impl Analysis<'_> {
         if has_traffic(&trial.scenario) {
             text += &format!(" in {}", simulated(Lengths::of(&Load::of(&trial.scenario)).whole_ms() as u64));
         }
-        text += &format!(" from boot, with {}.", assignments(&trial.length_settings));
+        text += " from boot";
+        if trial.seeds > 1 {
+            text += &format!(", over {}", counted(trial.seeds, "seed"));
+        }
+        text += &format!(", with {}.", assignments(&trial.length_settings));
         for (gauge, used) in trial.metrics.gauges() {
             if used.limit > 0 && used.most >= used.limit && can_bind(gauge, self.checks) {
                 text += &format!(" It filled {gauge}, so there is no headroom.");

@@ -2,6 +2,7 @@
 
 use super::{Analysis, Warning};
 use crate::cli::size::experiment::assignments;
+use crate::cli::size::objections::fault_name;
 use crate::cli::size::trials::Trial;
 use crate::support::sizing::search::{Boundary, Finding, Phase};
 use crate::support::sizing::steady_state::Lengthening;
@@ -66,7 +67,7 @@ impl Analysis<'_> {
             Some(format!(
                 "At {}, no {} touched the measured traffic.",
                 self.readable(trial.value),
-                kind.replace('-', " ")
+                fault_name(kind)
             ))
         })
     }

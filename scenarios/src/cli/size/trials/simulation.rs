@@ -354,7 +354,12 @@ impl Oracle for Simulation<'_> {
         let mut open_trials = self.open_trials(values, phase, goal)?;
         if self.measurements.columns.is_empty() {
             // The length of a trial depends on the checks, and those on the first results. Any trial that keeps
-            // its length continues from them.
+            // its length continues from them. A large one would delay a refusal, so only its first part runs.
+            let first_part =
+                |value: &i64| self.new_trial(*value, phase).ok()?.first_part(self.experiment, &[]);
+            if let Some(parts) = values.iter().map(first_part).collect() {
+                open_trials = parts;
+            }
             self.run_next_seeds(&mut open_trials, phase, goal)?;
             self.resumable.append(&mut open_trials);
             open_trials = self.open_trials(values, phase, goal)?;
