@@ -171,6 +171,8 @@ async fn an_old_shared_snapshot_is_kept_and_reported_and_blocks_no_stream() {
     };
     let content = well_formed_file(&record);
     node.machine.put(&record_path(&store_root(), name), &content);
+    // Without its marker the file may not be durable, so the open would write it again with a new header.
+    node.machine.put(&marker_path(&store_root(), name), &[]);
     node.restart().await;
     assert_eq!(node.streams.unrestorable(), [(name, Unrestorable::SharedSnapshot)]);
     assert_eq!(node.verdict(transaction_from(ALICE, ADMITTED)).await, "replay");
