@@ -120,6 +120,14 @@ fn the_long_run_goes_on_while_a_limit_fills() {
 }
 
 #[test]
+fn a_value_that_only_outlasts_the_long_run_is_no_answer() {
+    let question =
+        "steady-streams --vary config.delegation_lifetime_ms=1m..1d --require undelivered==0 --precision 20";
+    let result = prove(question, 100, "traffic.senders=1 traffic.rate_per_s=1", exit::INCOMPLETE);
+    assert_mentions(&result["answer"], "each longer run needs a safer value");
+}
+
+#[test]
 fn losses_of_the_warm_up_count() {
     // The traffic starts while the nodes still open their stores.
     let settings = "traffic.start_ms=0 traffic.senders=1 traffic.rate_per_s=5 traffic.duration_ms=1s machines.flush_directory_us=50ms";

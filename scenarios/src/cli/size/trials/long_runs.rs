@@ -1,16 +1,18 @@
 //! Runs the [long run](crate::cli::size::long_run) of an answer, and finds the length that shows its miss.
 
+use super::Trial;
 use super::open_trial::OpenTrial;
 use super::simulation::{Simulation, Stop};
 use crate::cli::size::long_run;
 use crate::support::sizing::search::Phase;
 use crate::support::sizing::sequential::Goal;
 use crate::support::sizing::steady_state;
+use groundhog_reports::count;
 
 /// The factor between two lengths that are tried.
 const LENGTH_STEP: f64 = 4.0;
 
-/// A long run is extended for a resource that is still filling, up to this multiple of its messages.
+/// A long run is extended up to this multiple of its messages.
 const MAX_EXTENSION: f64 = 16.0;
 
 /// The lengths of a search's runs, as multiples of an ordinary long run.
@@ -19,11 +21,13 @@ pub struct Scales {
     /// That of trials and confirmations. `None` until a long run has missed a requirement.
     pub trial: Option<f64>,
     pub long_run: f64,
+    /// Whether the long run was lengthened because trials have become as long as it was.
+    has_been_outgrown: bool,
 }
 
 impl Default for Scales {
     fn default() -> Self {
-        Self { trial: None, long_run: 1.0 }
+        Self { trial: None, long_run: 1.0, has_been_outgrown: false }
     }
 }
 
@@ -75,11 +79,13 @@ impl Simulation<'_> {
     }
 
     fn is_worth_extending(&self, open: &OpenTrial) -> bool {
-        let trial = &open.trial;
+        steady_state::filling_gauges(&self.measurements.checks, &open.trial.metrics).next().is_some()
+            && self.can_extend(&open.trial)
+    }
+
+    fn can_extend(&self, trial: &Trial) -> bool {
         let budget = MAX_EXTENSION * long_run::messages(&trial.scenario, self.experiment.long_run) as f64;
-        steady_state::filling_gauges(&self.measurements.checks, &trial.metrics).next().is_some()
-            && self.scales.long_run < MAX_EXTENSION
-            && trial.metrics.messages * (LENGTH_STEP - 1.0) <= budget
+        self.scales.long_run < MAX_EXTENSION && trial.metrics.messages * (LENGTH_STEP - 1.0) <= budget
     }
 
     /// Makes trials as long as the shortest run in which `value` fails, as its long run has.
@@ -100,6 +106,29 @@ impl Simulation<'_> {
             }
         }
         self.scales.trial = Some(self.scales.long_run);
+        self.outgrow_trials(value)
+    }
+
+    /// Trials of the long run's length can find a value that lasts just that long, so a longer run must prove
+    /// their answer. If that fails as badly, no value may last for ever.
+    fn outgrow_trials(&mut self, value: i64) -> Result<(), Stop> {
+        let missed = self.search.failing_trial(value);
+        if !missed.fails_grossly() {
+            return Ok(());
+        }
+        if self.scales.has_been_outgrown {
+            self.search.refusal = Some(format!(
+                "each longer run needs a safer value, and {} fails within {} messages; something runs out with time, \
+                 or needs a higher --long-run",
+                self.experiment.varied.readable(value),
+                count(missed.metrics.messages as u64)
+            ));
+            return Err(Stop::Refused);
+        }
+        if self.can_extend(missed) {
+            self.scales.long_run *= LENGTH_STEP;
+            self.scales.has_been_outgrown = true;
+        }
         Ok(())
     }
 }

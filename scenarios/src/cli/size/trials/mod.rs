@@ -134,7 +134,7 @@ pub struct SearchTrials {
     pub finding: Option<Finding>,
     /// The verdicts so far, if the search of a range was stopped.
     pub partial_finding: Option<Finding>,
-    /// Why the search was not even begun, as a clause.
+    /// Why the search was abandoned, as a clause.
     pub refusal: Option<String>,
 }
 

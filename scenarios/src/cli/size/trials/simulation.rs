@@ -80,7 +80,7 @@ pub(super) struct Simulation<'a> {
     runner: &'a Runner<'a>,
     pub experiment: &'a Experiment<'a>,
     pub measurements: &'a mut Measurements,
-    search: SearchTrials,
+    pub search: SearchTrials,
     pub scales: Scales,
     /// The finished trials, with what they need to continue.
     resumable: Vec<OpenTrial>,
