@@ -35,8 +35,6 @@ declare! {
         disk_jitter_per_mille = 500, 0..=100_000;
         /// Space on each disk in bytes; 0 is unlimited.
         disk_capacity_bytes = 0, SIZE, exec: Never(NO_DISK_ERRORS);
-        /// The unit in which a disk allocates space to a file, in bytes.
-        block_bytes = 512, 512..=16_777_216;
         /// Share of seeds with case-insensitive file systems, per 1,000.
         disk_ignores_case_per_mille = 0, PER_MILLE, exec: Never(NO_CASE_FOLDING);
         /// Time to make a signature, in nanoseconds.
@@ -49,6 +47,8 @@ declare! {
         code_kib_ns = 600, COUNT;
         /// Time that the application takes to handle a message, in nanoseconds.
         handler_ns = 20_000, 0..=1_000_000_000;
+        /// The unit in which a disk allocates space to a file, in bytes.
+        block_bytes = 512, 512..=16_777_216;
         /// Number of disk operations other than flushes that a node serves at once; 0 is unlimited.
         queue_depth = 0, 0..=1_024;
         /// Number of record files that a store writes or reads at once. A larger batch takes several rounds of flushes.
