@@ -116,7 +116,10 @@ impl Evidence {
         let first_violation = first.map(|first| (first.invariant, describe(first)));
 
         let unplanned = self.link_faults.clone().into_iter().chain(self.stops.clone()).collect();
-        let mut cause = cause(on_subject, faults_until(violation.at, plan, outcome, &unplanned));
+        // Faults at a server or on its calls are not recorded as effects, so they may have struck the subject.
+        let are_effects_complete = self.investigation.is_none();
+        let faults = faults_until(violation.at, plan, outcome, &unplanned);
+        let mut cause = cause(on_subject, are_effects_complete, faults);
         let mut small_cases = SmallCases::default();
         let mut is_plain_repetition = false;
         // The diagnosis of an external program can replace or extend the general cause.
@@ -351,7 +354,7 @@ fn truncated_lines(sentences: &[String]) -> String {
 }
 
 /// The recorded effects on the violation's subject. Without any, the faults that preceded the violation.
-fn cause(on_subject: &FaultEffects, mut faults: Vec<String>) -> Vec<String> {
+fn cause(on_subject: &FaultEffects, are_effects_complete: bool, mut faults: Vec<String>) -> Vec<String> {
     if !on_subject.effects.is_empty() {
         return on_subject.effects.clone();
     }
@@ -363,8 +366,10 @@ fn cause(on_subject: &FaultEffects, mut faults: Vec<String>) -> Vec<String> {
     }
     let faults = faults.join("; ");
     vec![match &on_subject.subject {
-        Some(subject) => format!("no fault damaged {subject}; the violation followed these faults: {faults}"),
-        None => format!("the violation followed these faults: {faults}"),
+        Some(subject) if are_effects_complete => {
+            format!("no fault damaged {subject}; the violation followed these faults: {faults}")
+        }
+        _ => format!("the violation followed these faults: {faults}"),
     }]
 }
 

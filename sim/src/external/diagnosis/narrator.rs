@@ -103,7 +103,8 @@ fn describe_exit(record: &Record, receiver: NodeId) -> Option<(String, &Exit)> {
         others => format!(" and on {}", counted(others as u64, "other node")),
     };
     let Exit { command, at, .. } = exit;
-    let advice = "if production restarts it, do so in the command";
+    let advice =
+        "if production restarts it, do so in the command. The stderr below is that node's up to the exit";
     Some((format!("the process `{command}` exited on {node} (t={at}){others}; {advice}"), exit))
 }
 

@@ -80,6 +80,9 @@ pub struct Request {
     pub file_writes: usize,
     /// The first server to which a call of its node failed, and whether it was then the oldest request.
     pub failure: Option<(usize, bool)>,
+    /// Whether other requests were in progress at that failure. Even the oldest may have been answered earlier in
+    /// the same turn.
+    pub is_failure_shared: bool,
     pub server_use: ServerUse,
 }
 
@@ -273,6 +276,7 @@ impl Record {
                     end: None,
                     file_writes: 0,
                     failure: None,
+                    is_failure_shared: false,
                     server_use: ServerUse::default(),
                 });
             }
@@ -363,10 +367,12 @@ impl Record {
         if is_due_to_fault {
             self.for_undecided(node, |server_use| _ = server_use.failed_servers.insert(server_index));
         }
-        for (position, index) in self.open_at(node).into_iter().enumerate() {
-            let failure = &mut self.requests[index].failure;
-            if failure.is_none_or(|(_, was_oldest)| !was_oldest) {
-                *failure = Some((server_index, position == 0));
+        let open = self.open_at(node);
+        for (position, index) in open.iter().enumerate() {
+            let request = &mut self.requests[*index];
+            if request.failure.is_none_or(|(_, was_oldest)| !was_oldest) {
+                request.failure = Some((server_index, position == 0));
+                request.is_failure_shared = open.len() > 1;
             }
         }
     }

@@ -167,7 +167,8 @@ impl<'r> Story<'r> {
         if let Some(index) = handling.failed_server
             && !handling.calls.iter().any(|call| call.is_reply_lost)
         {
-            steps.push(format!("a call to {} fails", ExternalProgram::describe_server(index)));
+            let doubt = if request.is_failure_shared { ", for this request or another" } else { "" };
+            steps.push(format!("a call to {} fails{doubt}", ExternalProgram::describe_server(index)));
         }
         if request.has_logged {
             steps.push("it logs the act".to_owned());
@@ -289,6 +290,20 @@ mod tests {
             record.record_step(node, step, SimTime(0));
         }
         Story::of(&record, message(0)).unwrap().calls().map(Call::describe).collect()
+    }
+
+    #[test]
+    fn a_failed_call_is_attributed_only_to_a_request_that_is_alone() {
+        for (requests, is_certain) in [(1, true), (2, false)] {
+            let mut record = Record::default();
+            for ordinal in 0..requests {
+                let asked = Step::Asked { message: message(ordinal), copy: 0, altered: None };
+                record.record_step(REPLICA, asked, SimTime(0));
+            }
+            record.record_step(REPLICA, Step::ConnectionRefused { server_index: 0 }, SimTime(0));
+            let story = Story::of(&record, message(0)).unwrap().describe(None).concat();
+            assert_eq!(story.contains("fails;"), is_certain, "{story}");
+        }
     }
 
     #[test]
