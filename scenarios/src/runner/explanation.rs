@@ -424,12 +424,16 @@ mod tests {
     fn a_cause_denies_faults_only_if_there_was_none() {
         let untouched = FaultEffects::new("record a".to_owned(), Vec::new());
         let crash = || vec!["process crash, node 1".to_owned()];
-        assert_eq!(cause(&untouched, Vec::new()), ["no fault was involved"]);
+        assert_eq!(cause(&untouched, true, Vec::new()), ["no fault was involved"]);
+        for are_effects_complete in [true, false] {
+            let text = cause(&untouched, are_effects_complete, crash()).concat();
+            assert_eq!(text.contains("no fault damaged"), are_effects_complete, "{text}");
+        }
         for on_subject in [untouched, FaultEffects::default()] {
-            let text = cause(&on_subject, crash()).concat();
+            let text = cause(&on_subject, true, crash()).concat();
             assert!(text.ends_with(": process crash, node 1") && !text.contains("involved"), "{text}");
         }
         let damaged = FaultEffects::new("record a".to_owned(), vec!["a bit flipped".to_owned()]);
-        assert_eq!(cause(&damaged, crash()), ["a bit flipped"]);
+        assert_eq!(cause(&damaged, true, crash()), ["a bit flipped"]);
     }
 }
