@@ -87,7 +87,8 @@ fn the_long_run_finds_cycles_that_no_protection_states() {
         let result = prove(&format!("{question} --require undelivered==0"), 300, settings, exit::SUCCESS);
         assert!(result["last_good"].as_u64().is_some_and(|answer| needed.contains(&answer)), "{result}");
         assert_eq!(result["long_runs"][0]["passed"], false, "{result}");
-        assert_mentions(&result["proved"], "held for 30");
+        let proof = result["long_runs"].as_array().and_then(|runs| runs.last()).expect("a long run");
+        assert!(proof["value"] == result["last_good"] && proof["messages"].as_u64() >= Some(300), "{result}");
     }
 }
 

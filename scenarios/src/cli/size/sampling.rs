@@ -2,9 +2,7 @@
 
 use super::experiment::{keyword_value, max_value};
 use crate::support::sizing::search::Phase;
-use crate::support::sizing::sequential::{
-    Goal, MAJORITY_SEEDS, MAX_SEEDS_FOR_SMALL_SHARE, SeedRange, Variation, Workload,
-};
+use crate::support::sizing::sequential::{Goal, MAX_SEEDS_FOR_SMALL_SHARE, SeedRange, Variation, Workload};
 use groundhog_sim::plan::keys::{NETWORK, TRAFFIC};
 use groundhog_sim::plan::series::Series;
 use groundhog_sim::plan::{Draw, Scenario};
@@ -83,9 +81,7 @@ impl Sampling {
     pub fn max_seeds(self) -> u64 {
         let seeds = self.seeds.unwrap_or(1);
         match (self.seeds, self.confirm_seeds) {
-            (Some(_), Some(0)) => seeds,
-            // A long run chooses its own seeds.
-            (Some(_), Some(confirm_seeds)) => seeds.max(confirm_seeds).max(MAJORITY_SEEDS),
+            (Some(_), Some(confirm_seeds)) => seeds.max(confirm_seeds),
             // `range` chooses the missing number, which for a confirmation is at least twice `--seeds`.
             (_, confirm_seeds) => MAX_SEEDS_FOR_SMALL_SHARE.max(confirm_seeds.unwrap_or(2 * seeds)),
         }
@@ -107,7 +103,7 @@ impl Sampling {
         }
         let SeedRange { first, to_pass, max } = SeedRange::new(goal, workload);
         if phase == Phase::Long {
-            // Further seeds run only if noise can explain that the first one missed.
+            // It runs one seed. The maximum tells its assessment whether other seeds could differ.
             return SeedRange { first: 1, to_pass: 1, max };
         }
         // A confirmation has at least twice the seeds of the search.
