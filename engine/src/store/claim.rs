@@ -16,7 +16,7 @@
 //! for the first time concurrently. The host's root belongs to the operator and is never removed.
 
 use super::OpenError;
-use super::name::{FileName, JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER, JOURNAL_TEMPORARY};
+use super::name::{FileName, JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER, JOURNAL_TEMPORARY, repair_note_path};
 use crate::bugs::{Bug, Bugs};
 use crate::host::Host;
 use crate::host::disk::{DirectoryEntry, DiskError, DiskErrorKind, DiskPath, EntryKind, FileHandle};
@@ -38,6 +38,8 @@ pub(super) struct Listing {
     pub(super) markers: BTreeSet<RecordName>,
     /// Temporary files left by interrupted writes.
     pub(super) temporaries: Vec<DiskPath>,
+    /// The records whose repair note is among the `temporaries`.
+    pub(super) repairs: BTreeSet<RecordName>,
     pub(super) has_journal: bool,
     pub(super) has_journal_marker: bool,
     pub(super) has_journal_fence: bool,
@@ -58,7 +60,13 @@ impl Listing {
                 FileName::Marker(record) => {
                     listing.markers.insert(record);
                 }
-                FileName::Temporary(_) => listing.temporaries.push(root.join(&name)),
+                FileName::Temporary(record) => {
+                    let path = root.join(&name);
+                    if path == repair_note_path(root, record) {
+                        listing.repairs.insert(record);
+                    }
+                    listing.temporaries.push(path);
+                }
                 FileName::Foreign => {}
             }
         }

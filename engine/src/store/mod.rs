@@ -182,6 +182,9 @@ pub struct FileStore {
     /// Markers that may or may not exist after a power failure, because creating, removing or flushing them
     /// failed. The next batch rewrites them.
     unknown_markers: BTreeSet<RecordName>,
+    /// Records whose removal failed, and whose repair note has not been removed. Such a record can be of any
+    /// age, so its batch number would not tell the next open that its marker is uncertain.
+    failed_removals: BTreeSet<RecordName>,
 }
 
 impl FileStore {

@@ -5,7 +5,7 @@
 //! | `NAME` | A record |
 //! | `NAME.p` | Its presence marker, an empty file that reveals if the record is lost |
 //! | `NAME.BATCH.tmp` | A new value of the record, before it is renamed into place |
-//! | `NAME.tmp` | Also recognised as a temporary file, although the store does not write this name |
+//! | `NAME.tmp` | A repair note: an empty file that makes the next open renew the marker |
 //! | `NAME.p.tmp` | A new marker, before it is renamed into place |
 //!
 //! `NAME` is exactly 40 lower-case hex digits, and `BATCH` is a decimal number. Any other file is *foreign*:
@@ -109,6 +109,11 @@ pub fn marker_path(root: &DiskPath, name: RecordName) -> DiskPath {
 /// cover the marker, even if its old entry was never flushed.
 pub fn marker_temporary_path(root: &DiskPath, name: RecordName) -> DiskPath {
     with_hex_name(name, ".p.tmp", |text| root.join(text))
+}
+
+/// The record's repair note. It exists while the marker is being repaired after a failed removal.
+pub(super) fn repair_note_path(root: &DiskPath, name: RecordName) -> DiskPath {
+    with_hex_name(name, ".tmp", |text| root.join(text))
 }
 
 /// The temporary file for a record in `batch`. Each batch has its own, so that a write that outlives its

@@ -12,10 +12,11 @@
 //! - The markers of batch 7 and later, because a marker is created after its batch is durable.
 //! - The marker of a record whose header names its own batch as durable. Only an open writes such a header,
 //!   before it marks the record, and that open may have failed.
+//! - The marker of a record with a repair note. The note stays until the renewed marker is durable.
 
 use super::bounded::{run_each, try_run_all};
 use super::claim::{Listing, RecordEntry, claim};
-use super::name::{marker_path, record_name, record_path, temporary_path};
+use super::name::{marker_path, record_name, record_path, repair_note_path, temporary_path};
 use super::{BadReason, BadRecord, FileStore, OpenError, Scan, StoreConfig, StoredRecord, frame};
 use crate::bugs::{Bug, Bugs};
 use crate::host::Host;
@@ -93,6 +94,7 @@ impl FileStore {
             pending_unlinks: BTreeSet::new(),
             unflushed_markers: Vec::new(),
             unknown_markers: BTreeSet::new(),
+            failed_removals: BTreeSet::new(),
         }
     }
 
@@ -114,10 +116,10 @@ impl FileStore {
             listing = Listing::read(&self.host, &self.root).await?;
         }
         self.flush_root_and_ancestors().await?;
-        for path in std::mem::take(&mut listing.temporaries) {
-            self.host.remove(&path).await?;
-            self.report_open_step(Step::OpenTemporaryRemoved);
-        }
+        let notes: Vec<DiskPath> =
+            listing.repairs.iter().map(|name| repair_note_path(&self.root, *name)).collect();
+        listing.temporaries.retain(|path| !notes.contains(path));
+        self.remove_temporaries(&listing.temporaries).await?;
         let used = listing.record_bytes();
         let capacity = self.capacity_bytes;
         if used > capacity {
@@ -128,6 +130,7 @@ impl FileStore {
         self.renew_uncertain_markers(&restored, &listing).await?;
         self.create_missing_markers(&listing).await?;
         self.flush_root_and_report().await?;
+        self.remove_temporaries(&notes).await?;
         self.has_unread_record =
             restored.scan.bad.iter().any(|bad| matches!(bad.reason, BadReason::Unreadable(_)));
         self.certified_batch = if self.has_unread_record {
@@ -141,6 +144,14 @@ impl FileStore {
         }
         self.report_open_step(Step::Opened);
         Ok(restored.scan)
+    }
+
+    async fn remove_temporaries(&self, paths: &[DiskPath]) -> Result<(), OpenError> {
+        for path in paths {
+            self.host.remove(path).await?;
+            self.report_open_step(Step::OpenTemporaryRemoved);
+        }
+        Ok(())
     }
 
     /// Flushes the directory and every ancestor, deepest first, because a directory's entry is stored in its
@@ -320,16 +331,20 @@ impl FileStore {
 
     /// Renames a new file over each marker that may not be durable, so that the next flush covers it.
     async fn renew_uncertain_markers(&self, restored: &Restored, listing: &Listing) -> Result<(), OpenError> {
+        let mut uncertain = listing.repairs.clone();
         for &StoredRecord { name, generation, .. } in &restored.scan.records {
             let is_recent = if self.bugs.has(Bug::DurableBatchMarkersTrusted) {
                 generation > restored.known_durable
             } else {
                 generation >= restored.known_durable
             };
-            if listing.markers.contains(&name) && (is_recent || restored.marked_by_open.contains(&name)) {
-                self.renew_marker(name).await?;
-                self.report_open_step(Step::OpenMarked);
+            if is_recent || restored.marked_by_open.contains(&name) {
+                uncertain.insert(name);
             }
+        }
+        for &name in uncertain.intersection(&listing.markers) {
+            self.renew_marker(name).await?;
+            self.report_open_step(Step::OpenMarked);
         }
         Ok(())
     }

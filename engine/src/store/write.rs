@@ -20,7 +20,9 @@
 
 use super::bounded::{run_each, try_run_all};
 use super::claim::create_directories;
-use super::name::{marker_path, marker_temporary_path, record_name, record_path, temporary_path};
+use super::name::{
+    marker_path, marker_temporary_path, record_name, record_path, repair_note_path, temporary_path,
+};
 use super::{BatchError, FileStore, Put, Removal, StoreError, frame};
 use crate::bugs::Bug;
 use crate::host::disk::{DiskError, DiskErrorKind, DiskPath};
@@ -93,6 +95,7 @@ impl FileStore {
     /// batch retries and an open repairs them.
     pub async fn finish_batch(&mut self) {
         self.create_markers().await;
+        self.remove_repair_notes().await;
         let to_unlink = std::mem::take(&mut self.pending_unlinks);
         for name in &to_unlink {
             self_assert!(!self.index.contains_key(name), "record {name} is unlinked while it is in use");
@@ -239,14 +242,33 @@ impl FileStore {
             let is_being_removed = removed.contains(name);
             let has_record = self.index.contains_key(name);
             if is_being_removed || !has_record {
+                self.create_repair_note(*name).await?;
                 self.create_marker(&path).await?;
                 ignore_not_found(self.host.remove(&path).await)?;
                 rewritten.push(*name);
-            } else if self.renew_marker(*name).await.is_ok() {
+            } else if self.create_repair_note(*name).await.is_ok() && self.renew_marker(*name).await.is_ok() {
                 rewritten.push(*name);
             }
         }
         Ok(rewritten)
+    }
+
+    /// Creates a repair note if the record needs one. It need not be durable: after a power failure, every
+    /// visible marker is.
+    async fn create_repair_note(&self, name: RecordName) -> Result<(), DiskError> {
+        if self.failed_removals.contains(&name) {
+            self.create_marker(&repair_note_path(&self.root, name)).await?;
+        }
+        Ok(())
+    }
+
+    /// Removes the notes of the repairs that have become durable. The next open removes any that remain.
+    async fn remove_repair_notes(&mut self) {
+        let repaired = &self.failed_removals - &self.unknown_markers;
+        for name in repaired {
+            self.failed_removals.remove(&name);
+            let _ = self.host.remove(&repair_note_path(&self.root, name)).await;
+        }
     }
 
     /// Creates the markers of the unmarked records. The next batch rewrites any whose creation fails.
@@ -356,6 +378,7 @@ impl FileStore {
         if !self.bugs.has(Bug::MarkerTrustedAfterFailedFlush) {
             let not_removed =
                 removals.iter().map(|removal| removal.name).filter(|name| self.index.contains_key(name));
+            self.failed_removals.extend(not_removed.clone());
             self.unknown_markers.extend(not_removed);
         }
     }

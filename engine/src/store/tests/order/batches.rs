@@ -80,7 +80,15 @@ async fn a_marker_in_an_unknown_state_is_durably_removed_before_its_record() {
     write_and_finish(&mut store, BatchNumber(4), &[], &[removal("b")]).await;
     assert_eq!(
         take_log_by_key(&machine, &["a", "b"]),
-        ["create b.p", "remove b.p", "remove b.p", "flush directory root", "remove b"]
+        [
+            "create b.tmp",
+            "create b.p",
+            "remove b.p",
+            "remove b.p",
+            "flush directory root",
+            "remove b.tmp",
+            "remove b"
+        ]
     );
 }
 

@@ -157,6 +157,23 @@ async fn an_open_renews_an_old_marker_whose_repair_has_failed() {
 }
 
 #[tokio::test]
+async fn every_open_renews_an_old_marker_that_a_failed_removal_has_recreated() {
+    let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
+    for batch in [2, 3] {
+        write_and_finish(&mut store, BatchNumber(batch), &[put("a", b"three")], &[]).await;
+    }
+    machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
+    store.write_batch(BatchNumber(4), &[], &[removal("b")]).await.expect_err("it fails");
+    machine.fail_at("remove", &marker_path(&root(), record_name("b")), DiskErrorKind::Io);
+    store.write_batch(BatchNumber(5), &[], &[removal("b")]).await.expect_err("its repair fails");
+    store.close();
+    machine.fail("rename", &record_name("b").to_string(), DiskErrorKind::Io);
+    FileStore::open(&machine.host(), root(), StoreConfig::default()).await.expect_err("so does an open");
+    assert_eq!(files_rewritten_by_open(&machine).await, ["a", "a.p", "b.p"]);
+    assert_eq!(files_rewritten_by_open(&machine).await, ["a", "a.p"]);
+}
+
+#[tokio::test]
 async fn an_empty_batch_does_not_prove_that_markers_are_durable() {
     let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
     write_and_finish(&mut store, BatchNumber(2), &[], &[removal("never there")]).await;

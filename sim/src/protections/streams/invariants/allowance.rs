@@ -84,7 +84,8 @@ impl Allowance {
     }
 
     pub const fn batch_failed(&mut self) {
-        self.uncertain_markers += self.batch.removed;
+        // The repair of a failed removal creates a note as well as the marker.
+        self.uncertain_markers += 2 * self.batch.removed;
     }
 
     /// Deducts a completed operation. An error is the rest of a sentence that starts with the node's name.
