@@ -29,6 +29,7 @@ use crate::identity::{Did, NetworkId};
 use crate::locked;
 use crate::store::name::{JOURNAL, record_name};
 use crate::units::{Sequence, WallMs, count};
+use futures_util::future::OptionFuture;
 use std::num::NonZeroU64;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -267,6 +268,7 @@ impl Guard {
         if self.is_this_node(&from) {
             return Err(self.report_and_refuse(from, sequence, Refusal::Own));
         }
+        OptionFuture::from(self.host.charge_admission()).await;
         let bugs = self.config.bugs;
         let _serial_guard =
             if bugs.has(Bug::OneFlushAtATime) { Some(self.serial_lock.lock().await) } else { None };

@@ -83,21 +83,65 @@ pub trait Machine: Send + Sync + 'static {
             self.file_operation(FileRequest::FlushData { file }).await.map(drop)
         })
     }
+    /// Creates or truncates a file, then writes, flushes and closes it. Override it if one request costs less
+    /// than three.
+    fn write_file(&self, path: DiskPath, bytes: bytes::Bytes) -> BoxFuture<'_, Result<(), DiskError>> {
+        Box::pin(async move {
+            let file = self.disk(DiskRequest::Create { path }).await?.into_handle();
+            let mut written = self.disk(DiskRequest::Write { file, offset: 0, bytes }).await;
+            if written.is_ok() {
+                written = self.disk(DiskRequest::Flush { file }).await;
+            }
+            self.close(file);
+            written.map(drop)
+        })
+    }
+    /// Performs [`Host::rename`] for each pair of old and new path in order, up to the first error, and calls
+    /// `on_renamed` once for each that succeeds. Override it if one request costs less than many.
+    fn rename_all<'a>(
+        &'a self,
+        renames: Vec<(DiskPath, DiskPath)>,
+        on_renamed: &'a mut (dyn FnMut() + Send),
+    ) -> BoxFuture<'a, Result<(), DiskError>> {
+        Box::pin(async move {
+            for (from, to) in renames {
+                self.disk(DiskRequest::Rename { from, to }).await?;
+                on_renamed();
+            }
+            Ok(())
+        })
+    }
     /// How many files a record store reads or writes at once. `None` selects the store's default.
     fn concurrent_files(&self) -> Option<NonZeroUsize> {
         None
     }
     /// Closes a handle without flushing it.
     fn close(&self, file: FileHandle);
-    /// Waits for the simulated processor time that the work takes. On a real machine it returns immediately.
+    /// Waits for the simulated processor time that the work takes. A real machine has already spent
+    /// that time, and only lets other tasks run every few milliseconds.
     fn charge(&self, _: Work) -> BoxFuture<'static, ()> {
         Box::pin(std::future::ready(()))
+    }
+    /// Like [`Self::charge`], for the work of one admission apart from cryptography and decoding. Returns `None`
+    /// if there is nothing to wait for.
+    fn charge_admission(&self) -> Option<BoxFuture<'static, ()>> {
+        None
     }
     /// Reports an event of the record store or group commit, which protections share, to an observer such as
     /// the simulator. The default ignores it.
     fn observe(&self, _: CommitEvent<'_>) {}
     /// Reports a protection-specific event to an observer. The default ignores it.
     fn report(&self, _: &dyn Reported) {}
+}
+
+impl DiskAnswer {
+    /// The answer to a request that opens a file.
+    fn into_handle(self) -> FileHandle {
+        match self {
+            DiskAnswer::File(file) => file,
+            other => unreachable!("the operation was answered with {other:?}"),
+        }
+    }
 }
 
 /// A cheaply cloneable handle to a real or simulated machine.
@@ -255,10 +299,7 @@ impl Host {
 
     /// Performs a request that returns a handle.
     async fn request_handle(&self, request: DiskRequest) -> Result<FileHandle, DiskError> {
-        match self.0.disk(request).await? {
-            DiskAnswer::File(file) => Ok(file),
-            other => unreachable!("the operation was answered with {other:?}"),
-        }
+        self.0.disk(request).await.map(DiskAnswer::into_handle)
     }
 
     /// Performs a request that returns no value.

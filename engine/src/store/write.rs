@@ -160,11 +160,13 @@ impl FileStore {
         for name in &removed {
             ignore_not_found(self.host.remove(&self.path_to_unlink_first(*name)).await)?;
         }
-        for (put, temporary) in puts.iter().zip(temporaries) {
-            self.host.rename(temporary, &record_path(&self.root, put.name)).await?;
+        let records = puts.iter().map(|put| record_path(&self.root, put.name));
+        let mut on_renamed = || {
+            let table = puts[progress.renamed_files].table;
             progress.renamed_files += 1;
-            self.report_step(Step::Renamed, batch, Roles::of([put.table]));
-        }
+            self.report_step(Step::Renamed, batch, Roles::of([table]));
+        };
+        self.host.rename_all(temporaries.iter().cloned().zip(records).collect(), &mut on_renamed).await?;
         if self.bugs.has(Bug::OneFlushForMarkerAndRecord) {
             self.unmarked.extend(self.new_records(puts));
             self.create_markers().await;
@@ -217,13 +219,15 @@ impl FileStore {
     /// Writes and flushes a temporary file. A failed flush is never retried; the next batch writes a new
     /// file.
     pub(super) async fn write_temporary(&self, path: DiskPath, bytes: Bytes) -> Result<(), DiskError> {
+        if !self.bugs.has(Bug::NoFlushBeforeRename) && !self.bugs.has(Bug::FailedFlushRetried) {
+            return self.host.write_file(path, bytes).await;
+        }
+        // The injected bugs skip the flush, or repeat a failed one.
         let file = self.host.create(&path).await?;
         let mut written = self.host.write(file, 0, bytes).await;
-        if written.is_ok() && !self.bugs.has(Bug::NoFlushBeforeRename) {
+        if written.is_ok() && !self.bugs.has(Bug::NoFlushBeforeRename) && self.host.flush(file).await.is_err()
+        {
             written = self.host.flush(file).await;
-            if written.is_err() && self.bugs.has(Bug::FailedFlushRetried) {
-                written = self.host.flush(file).await;
-            }
         }
         self.host.close(file);
         written

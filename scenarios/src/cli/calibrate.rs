@@ -1,5 +1,7 @@
 //! `groundhog calibrate`: writes a machine profile of this machine.
 
+#[cfg(feature = "builtin")]
+use crate::builtin::streams::bench::admissions::time_admission;
 use crate::runner::calibration::{DEFAULT_ROUNDS, calibrate, warn_of_debug_build};
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::exit::{folder_timestamp, interrupted, print_answer, print_failures};
@@ -17,9 +19,15 @@ pub struct Arguments {
     /// Write the profile to this file as well as to standard output.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Number of measurement rounds. Each creates about 350 small files and issues about 225 flushes.
+    /// Number of measurement rounds. Each creates about 480 small files and issues about 360 flushes.
     #[arg(long, value_name = "N", default_value_t = DEFAULT_ROUNDS, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     rounds: u32,
+}
+
+/// Without the built-in protections, there is no admission to time.
+#[cfg(not(feature = "builtin"))]
+fn time_admission(_: &std::path::Path) -> Result<u64> {
+    Ok(0)
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
@@ -33,8 +41,14 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let on_forced_exit =
         || print_failures(&[interrupted("the calibration was stopped")], /* json */ false);
     warn_of_debug_build();
-    let profile = monitor
-        .enforce_limits(&on_forced_exit, || calibrate(scratch.path(), arguments.rounds, &monitor.stop));
+    let profile = monitor.enforce_limits(&on_forced_exit, || {
+        calibrate(
+            &scratch_directory::subdirectory(&scratch, "calibration"),
+            arguments.rounds,
+            time_admission,
+            &monitor.stop,
+        )
+    });
     scratch_directory::remove(scratch);
     // A calibration that did stop is reported in the same way.
     if monitor.is_stopped() {

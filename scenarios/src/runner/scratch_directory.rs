@@ -13,7 +13,31 @@ const REMOVERS: usize = 16;
 pub fn create(parent: Option<&Path>) -> std::io::Result<TempDir> {
     let path = parent.map_or_else(std::env::temp_dir, Path::to_path_buf);
     let created = tempfile::Builder::new().prefix("groundhog-bench-").tempdir_in(&path);
-    created.map_err(|why| std::io::Error::other(format!("--dir: cannot write to {}: {why}", path.display())))
+    let directory = created
+        .map_err(|why| std::io::Error::other(format!("--dir: cannot write to {}: {why}", path.display())))?;
+    spread_subdirectories(directory.path());
+    Ok(directory)
+}
+
+/// The path for one measurement in `directory`. Ext4 places a subdirectory by its name, so the name differs
+/// from those of earlier commands.
+pub fn subdirectory(directory: &TempDir, name: &str) -> PathBuf {
+    let random_name = directory.path().file_name().unwrap_or_default().display();
+    directory.path().join(format!("{name}-{random_name}"))
+}
+
+/// Asks ext4 to place each subdirectory in another part of the disk (`chattr +T`). Without a journal, it creates
+/// files up to 20 times more slowly near recently deleted ones, so each measurement would slow down the next.
+fn spread_subdirectories(directory: &Path) {
+    #[cfg(target_os = "linux")]
+    if let Ok(directory) = std::fs::File::open(directory)
+        && let Ok(flags) = rustix::fs::ioctl_getflags(&directory)
+    {
+        // Other file systems refuse the flag, and do not need it.
+        let _ = rustix::fs::ioctl_setflags(&directory, flags | rustix::fs::IFlags::TOPDIR);
+    }
+    #[cfg(not(target_os = "linux"))]
+    let _ = directory;
 }
 
 /// Removes the directory, and prints a warning if that fails.

@@ -100,6 +100,48 @@ fn the_laptop_profile_predicts_one_commit_every_17_5_ms() {
 }
 
 #[test]
+fn a_guard_under_an_open_load_is_predicted_to_keep_up() {
+    let folder = tempfile::tempdir().unwrap();
+    // No real disk is as fast as this one, so the simulated guard delivers whatever is offered.
+    let profile = "format = 1\n[machines]\nflush_us = 1\nflush_directory_us = 1\nmetadata_us = 1\nsignature_ns = 1\nverify_ns = 1";
+    fs::write(folder.path().join("fast.toml"), profile).unwrap();
+    let line = "bench admissions --dir . --predict --profile fast.toml --guard --load 50 --in-flight 8 --threads 1 \
+                --repeats 1 --seconds 0.2 --json";
+    let row = &stdout_json(&run_expecting(folder.path(), line, exit::SUCCESS))["rows"][0];
+    let offered = row["offered_per_s"].as_u64().unwrap();
+    let simulated = row["admissions_per_s"]["simulated"]["median"].as_u64().unwrap();
+    assert!(simulated.abs_diff(offered) <= offered / 2 + 30, "{row}");
+}
+
+#[test]
+fn each_processor_cost_lowers_the_throughput() {
+    let folder = tempfile::tempdir().unwrap();
+    let delivered = |scenario: &str, cost: &str| {
+        let line = format!(
+            "run {scenario} --json --set traffic.in_flight=8 --set traffic.warmup_ms=0 --set traffic.duration_ms=100 \
+             --set crypto=keyed-hash --set machines.cores=1 {cost}"
+        );
+        let summary = stdout_json(&run_expecting(folder.path(), &line, exit::SUCCESS));
+        summary["figures"]["throughput"]["counts"]["completed"].as_u64().unwrap()
+    };
+    let with_disk = ["admission_ns", "file_cpu_ns", "flush_cpu_ns"].as_slice();
+    for (scenario, keys) in [
+        ("steady-streams", with_disk),
+        ("steady-guard", with_disk),
+        ("steady-registry", &["admission_ns"]),
+        ("steady-receipts", &["admission_ns"]),
+    ] {
+        let without_costs = delivered(scenario, "");
+        for key in keys {
+            assert!(
+                delivered(scenario, &format!("--set machines.{key}=20ms")) < without_costs,
+                "{scenario} {key}"
+            );
+        }
+    }
+}
+
+#[test]
 fn a_predicted_latency_includes_the_wait_for_a_lane() {
     let folder = tempfile::tempdir().unwrap();
     // The disk is so fast that the one lane is the bottleneck.

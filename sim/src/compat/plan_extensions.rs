@@ -14,7 +14,12 @@ use std::sync::Arc;
 
 impl Plan {
     pub(crate) fn extensions(&self) -> &Extensions {
-        static NONE: Extensions = Extensions { disk_model: None, crash_model: None, adjustments: Vec::new() };
+        static NONE: Extensions = Extensions {
+            disk_model: None,
+            processor_model: None,
+            crash_model: None,
+            adjustments: Vec::new(),
+        };
         self.own.extensions.as_deref().or(self.config.extensions.as_deref()).unwrap_or(&NONE)
     }
 

@@ -39,6 +39,9 @@ pub(crate) struct DiskModel {
     /// The latency distribution of a directory flush.
     #[serde(skip_serializing_if = "is_default")]
     pub flush_directory: Percentiles,
+    /// The time of a flush of data alone (fdatasync), per 1,000 of that of a full flush, if they differ.
+    #[serde(skip_serializing_if = "is_default")]
+    pub flush_data_per_mille: Option<NonZeroU32>,
     /// Whether a power failure can leave random bytes in an unflushed append.
     #[serde(skip_serializing_if = "is_default")]
     pub garbage_appends: bool,
@@ -89,6 +92,8 @@ impl DiskModel {
             ensure_in_range(format_args!("disk model, {field}"), ns, 0, MAX_WAIT_NS)?;
         }
         ensure_in_range("disk model, second_error_per_mille", self.second_error_per_mille.into(), 0, 1_000)?;
+        let flush_data_per_mille = self.flush_data_per_mille.map_or(0, NonZeroU32::get);
+        ensure_in_range("disk model, flush_data_per_mille", flush_data_per_mille.into(), 0, 1_000)?;
         self.flush.check("flush", latency.flush_ns)?;
         self.flush_directory.check("flush_directory", latency.flush_directory_ns)
     }

@@ -24,6 +24,7 @@ pub(crate) mod message_limits;
 mod notation;
 mod outline;
 mod parse;
+pub(crate) mod processor_model;
 pub(crate) mod scenario;
 #[doc(hidden)]
 pub mod series;
@@ -144,6 +145,8 @@ pub struct Plan {
 pub(crate) struct Extensions {
     #[serde(rename = "groundhog_disk_model", default, skip_serializing_if = "Option::is_none")]
     pub disk_model: Option<disk_model::DiskModel>,
+    #[serde(rename = "groundhog_processor", default, skip_serializing_if = "Option::is_none")]
+    pub processor_model: Option<processor_model::ProcessorModel>,
     #[serde(rename = "groundhog_crashes", default, skip_serializing_if = "Option::is_none")]
     pub crash_model: Option<crash_model::CrashModel>,
     #[serde(rename = "groundhog_adjusted", default, skip_serializing_if = "Vec::is_empty")]

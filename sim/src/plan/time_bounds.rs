@@ -3,7 +3,8 @@
 //! Protections use them to decide how long a run needs to finish its work, and how late a delivery may be.
 
 use super::disk_model::Percentiles;
-use super::{DiskLatency, Plan, Profile};
+use super::{DiskLatency, Plan};
+use super::processor_model::MAX_RESUME_WAIT_NS;
 use groundhog_engine::store::CONCURRENT_FILES;
 use std::num::NonZero;
 
@@ -17,27 +18,51 @@ const METADATA_OPERATIONS_PER_FILE: u64 = 4;
 /// A record, and the empty marker file by which the store notices that the record is missing.
 const FILES_PER_RECORD: u64 = 2;
 
-impl Profile {
+impl Plan {
     /// The time that one core needs for `frames` frames of `bytes` bytes in total, with one signature and
-    /// `verifications` verifications each.
+    /// `verifications` verifications and one admission each.
     pub(crate) fn processor_time_ns(&self, frames: u64, verifications: u64, bytes: u64) -> u64 {
-        let costs = &self.costs;
+        let costs = &self.profile.costs;
         let verifying_ns = costs.verification_ns.saturating_mul(verifications);
-        let per_frame_ns = verifying_ns.saturating_add(costs.signature_ns);
+        let per_frame_ns = verifying_ns
+            .saturating_add(costs.signature_ns)
+            .saturating_add(self.processor_model().admission_ns);
         let per_kib_ns =
             costs.hash_kib_ns.saturating_add(costs.code_kib_ns).saturating_mul(PASSES_OVER_BYTES);
         let frames_ns = frames.saturating_mul(per_frame_ns);
         let bytes_ns = bytes.div_ceil(1_024).saturating_mul(per_kib_ns);
         frames_ns.saturating_add(bytes_ns)
     }
-}
 
-impl Plan {
     /// Latencies of a disk without queues that is at least as slow as this plan's disk, for a node that has
-    /// up to [`CONCURRENT_FILES`] operations in flight. Use it instead of [`Profile::disk_latency`] to bound
+    /// up to [`CONCURRENT_FILES`] operations in flight. Use it instead of [`Profile::disk_latency`](super::Profile::disk_latency) to bound
     /// a duration.
     #[doc(hidden)]
     pub fn disk_latency_bound(&self) -> DiskLatency {
+        // The processor time of the operations can delay the work that follows them, and may have only one core.
+        let processor = self.processor_model();
+        let file_ns = processor.file_cpu_ns.saturating_mul(CONCURRENT_FILES as u64);
+        let flush_ns = processor.flush_cpu_ns.saturating_mul(CONCURRENT_FILES as u64);
+        // The result of such a flush also waits for a core.
+        let resume_ns = if processor.flush_cpu_ns > 0 { MAX_RESUME_WAIT_NS } else { 0 };
+        let disk = self.service_time_bound();
+        DiskLatency {
+            metadata_ns: disk.metadata_ns.saturating_add(file_ns),
+            flush_ns: disk
+                .flush_ns
+                .saturating_add(flush_ns)
+                .saturating_add(file_ns)
+                .saturating_add(resume_ns),
+            flush_directory_ns: disk
+                .flush_directory_ns
+                .saturating_add(processor.flush_cpu_ns)
+                .saturating_add(resume_ns),
+            ..disk
+        }
+    }
+
+    /// [`Self::disk_latency_bound`] without processor time.
+    fn service_time_bound(&self) -> DiskLatency {
         let latency = self.profile.disk_latency;
         // The disk model adds queues and latency percentiles. Without one, the profile's latencies apply as
         // they are.

@@ -12,11 +12,13 @@ use super::World;
 use super::completions::SlotKey;
 use super::disk::{Disk, Request};
 use super::disk_calls::DiskCallMeta;
+use super::processor::Processor;
 use super::timeline::QueueEntry;
 use crate::plan::disk_model::{DiskModel, QUANTILES};
 use crate::plan::{DiskOperation, Plan};
 use crate::random::Purpose;
 use crate::units::NodeId;
+use crate::plan::processor_model::MAX_RESUME_WAIT_NS;
 use groundhog_engine::host::disk::{DiskRequest, FileRequest};
 use std::collections::VecDeque;
 
@@ -33,6 +35,8 @@ pub(super) struct DiskQueues {
     others: Queue,
     /// The extra time that the next directory flush takes. Each creation, rename or removal adds to it.
     unflushed_names_ns: u64,
+    /// The cores that run only disk operations.
+    spare_cores: Option<Processor>,
 }
 
 impl DiskQueues {
@@ -122,9 +126,10 @@ impl World {
         let slow_factor = factors.max().unwrap_or(1);
         let node = self.disk_calls.meta(group[0]).expect("the slot is open").node;
         let latency_ns = self.take_group_latency_ns(group);
-        let completes_at = self.now().plus_ns(latency_ns.saturating_mul(slow_factor));
+        let served_at = self.now().plus_ns(latency_ns.saturating_mul(slow_factor));
         // Record the busy time of the disk for the metrics.
-        self.capacity.use_disk(node, self.timeline.now()..completes_at);
+        self.capacity.use_disk(node, self.timeline.now()..served_at);
+        let completes_at = served_at.plus_ns(self.spend_processor_time(node, group));
         for key in group {
             let call = self.disk_calls.meta(*key).expect("the slot is open");
             call.queued = false;
@@ -132,6 +137,36 @@ impl World {
             call.effect.slow_factor = slow_factor;
             self.timeline.schedule(completes_at, QueueEntry::Disk(*key));
         }
+    }
+
+    /// Occupies cores with the system calls of a group, and returns how much later its result is seen.
+    ///
+    /// The kernel prefers a thread that has slept, so the calls delay the node's tasks rather than wait for them.
+    /// But a flush ends a request of a real store, whose task then needs a core.
+    fn spend_processor_time(&mut self, node: NodeId, group: &[SlotKey]) -> u64 {
+        let model = self.plan.processor_model();
+        let call = self.disk_calls.meta(group[0]).expect("the slot is open");
+        let is_flush = is_flush(call.queue_class());
+        let cost_ns = if is_flush { model.flush_cpu_ns } else { model.file_cpu_ns };
+        if cost_ns == 0 {
+            return 0;
+        }
+        let now = self.timeline.now();
+        let cores = &mut self.nodes[node.index()].processor;
+        let queued_ns = cores.free_at().0.saturating_sub(now.0);
+        let spare_cores = &mut self.disk_queues.entry(node).or_default().spare_cores;
+        if model.spare_cores > 0 {
+            spare_cores.get_or_insert_with(|| Processor::new(model.spare_cores));
+        }
+        for _ in group {
+            match spare_cores {
+                Some(spare) if spare.free_at() <= cores.free_at().max(now) => {
+                    spare.occupy_unawaited(now, cost_ns);
+                }
+                _ => self.capacity.use_core(node, cores.occupy_unawaited(now, cost_ns)),
+            }
+        }
+        if is_flush { queued_ns.min(MAX_RESUME_WAIT_NS) } else { 0 }
     }
 
     /// The service time of calls that are served as one, without faults. A directory flush also takes over
@@ -156,6 +191,17 @@ impl DiskCallMeta {
     /// The class that selects the queue and the latency. An `O_DSYNC` write waits like a flush.
     pub(super) fn queue_class(&self) -> DiskOperation {
         if self.dsync { DiskOperation::Flush } else { self.request.operation() }
+    }
+
+    /// Shortens the time of a full flush if this call flushes only data.
+    fn scale_flush_ns(&self, plan: &Plan, ns: u64) -> u64 {
+        let per_mille = plan.disk_model().and_then(|model| model.flush_data_per_mille);
+        match (&self.request, per_mille) {
+            (Request::File(FileRequest::FlushData { .. }), Some(per_mille)) => {
+                ns * u64::from(per_mille.get()) / 1_000
+            }
+            _ => ns,
+        }
     }
 
     /// The number of bytes transferred, if this is a read or a write.
@@ -194,10 +240,10 @@ impl DiskCallMeta {
         {
             // Quantiles are scaled to integers, with `QUANTILES` as 100 %.
             let quantile = random.between(0, QUANTILES);
-            return transfer_ns + distribution.latency_ns(fixed_ns, quantile);
+            return transfer_ns + self.scale_flush_ns(plan, distribution.latency_ns(fixed_ns, quantile));
         }
         // Any other latency gets uniform jitter.
-        let base_ns = fixed_ns + transfer_ns;
+        let base_ns = self.scale_flush_ns(plan, fixed_ns) + transfer_ns;
         let max_jitter_ns = u128::from(base_ns) * u128::from(latency.jitter_per_mille) / 1_000;
         let max_jitter_ns = u64::try_from(max_jitter_ns).expect("a latency in nanoseconds is below 2^64");
         base_ns + random.below(max_jitter_ns + 1)

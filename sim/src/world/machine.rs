@@ -115,6 +115,16 @@ impl Machine for SimMachine {
         }))
     }
 
+    fn charge_admission(&self) -> Option<BoxFuture<'static, ()>> {
+        let (node, life) = (self.node, self.life);
+        let cost_ns = self.shared.try_with(|world| world.plan.processor_model().admission_ns)?;
+        // Even a wait of no time would let other tasks run, and so change the runs of plans without this cost.
+        if cost_ns == 0 {
+            return None;
+        }
+        Some(Box::pin(Wait::new(self.shared.clone(), move |world| world.start_busy(node, life, cost_ns))))
+    }
+
     fn observe(&self, event: CommitEvent<'_>) {
         self.if_alive(|world| world.record_commit_event(self.node, self.life, event));
     }

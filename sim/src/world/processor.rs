@@ -9,6 +9,7 @@ use crate::plan::Costs;
 use crate::units::{FaultId, SimTime};
 use groundhog_engine::host::Work;
 use smallvec::SmallVec;
+use std::ops::Range;
 
 /// The cost of some work in nanoseconds on one core. The costs of hashed bytes and of coded (encoded or
 /// decoded) bytes are each rounded up.
@@ -113,6 +114,19 @@ impl Processor {
             self.slowed_work.push(SlowedWork { timer, core, cost_ns, starts_at, ends_at });
         }
         PlacedWork { core, ends_at }
+    }
+
+    /// When the first core becomes free.
+    pub(super) fn free_at(&self) -> SimTime {
+        *self.busy_until.iter().min().expect("a node has at least one core")
+    }
+
+    /// Queues work that nothing waits for on the first core to become free, and returns when it runs.
+    pub(super) fn occupy_unawaited(&mut self, now: SimTime, cost_ns: u64) -> Range<SimTime> {
+        let busy_until = self.busy_until.iter_mut().min().expect("a node has at least one core");
+        let starts_at = now.max(*busy_until);
+        *busy_until = starts_at.plus_ns(cost_ns);
+        starts_at..*busy_until
     }
 
     /// Discards all work after a crash. Slowdowns remain active.

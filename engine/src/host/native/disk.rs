@@ -110,6 +110,26 @@ impl Files {
         self.execute_file_request(request).map_err(|kind| DiskError { kind, operation: request.id(), path })
     }
 
+    pub(super) fn write_file(&self, path: DiskPath, bytes: Bytes) -> Result<(), DiskError> {
+        let file = self.perform(DiskRequest::Create { path })?.into_handle();
+        let written = self.perform(DiskRequest::Write { file, offset: 0, bytes });
+        let flushed = written.and_then(|_| self.perform(DiskRequest::Flush { file }));
+        self.close(file);
+        flushed.map(drop)
+    }
+
+    /// Renames files up to the first error, and also returns the number that it has renamed.
+    pub(super) fn rename_all(&self, renames: Vec<(DiskPath, DiskPath)>) -> (usize, Result<(), DiskError>) {
+        let mut renamed = 0;
+        for (from, to) in renames {
+            if let Err(error) = self.perform(DiskRequest::Rename { from, to }) {
+                return (renamed, Err(error));
+            }
+            renamed += 1;
+        }
+        (renamed, Ok(()))
+    }
+
     fn path_of(&self, file: FileHandle) -> Option<DiskPath> {
         locked(&self.handles).files.get(&file.0).map(|open| open.path.clone())
     }

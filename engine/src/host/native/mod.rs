@@ -2,7 +2,8 @@
 //!
 //! This host requires Unix, because durable renames need a directory fsync.
 //!
-//! Disk operations run on tokio's blocking pool. Bad records, quarantines, forks, failed batches and full
+//! Disk operations run on tokio's blocking pool. Each trip there wakes two threads, so a fixed sequence of
+//! operations makes only one. Bad records, quarantines, forks, failed batches and full
 //! tables are logged through `tracing`.
 
 mod disk;
@@ -11,18 +12,25 @@ mod log;
 #[cfg(test)]
 mod tests;
 
-use super::disk::{DiskAnswer, DiskError, DiskRequest, FileHandle, FileRequest};
+use super::disk::{DiskAnswer, DiskError, DiskPath, DiskRequest, FileHandle, FileRequest};
 use super::observe::{CommitEvent, Reported};
-use super::{Host, Machine, Unscheduled};
+use super::{Host, Machine, Unscheduled, Work};
 use crate::units::{MonotonicNs, WallMs};
 use disk::Files;
 use futures_util::future::BoxFuture;
 use log::Log;
+use std::cell::Cell;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime};
 use tokio::runtime::Handle;
+
+/// How long a thread verifies messages before it lets other tasks run, such as the commit writer.
+///
+/// A shorter time makes the batches of a saturated node smaller, and their file operations then take the
+/// processor from the signatures: yielding after every message costs a quarter of the throughput.
+const TIME_SLICE: Duration = Duration::from_millis(4);
 
 /// Why a [`NativeMachine`] could not be created.
 #[derive(Debug, thiserror::Error)]
@@ -163,8 +171,39 @@ impl Machine for NativeMachine {
         })
     }
 
+    fn write_file(&self, path: DiskPath, bytes: bytes::Bytes) -> BoxFuture<'_, Result<(), DiskError>> {
+        let log = Arc::clone(&self.log);
+        self.blocking(move |files| files.write_file(path, bytes).inspect_err(|error| log.disk_error(error)))
+    }
+
+    fn rename_all<'a>(
+        &'a self,
+        renames: Vec<(DiskPath, DiskPath)>,
+        on_renamed: &'a mut (dyn FnMut() + Send),
+    ) -> BoxFuture<'a, Result<(), DiskError>> {
+        let renaming = self.blocking(move |files| files.rename_all(renames));
+        Box::pin(async move {
+            let (renamed, result) = renaming.await;
+            (0..renamed).for_each(|_| on_renamed());
+            result.inspect_err(|error| self.log.disk_error(error))
+        })
+    }
+
     fn close(&self, file: FileHandle) {
         self.files.close(file);
+    }
+
+    // A lane with waiting frames would otherwise keep its worker, and the commit writer needs one after each
+    // disk request.
+    fn charge(&self, _: Work) -> BoxFuture<'static, ()> {
+        thread_local! {
+            static YIELDED_AT: Cell<Instant> = Cell::new(Instant::now());
+        }
+        if YIELDED_AT.get().elapsed() < TIME_SLICE {
+            return Box::pin(std::future::ready(()));
+        }
+        YIELDED_AT.set(Instant::now());
+        Box::pin(tokio::task::yield_now())
     }
 
     fn observe(&self, event: CommitEvent<'_>) {

@@ -28,7 +28,7 @@ use crate::streams::verify::{Verified, VerifyError};
 use crate::streams::window::VerdictKind;
 use crate::streams::{AdmitError, Admitting, Arrival, StreamsConfig};
 use bytes::Bytes;
-use futures_util::future::{Either, join, select};
+use futures_util::future::{Either, OptionFuture, join, select};
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::sync::Mutex;
@@ -102,7 +102,10 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
     async fn submit_frames(&self) {
         while let Some(Frame { bytes, route, mut tag }) = self.transport.receive().await {
             match self.unpack(bytes, route, &mut tag).await {
-                Ok(Some(candidate)) => self.submit(candidate, route, tag),
+                Ok(Some(candidate)) => {
+                    OptionFuture::from(self.node.streams.host.charge_admission()).await;
+                    self.submit(candidate, route, tag);
+                }
                 Ok(None) => self.transport.release(tag),
                 Err(error) => {
                     self.application.observe(&mut tag, Step::Rejected(&error));

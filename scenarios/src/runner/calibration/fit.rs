@@ -4,7 +4,9 @@
 //! fitted: the probe runs again on a simulated disk, and the key is adjusted until the simulated time matches
 //! the real one.
 
-use super::probe::{BatchTimes, DiskProbe, DiskSamples, NAMES_PER_BATCH, NAMES_PER_COMMIT};
+use super::probe::{
+    BatchTimes, DiskProbe, DiskSamples, LONG_WRITE_BLOCKS, NAMES_PER_BATCH, NAMES_PER_COMMIT,
+};
 use super::{MachineProfile, Result, SimulatedMachine, percentile_of};
 use groundhog_engine::store::CONCURRENT_FILES;
 use std::sync::Arc;
@@ -21,7 +23,10 @@ const MAX_MERGED_FLUSH_US: u64 = 1_000_000;
 /// The disk keys of `[machines]` that reproduce `samples`.
 pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
     let create_ns = median(&samples.create_ns);
-    let write_ns = median(&samples.write_ns);
+    // A write is always timed with its flush, so the time per block comes from writes of two lengths.
+    let short_overwrite_ns = mean(&samples.short_overwrite_ns);
+    let extra_ns = mean(&samples.long_overwrite_ns).saturating_sub(short_overwrite_ns);
+    let write_ns = extra_ns / (LONG_WRITE_BLOCKS as u64 - 1);
     let rename_ns = median_of_batches(samples, |batch| batch.rename_ns);
     let mut profile = MachineProfile::default();
     profile.set("disk_jitter_per_mille", 0);
@@ -29,7 +34,6 @@ pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
     profile.set_us("create_us", create_ns);
     profile.set_us("transfer_us", write_ns);
     profile.set_us("rename_us", rename_ns);
-    profile.set_us("replace_us", samples.replace_ns);
     profile.set("queue_depth", queue_depth(create_ns, samples));
 
     // The probe times each flush together with the operations that it makes durable: a create and a write, or
@@ -42,6 +46,9 @@ pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
     let mut profile = with_flush_queue(profile, median(&flush_ns), samples)?;
     profile.set_us("flush_directory_us", median(&flush_directory_ns));
 
+    let flush_data_ns = short_overwrite_ns.saturating_sub(write_ns);
+    profile.set("flush_data_per_mille", (1_000 * flush_data_ns / mean(&flush_ns).max(1)).clamp(1, 1_000));
+
     // The disk model charges a directory flush a fixed time, plus a time for each changed name. The samples
     // include the names of one commit, so subtract those to get the fixed time.
     let name_us = flush_name_us(&profile, samples)?;
@@ -50,7 +57,19 @@ pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
         subtract_from_each(&flush_directory_ns, NAMES_PER_COMMIT * name_us * 1_000);
     set_percentiles(&mut profile, "flush", &flush_ns);
     set_percentiles(&mut profile, "flush_directory", &fixed_flush_directory_ns);
+
+    // So far, a replacement takes as long as any other rename. It gets all the time that is missing.
+    let replace_ns = (rename_ns + samples.replace_ns).saturating_sub(simulate_replace_ns(&profile)?);
+    profile.set_us("replace_us", replace_ns);
     Ok(profile)
+}
+
+fn simulate_replace_ns(profile: &MachineProfile) -> Result<u64> {
+    /// Enough to average over the percentiles of the flushes.
+    const BATCHES: u32 = 16;
+    SimulatedMachine::new(&profile.settings())?.run(SEED, &Arc::default(), |host, directory| async move {
+        Ok(DiskProbe::new(host, directory).replace(BATCHES).await?)
+    })
 }
 
 /// The factor by which concurrency speeds up creates, rounded to the nearest integer.
@@ -157,6 +176,10 @@ fn median(samples: &[u64]) -> u64 {
     percentile_of(samples, 50)
 }
 
+fn mean(samples: &[u64]) -> u64 {
+    samples.iter().sum::<u64>() / samples.len() as u64
+}
+
 fn median_of_batches(samples: &DiskSamples, time_ns: fn(&BatchTimes) -> u64) -> u64 {
     median(&samples.batches.iter().map(time_ns).collect::<Vec<_>>())
 }
@@ -181,6 +204,7 @@ mod tests {
             ("replace_us", 90),
             ("queue_depth", 4),
             ("flush_us", 900),
+            ("flush_data_per_mille", 400),
             ("flush_directory_us", 600),
             ("flush_name_us", 12),
             ("flush_depth", 2),
@@ -194,7 +218,7 @@ mod tests {
             let mut probe = DiskProbe::new(host, directory);
             let mut samples = DiskSamples::default();
             probe.round(&mut samples).await?;
-            samples.replace_ns = probe.replace().await?;
+            samples.replace_ns = probe.replace(1).await?;
             Ok(samples)
         });
         let fitted = disk_profile(&samples.unwrap()).unwrap();

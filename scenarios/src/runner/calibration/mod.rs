@@ -1,16 +1,17 @@
 //! Measures this machine's disk and CPU primitives and turns them into a machine profile.
 //!
-//! No protection engine runs here, so comparing a simulation with the real engine is an independent test of
+//! Each cost is measured on its own, so comparing a simulation with the real engine is an independent test of
 //! the profile.
 //!
 //! `probe` times disk operations, `fit` derives the disk's keys from those times with the help of a
-//! `simulated` machine, and `cpu` times signing and hashing.
+//! `simulated` machine, and `cpu` times the processor's work.
 
 mod cpu;
 mod fit;
 mod probe;
 mod simulated;
 
+pub use cpu::{thread_time_ns, verification_ns};
 pub use simulated::SimulatedMachine;
 
 use crate::support::print::progress::Progress;
@@ -26,12 +27,25 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 /// The default number of measurement rounds. Each round has 32 serial commits, so this gives 1,024 samples
 /// of each kind of flush, which is enough for a p99.
 pub const DEFAULT_ROUNDS: u32 = 32;
+
+/// Processor time varies much less than latency, so it needs fewer samples.
+const ROUNDS_PER_COST_SAMPLE: u32 = 4;
+
+/// Above this share of the processor for other work, the machine counts as busy.
+const MAX_OTHER_WORK_PERCENT: u64 = 15;
+
+/// How long other work is watched for, before and after the measurements.
+const WATCH_TIME: Duration = Duration::from_millis(250);
+
+/// Times one admission with a store in a new directory. Only a protection can do that.
+pub type AdmissionProbe = fn(&Path) -> Result<u64>;
 
 /// Values of keys in `[machines]`.
 #[derive(Clone, Debug, Default, serde::Serialize)]
@@ -68,7 +82,13 @@ impl MachineProfile {
 ///
 /// # Errors
 /// If a disk operation fails, a measurement is outside the range of its key, or `stop` is set.
-pub fn calibrate(directory: &Path, rounds: u32, stop: &Arc<AtomicBool>) -> Result<MachineProfile> {
+pub fn calibrate(
+    directory: &Path,
+    rounds: u32,
+    time_admission: AdmissionProbe,
+    stop: &Arc<AtomicBool>,
+) -> Result<MachineProfile> {
+    let other_work_before = cpu::other_work_percent(WATCH_TIME);
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let host = runtime.block_on(async { NativeMachine::new(directory) })?.host();
     let progress = Progress::new(Some(rounds.into()), "rounds");
@@ -78,22 +98,35 @@ pub fn calibrate(directory: &Path, rounds: u32, stop: &Arc<AtomicBool>) -> Resul
     let measuring = runtime.spawn(async move {
         let mut probe = probe::DiskProbe::new(host, DiskPath::root());
         let mut samples = probe::DiskSamples::default();
-        for _ in 0..rounds {
+        let mut costs = cpu::CostSamples::default();
+        for round in 0..rounds {
             if stop.load(Ordering::Relaxed) {
                 return Result::Err("the calibration was interrupted".into());
             }
             probe.round(&mut samples).await?;
+            if round % ROUNDS_PER_COST_SAMPLE == 0 {
+                costs.sample(&mut probe).await?;
+            }
             progress.step(|| 0);
         }
         // Replacing files is timed last, because it frees inodes and blocks, which slows later operations on
         // some file systems.
-        samples.replace_ns = probe.replace().await?;
-        Ok(samples)
+        samples.replace_ns = probe.replace(2 * rounds).await?;
+        Ok((samples, costs))
     });
-    let samples = runtime.block_on(measuring)??;
+    let (samples, costs) = runtime.block_on(measuring)??;
     let mut profile = fit::disk_profile(&samples)?;
     profile.set("block_bytes", allocation_unit_bytes(directory)?);
     cpu::measure(&mut profile);
+    costs.add_to(&mut profile);
+    profile.set("admission_ns", time_admission(&directory.join("admissions"))?);
+    let other_work = other_work_before.max(cpu::other_work_percent(WATCH_TIME));
+    if other_work > MAX_OTHER_WORK_PERCENT {
+        let warning = format!(
+            "warning: other work took {other_work}% of the processor, so this profile is too slow; calibrate on an idle machine"
+        );
+        text::err(text::wrapped(&warning, text::width(), 2) + "\n");
+    }
     // Building a machine checks that every value is within the range of its key.
     SimulatedMachine::new(&profile.settings())
         .map_err(|error| format!("this machine is too slow to simulate: {error}"))?;

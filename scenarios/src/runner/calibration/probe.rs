@@ -5,12 +5,12 @@
 //! The measurements imitate the engine's record store. A *durable write* creates, writes and flushes one
 //! file. A commit also renames the file and flushes the directory. A batch commits many records with one
 //! directory flush, and creates a marker for each. A *name* is a directory entry that such a flush makes
-//! durable. A *round* samples commits, bursts, unflushed operations and one batch.
+//! durable. A *round* samples commits, bursts, unflushed operations, the writes of a journal and one batch.
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use groundhog_engine::host::Host;
-use groundhog_engine::host::disk::{DiskError, DiskPath};
+use groundhog_engine::host::disk::{DiskError, DiskPath, OpenOptions};
 use groundhog_engine::store::CONCURRENT_FILES;
 
 type Result<T> = std::result::Result<T, DiskError>;
@@ -23,11 +23,18 @@ const SERIALLY: usize = 1;
 /// Operations per round in a serial measurement.
 const SERIAL_FILES: usize = 32;
 /// Files per round that are written with [`CONCURRENT_FILES`] in flight.
-const SUSTAINED_FILES: usize = 4 * CONCURRENT_FILES;
+pub(super) const SUSTAINED_FILES: usize = 4 * CONCURRENT_FILES;
 /// Files that start together in a burst.
 const BURST_FILES: usize = 4;
 /// Bursts per round.
 const BURSTS: u64 = 8;
+
+/// The unit of `machines.transfer_us`.
+const BLOCK_BYTES: usize = 4_096;
+/// The length of a long write to a journal.
+pub(super) const LONG_WRITE_BLOCKS: usize = 64;
+/// Long writes per round.
+const LONG_WRITES: usize = 4;
 
 /// The directory entries that a serial commit changes: it creates a file and renames it.
 pub(super) const NAMES_PER_COMMIT: u64 = 2;
@@ -39,11 +46,13 @@ pub(super) const NAMES_PER_BATCH: u64 = (NAMES_PER_COMMIT + 1) * SUSTAINED_FILES
 pub(super) struct DiskSamples {
     /// Creating a file, without a flush.
     pub create_ns: Vec<u64>,
-    /// Writing one record, without a flush.
-    pub write_ns: Vec<u64>,
+    /// Overwriting one block and flushing its data.
+    pub short_overwrite_ns: Vec<u64>,
+    /// The same for [`LONG_WRITE_BLOCKS`] blocks.
+    pub long_overwrite_ns: Vec<u64>,
     /// Opening and closing an existing file.
     pub open_ns: Vec<u64>,
-    /// The mean time to rename one flushed file over another. A round does not measure it.
+    /// The result of [`DiskProbe::replace`]. A round does not measure it.
     pub replace_ns: u64,
     /// Every sample of create, write and flush on an idle disk.
     pub durable_write_ns: Vec<u64>,
@@ -81,6 +90,7 @@ impl DiskProbe {
         self.time_commits(samples).await?;
         samples.burst_ns.push(self.bursts().await?);
         self.time_unflushed_operations(samples).await?;
+        self.time_overwrites(samples).await?;
         // Flush the new directory entries, so that the batch does not pay for them.
         self.host.flush_directory(&self.directory).await?;
         samples.batches.push(self.batch().await?);
@@ -96,11 +106,9 @@ impl DiskProbe {
         let temporaries = self.new_paths(SUSTAINED_FILES);
         let records = self.new_paths(SUSTAINED_FILES);
         let started = self.now_ns();
-        let creates = markers.iter().map(|path| self.create_empty(path)).collect();
-        let concurrent_create_ns = self.mean_ns(creates, CONCURRENT_FILES).await?;
+        let concurrent_create_ns = self.create_concurrently(&markers).await?;
         let durable_write_ns = self.write_concurrently(&temporaries).await?;
-        let renames = temporaries.iter().zip(&records).map(|(from, to)| self.host.rename(from, to)).collect();
-        let rename_ns = self.mean_ns(renames, SERIALLY).await?;
+        let rename_ns = self.rename(&temporaries, &records).await?;
         self.host.flush_directory(&self.directory).await?;
         Ok(BatchTimes {
             concurrent_create_ns,
@@ -127,13 +135,34 @@ impl DiskProbe {
         self.write_concurrently(&paths).await
     }
 
-    /// The time to rename one flushed file over another.
-    pub async fn replace(&mut self) -> Result<u64> {
-        let paths = self.new_paths(2 * SUSTAINED_FILES);
-        self.write_concurrently(&paths).await?;
-        self.host.flush_directory(&self.directory).await?;
-        let renames = paths.chunks(2).map(|pair| self.host.rename(&pair[0], &pair[1])).collect();
-        self.mean_ns(renames, SERIALLY).await
+    /// The time per record of `batches` batches that all replace the same records.
+    ///
+    /// A batch is timed as a whole, because a replaced file frees an inode and a block, which slows later
+    /// operations on some file systems.
+    pub async fn replace(&mut self, batches: u32) -> Result<u64> {
+        let records = self.new_paths(CONCURRENT_FILES);
+        self.commit(&records).await?;
+        let started = self.now_ns();
+        for _ in 0..batches {
+            self.commit(&records).await?;
+        }
+        Ok((self.now_ns() - started) / (u64::from(batches) * records.len() as u64))
+    }
+
+    /// Creates and renames files without flushing them, and returns the number of operations.
+    pub async fn change_names(&mut self) -> Result<u64> {
+        let old_names = self.new_paths(SUSTAINED_FILES);
+        let new_names = self.new_paths(SUSTAINED_FILES);
+        self.create_concurrently(&old_names).await?;
+        self.rename(&old_names, &new_names).await?;
+        Ok(2 * SUSTAINED_FILES as u64)
+    }
+
+    async fn commit(&mut self, records: &[DiskPath]) -> Result<()> {
+        let temporaries = self.new_paths(records.len());
+        self.write_concurrently(&temporaries).await?;
+        self.rename(&temporaries, records).await?;
+        self.host.flush_directory(&self.directory).await
     }
 
     /// Times serial commits, each in two halves: the durable write and the durable rename.
@@ -152,24 +181,46 @@ impl DiskProbe {
         Ok(())
     }
 
-    /// Times serial creates, writes and opens without any flush.
+    /// Times serial creates and opens without any flush.
     async fn time_unflushed_operations(&mut self, samples: &mut DiskSamples) -> Result<()> {
         let paths = self.new_paths(SERIAL_FILES);
-        let mut files = Vec::new();
-        let started = self.now_ns();
-        for path in &paths {
-            files.push(self.host.create(path).await?);
-        }
-        samples.create_ns.push((self.now_ns() - started) / SERIAL_FILES as u64);
-        let writes =
-            files.iter().map(|file| self.host.write(*file, 0, Bytes::from_static(&RECORD))).collect();
-        samples.write_ns.push(self.mean_ns(writes, SERIALLY).await?);
-        for file in files {
-            self.host.close(file);
-        }
+        let creates = paths.iter().map(|path| self.create_empty(path)).collect();
+        samples.create_ns.push(self.mean_ns(creates, SERIALLY).await?);
         let opens = paths.iter().map(|path| self.open_and_close(path)).collect();
         samples.open_ns.push(self.mean_ns(opens, SERIALLY).await?);
         Ok(())
+    }
+
+    /// Times the writes of a journal, which overwrite blocks of a durable file and flush only the data.
+    async fn time_overwrites(&mut self, samples: &mut DiskSamples) -> Result<()> {
+        let path = self.new_paths(1).remove(0);
+        let blocks = Bytes::from(vec![0x5a; LONG_WRITE_BLOCKS * BLOCK_BYTES]);
+        self.host.write_file(path.clone(), blocks.clone()).await?;
+        let file = self.host.open_with(&path, OpenOptions::new()).await?;
+        let overwrite_block = |index: usize| {
+            self.host.write_and_flush_data(file, (index * BLOCK_BYTES) as u64, blocks.slice(..BLOCK_BYTES))
+        };
+        let short_writes = (0..SERIAL_FILES).map(overwrite_block).collect();
+        samples.short_overwrite_ns.push(self.mean_ns(short_writes, SERIALLY).await?);
+        let long_writes =
+            (0..LONG_WRITES).map(|_| self.host.write_and_flush_data(file, 0, blocks.clone())).collect();
+        samples.long_overwrite_ns.push(self.mean_ns(long_writes, SERIALLY).await?);
+        self.host.close(file);
+        Ok(())
+    }
+
+    /// Creates an empty file at each path, and returns the time per file in nanoseconds.
+    async fn create_concurrently(&self, paths: &[DiskPath]) -> Result<u64> {
+        let creates = paths.iter().map(|path| self.create_empty(path)).collect();
+        self.mean_ns(creates, CONCURRENT_FILES).await
+    }
+
+    /// Renames the files one after another, and returns the time per file in nanoseconds.
+    async fn rename(&self, from: &[DiskPath], to: &[DiskPath]) -> Result<u64> {
+        let renames = from.iter().cloned().zip(to.iter().cloned()).collect();
+        let started = self.now_ns();
+        self.host.rename_all(renames, &mut || ()).await?;
+        Ok((self.now_ns() - started) / from.len() as u64)
     }
 
     /// Writes and flushes a record at each path, and returns the time per file in nanoseconds.
@@ -179,11 +230,7 @@ impl DiskProbe {
     }
 
     async fn write_durably(&self, path: &DiskPath) -> Result<()> {
-        let file = self.host.create(path).await?;
-        self.host.write(file, 0, Bytes::from_static(&RECORD)).await?;
-        self.host.flush(file).await?;
-        self.host.close(file);
-        Ok(())
+        self.host.write_file(path.clone(), Bytes::from_static(&RECORD)).await
     }
 
     async fn create_empty(&self, path: &DiskPath) -> Result<()> {

@@ -1,8 +1,9 @@
-//! Samples the disk model from the keys of `[machines]`.
+//! Samples the disk model and the processor model from the keys of `[machines]`.
 
 use super::Draft;
 use crate::plan::disk_model::{DiskModel, Eviction, Percentiles};
 use crate::plan::keys::{DISKS, MACHINES};
+use crate::plan::processor_model::ProcessorModel;
 use crate::plan::{Key, is_default};
 use groundhog_engine::store::CONCURRENT_FILES;
 use std::num::{NonZeroU32, NonZeroUsize};
@@ -34,6 +35,8 @@ pub(super) fn sample(draft: &Draft) -> Option<DiskModel> {
             p99_ns: sample_as_ns(&keys.flush_directory_p99_us),
             max_ns: sample_as_ns(&keys.flush_directory_max_us),
         },
+        flush_data_per_mille: NonZeroU32::new(sample_key(&keys.flush_data_per_mille))
+            .filter(|share| i64::from(share.get()) != keys.flush_data_per_mille.default),
         garbage_appends: sample_key(&keys.garbage_appends) == 1,
         // The key's value is the index of one of its three names.
         evict_failed_pages: Eviction::ALL[sample_key(&keys.evict_failed_pages) as usize],
@@ -43,6 +46,19 @@ pub(super) fn sample(draft: &Draft) -> Option<DiskModel> {
         second_error_per_mille: sample_key(&DISKS.second_errors_per_mille),
         block_bytes: NonZeroU32::new(sample_key(&keys.block_bytes))
             .filter(|bytes| i64::from(bytes.get()) != keys.block_bytes.default),
+    };
+    if is_default(&model) { None } else { Some(model) }
+}
+
+/// Samples the processor model; `None` if every key has its default.
+pub(super) fn sample_processor(draft: &Draft) -> Option<ProcessorModel> {
+    let sample_ns = |key: &Key| draft.roll(key, &mut draft.dice(key.path, 0));
+    let keys = &MACHINES;
+    let model = ProcessorModel {
+        admission_ns: sample_ns(&keys.admission_ns),
+        file_cpu_ns: sample_ns(&keys.file_cpu_ns),
+        flush_cpu_ns: sample_ns(&keys.flush_cpu_ns),
+        spare_cores: draft.roll(&keys.spare_cores, &mut draft.dice(keys.spare_cores.path, 0)),
     };
     if is_default(&model) { None } else { Some(model) }
 }

@@ -139,6 +139,7 @@ fn finish(mut draft: Draft) -> Plan {
     let nodes = clocks::generate_nodes(&mut draft);
     let profile = machines::sample_profile(&draft);
     let disk_model = disk_model::sample(&draft);
+    let processor_model = disk_model::sample_processor(&draft);
     // Choose when the wait for each trigger starts and ends. The crash rules hold the triggers, and the
     // number of recently accepted packets that are replayed to a node after its crash.
     crash_times::sample(&mut draft);
@@ -176,7 +177,7 @@ fn finish(mut draft: Draft) -> Plan {
         swarm: levels,
         own: draft.own,
     };
-    plan.set_extensions(Extensions { disk_model, crash_model, adjustments });
+    plan.set_extensions(Extensions { disk_model, processor_model, crash_model, adjustments });
     plan.renumber_faults();
     // Lengthen the run if the nodes may still be working at its end.
     let work_finished_us = plan.protection.at_rest_us(&plan);

@@ -47,6 +47,14 @@ declare! {
         code_kib_ns = 600, COUNT;
         /// Time that the application takes to handle a message, in nanoseconds.
         handler_ns = 20_000, 0..=1_000_000_000;
+        /// Processor time of one admission apart from cryptography and decoding, in nanoseconds.
+        admission_ns = 0, 0..=1_000_000_000;
+        /// Processor time of a disk operation other than a flush, in nanoseconds. It delays other work, not the operation.
+        file_cpu_ns = 0, 0..=1_000_000_000;
+        /// Processor time of a flush, in nanoseconds. If it is set, the result of a flush also waits up to 0.5 ms for a busy core.
+        flush_cpu_ns = 0, 0..=1_000_000_000;
+        /// Further cores that run disk operations but no tasks, for a node with fewer threads than cores.
+        spare_cores = 0, 0..=64;
         /// The unit in which a disk allocates space to a file, in bytes.
         block_bytes = 512, 512..=16_777_216;
         /// Number of disk operations other than flushes that a node serves at once; 0 is unlimited.
@@ -83,6 +91,8 @@ declare! {
         flush_directory_p99_us = 0, 0..=10_000_000;
         /// Longest time to flush a directory, in microseconds; 0 is unset.
         flush_directory_max_us = 0, 0..=10_000_000;
+        /// Time of a flush of a file's data alone (fdatasync), in thousandths of the time of a full flush.
+        flush_data_per_mille = 1_000, 1..=1_000;
         /// If 1, a power failure can leave random bytes in an unflushed append, on either disk profile.
         garbage_appends = 0, 0..=1, exec: IfTraced;
         /// When the pages of a failed flush leave the cache, so that reads return the old data: never, at-restart or immediately.

@@ -56,6 +56,9 @@ pub(super) struct CommitCost {
     config: Config,
     /// An upper bound on the processor time for one signature.
     signature_ns: u64,
+    /// Whether admissions or disk operations occupy processors too. The wait for a processor then has no bound
+    /// that a call can compute.
+    has_other_processor_costs: bool,
     /// The allowance of each incarnation that has become ready.
     allowances: SortedMap<(NodeId, Life), Allowance>,
 }
@@ -119,7 +122,7 @@ impl CommitCost {
         let Some(call) = Call::current(found.view, node) else { return };
         let Some(now) = found.view.monotonic_clock(node, found.at) else { return };
         // With serial flushes, messages are meant to wait for each other.
-        if !found.checked_if(self.config.limits.serial_flush == 0) {
+        if !found.checked_if(self.config.limits.serial_flush == 0 && !self.has_other_processor_costs) {
             return;
         }
         // The wait is measured on the node's clock, so the bounds in true time are scaled by its fastest
@@ -152,7 +155,8 @@ impl Judge for CommitCost {
 
     fn begin(&mut self, plan: &Plan) {
         self.config = plan.config.read_validated();
-        self.signature_ns = plan.profile.processor_time_ns(1, 1, packet_bytes(plan));
+        self.signature_ns = plan.processor_time_ns(1, 1, packet_bytes(plan));
+        self.has_other_processor_costs = plan.processor_model() != Default::default();
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {

@@ -23,6 +23,7 @@ use crate::protections::probes::PROBER;
 use crate::units::{MessageId, NodeId};
 use bytes::Bytes;
 use futures_util::FutureExt;
+use futures_util::future::OptionFuture;
 use futures_util::future::{BoxFuture, ready};
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::deferred::GaveUp;
@@ -60,6 +61,7 @@ pub(super) async fn run(peer: Peer) {
             }
             Work::Packet(packet) => {
                 packet_count += 1;
+                OptionFuture::from(peer.host().charge_admission()).await;
                 device.receive(&receipts, packet, CopyTag(packet_count));
             }
         }

@@ -11,6 +11,7 @@ use crate::protections::registry::Config;
 use crate::protections::registry::calls::{self, RegistryId, Verdict, wall_s};
 use crate::sorted::SortedMap;
 use crate::units::{self, NodeId};
+use futures_util::future::OptionFuture;
 use groundhog_engine::host::Work;
 use groundhog_engine::registry::{Certificate, MessageId, Registry, RegistryConfig, Rejection, WhenRejected};
 use std::sync::{Arc, Mutex};
@@ -155,6 +156,7 @@ impl Application {
     async fn authenticate(&self, submission: &Submission) -> Result<Certificate, ()> {
         let host = self.peer.host();
         host.charge(Work { verifications: 1, ..Work::default() }).await;
+        OptionFuture::from(host.charge_admission()).await;
         let delay_ms = submission.id_word(IdWord::AuthenticationTime) % (self.config.authentication_ms + 1);
         host.sleep(Duration::from_millis(delay_ms)).await;
         let certificate = Certificate { signer: submission.key.0, number: submission.certificate };

@@ -9,7 +9,7 @@ use super::node::{CRYPTO, Node, sign_payload, signer, verify};
 use crate::builtin::streams::bench::per_second;
 use crate::runner::campaign::monitor::Monitor;
 use crate::runner::campaign::{cores, pool};
-use crate::runner::scratch_directory::describe_location;
+use crate::runner::scratch_directory::{describe_location, subdirectory};
 use crate::support::Result;
 use crate::support::print::progress::Progress;
 use crate::support::print::text::{self, wrapped};
@@ -129,7 +129,7 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
     let transactions = Arc::new(prepare_transactions(arguments.streams, now, CRYPTO, verified));
     let mut rows = Vec::new();
     for (index, in_flight) in arguments.in_flight.iter().enumerate() {
-        let store = directory.path().join(index.to_string());
+        let store = subdirectory(directory, &index.to_string());
         let load = ClosedLoop {
             transactions: Arc::clone(&transactions),
             in_flight: *in_flight,

@@ -4,11 +4,14 @@
 //! it with a simulation, and [`kill`] tests crash recovery.
 
 mod closed_loop;
+mod comparison;
 pub mod kill;
 mod lanes;
 mod load;
 mod node;
 mod predict;
+
+pub use predict::time_admission;
 
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::exit::{interrupted, print_failures};
@@ -25,8 +28,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// The options that do not apply to `--kill`.
-const MEASUREMENT_OPTIONS: [&str; 7] =
-    ["in_flight", "seconds", "streams", "predict", "profile", "repeats", "threads"];
+const MEASUREMENT_OPTIONS: [&str; 9] =
+    ["in_flight", "seconds", "streams", "predict", "profile", "repeats", "threads", "guard", "load"];
 
 /// Measure admission throughput and latency on this machine's disk.
 ///
@@ -64,6 +67,12 @@ pub struct Arguments {
     #[arg(long, value_name = "N,...", value_delimiter = ',', default_value = "1,2", requires = "predict",
         value_parser = clap::value_parser!(u8).range(1..=64))]
     threads: Vec<u8>,
+    /// With --predict, run the guard with its journal instead of streams. Each sender has one message in flight.
+    #[arg(long, requires = "predict", conflicts_with = "streams")]
+    guard: bool,
+    /// With --predict, repeat each row with Poisson arrivals at this percentage of its measured throughput.
+    #[arg(long, value_name = "PERCENT", requires = "predict", value_parser = clap::value_parser!(u8).range(1..=100))]
+    load: Option<u8>,
     /// Test crash recovery with SIGKILL instead of measuring speed.
     ///
     /// A worker process signs and admits transactions, and is repeatedly killed and restarted on the same store. Each

@@ -4,6 +4,7 @@
 
 use crate::support::Result;
 use groundhog_engine::bugs::Bugs;
+use groundhog_engine::guard::envelope::Envelope;
 use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::native::NativeMachine;
@@ -23,7 +24,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};
 
-const NETWORK: NetworkId = NetworkId(1);
+pub const NETWORK: NetworkId = NetworkId(1);
 
 pub const CRYPTO: Crypto = Crypto::KeyedHash;
 
@@ -76,6 +77,13 @@ pub fn sign_payload(
     let transaction = Transaction::sign(&draft, origin, NETWORK, crypto);
     let peer = if crypto == Crypto::Ed25519 { &ED25519_PEER } else { &PEER };
     Payload::sign(transaction.expect("a plain message within its limits"), peer, NETWORK, crypto)
+}
+
+/// Signs the message with this `number` in a round-robin of `senders` senders, for a guard.
+pub fn sign_envelope(number: u64, senders: u64, now: WallMs, crypto: Crypto) -> Envelope {
+    let key = KeyPair::from_seed(&sha256(&[b"groundhog bench", &(number % senders).to_be_bytes()]));
+    let sequence = Sequence(1 + number / senders);
+    Envelope::sign(&key, (sequence, now), (0, vec![0; DATA_BYTES].into()), NETWORK, crypto)
 }
 
 pub fn verify(payload: Payload, bugs: Bugs, now: WallMs) -> Result<Verified, VerifyError> {

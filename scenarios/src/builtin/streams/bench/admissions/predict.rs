@@ -3,36 +3,46 @@
 
 use super::Arguments;
 use super::closed_loop::Timings;
-use super::lanes::LaneLoad;
+use super::comparison::{Row, RowSetting, throughput};
+use super::lanes::{LaneLoad, Sleep};
 use super::load::{STREAMS_MAX, prepare_transactions, wall_now};
+use super::node::sign_envelope;
 use crate::builtin::streams::bench::per_second;
 use crate::runner::calibration::{
-    DEFAULT_ROUNDS, SimulatedMachine, calibrate, percentile_of, warn_of_debug_build,
+    DEFAULT_ROUNDS, SimulatedMachine, calibrate, percentile_of, thread_time_ns, verification_ns,
+    warn_of_debug_build,
 };
+use crate::runner::campaign::cores;
 use crate::runner::campaign::monitor::Monitor;
-use crate::runner::scratch_directory::describe_location;
+use crate::runner::scratch_directory::{describe_location, subdirectory};
 use crate::support::Result;
 use crate::support::print::progress::Progress;
 use crate::support::print::text::{self, wrapped};
 use crate::support::scenario_file::{Setting, profile};
+use bytes::Bytes;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::native::NativeMachine;
-use groundhog_engine::identity::signing::Crypto;
-use groundhog_engine::streams::payload::Payload;
+use groundhog_engine::identity::signing::{Crypto, sha256};
 use groundhog_engine::units::WallMs;
-use groundhog_reports::{Failure, count, counted, duration, table};
+use groundhog_reports::{Failure, counted, table};
 use groundhog_sim::world::clock::EPOCH_MS;
-use serde::Serialize;
 use serde_json::json;
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 use tempfile::TempDir;
+
+/// The upper end of the range of `machines.spare_cores`.
+const MAX_SPARE_CORES: usize = 64;
 
 const HEADINGS: [&str; 8] =
     ["threads", "in flight", "metric", "simulated", "measured", "min", "max", "error"];
 
 const LEGEND: &str = "Simulated and measured values are medians over the runs; min and max are the spread of the real runs. \
-                      Error is simulated / measured - 1. -: a run had too few samples; increase --seconds.";
+                      Error is simulated / measured - 1. limit/s: the admissions that the threads could verify if they did \
+                      nothing else. -: a run had too few samples; increase --seconds.";
 
 /// Measures, simulates, and prints the comparison. The returned list of failures is always empty, because the
 /// comparison has no verdict.
@@ -41,13 +51,20 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
     let (settings, calibrated) = match &arguments.profile {
         Some(name) => (vec![profile::setting(name)], None),
         None => {
-            let profile = calibrate(&directory.path().join("calibration"), DEFAULT_ROUNDS, &monitor.stop)?;
+            let profile = calibrate(
+                &subdirectory(directory, "calibration"),
+                DEFAULT_ROUNDS,
+                time_admission,
+                &monitor.stop,
+            )?;
             (profile.settings(), Some(profile))
         }
     };
     let machine_with_cores = |threads: &u8| {
+        let spare_cores = cores().saturating_sub((*threads).into()).min(MAX_SPARE_CORES);
         let cores = Setting { key: "machines.cores".to_owned(), value: threads.to_string() };
-        SimulatedMachine::new(&[&settings[..], &[cores]].concat())
+        let spare_cores = Setting { key: "machines.spare_cores".to_owned(), value: spare_cores.to_string() };
+        SimulatedMachine::new(&[&settings[..], &[cores, spare_cores]].concat())
     };
     let machines: Vec<_> = arguments.threads.iter().map(machine_with_cores).collect::<Result<_>>()?;
     let rows = compare(arguments, &machines, directory, monitor)?;
@@ -56,6 +73,7 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
         text::json(&json!({
             "directory": location,
             "streams": arguments.streams,
+            "guard": arguments.guard,
             "repeats": arguments.repeats,
             "profile": arguments.profile,
             "calibrated": calibrated,
@@ -66,9 +84,11 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
     let source =
         arguments.profile.as_ref().map_or("a new calibration".to_owned(), |name| format!("profile {name}"));
     let runs = counted(arguments.repeats.into(), "run");
-    let streams = arguments
-        .streams
-        .map_or("a new stream per admission".to_owned(), |streams| counted(streams.into(), "stream"));
+    let streams = match arguments.streams {
+        Some(streams) => counted(streams.into(), "stream"),
+        None if arguments.guard => "the guard with its journal".to_owned(),
+        None => "a new stream per admission".to_owned(),
+    };
     let title =
         format!("Admissions simulated with {source} and measured on {location}; {streams}, {runs} each.");
     let width = text::width();
@@ -77,8 +97,45 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
     Ok(Vec::new())
 }
 
-/// Runs each load `--repeats` times on the real machine, and as often on the simulated one. `machines` has a
-/// simulated machine for each number of `--threads`.
+/// One row, while it is being measured.
+struct Level<'a> {
+    threads: u8,
+    in_flight: u32,
+    machine: &'a SimulatedMachine,
+    /// The rate of an open loop.
+    offered_per_s: Option<u64>,
+    measured: Vec<Timings>,
+    /// The signature limit at the time of each real run.
+    limits_per_s: Vec<u64>,
+}
+
+impl<'a> Level<'a> {
+    const fn new(
+        threads: u8,
+        in_flight: u32,
+        machine: &'a SimulatedMachine,
+        offered_per_s: Option<u64>,
+    ) -> Self {
+        Self { threads, in_flight, machine, offered_per_s, measured: Vec::new(), limits_per_s: Vec::new() }
+    }
+
+    /// The same row as an open loop, at a percentage of the measured throughput.
+    fn open_loop(&self, percent: u8) -> Self {
+        let rates: Vec<u64> = self.measured.iter().map(throughput).collect();
+        let offered_per_s = (percentile_of(&rates, 50) * u64::from(percent) / 100).max(1);
+        Self::new(self.threads, self.in_flight, self.machine, Some(offered_per_s))
+    }
+}
+
+/// Runs loads `--repeats` times on the real machine, and as often on the simulated one.
+struct Comparison<'a> {
+    arguments: &'a Arguments,
+    directory: &'a TempDir,
+    stop: &'a Arc<AtomicBool>,
+    progress: Progress,
+}
+
+/// `machines` has a simulated machine for each number of `--threads`.
 fn compare(
     arguments: &Arguments,
     machines: &[SimulatedMachine],
@@ -87,52 +144,118 @@ fn compare(
 ) -> Result<Vec<Row>> {
     let mut levels = Vec::new();
     for (&threads, machine) in arguments.threads.iter().zip(machines) {
-        levels.extend(arguments.in_flight.iter().map(|&in_flight| (threads, in_flight, machine)));
+        levels.extend(
+            arguments.in_flight.iter().map(|&in_flight| Level::new(threads, in_flight, machine, None)),
+        );
     }
-    let runs = 2 * u64::from(arguments.repeats) * levels.len() as u64;
-    let progress = Progress::new(Some(runs), "runs");
-    let sign_frames = |now| {
-        let encode = |payload: Payload| payload.encoded().clone();
-        Arc::new(prepare_transactions(arguments.streams, now, Crypto::Ed25519, encode))
-    };
-    let new_load = |frames: &Arc<_>, in_flight: u32| LaneLoad {
-        frames: Arc::clone(frames),
-        streams: arguments.streams.unwrap_or(STREAMS_MAX) as usize,
-        in_flight: in_flight as usize,
-        duration: arguments.seconds,
-        stop: Arc::clone(&monitor.stop),
-    };
+    let rows = levels.len() as u64 * if arguments.load.is_some() { 2 } else { 1 };
+    let progress = Progress::new(Some(2 * u64::from(arguments.repeats) * rows), "runs");
+    let comparison = Comparison { arguments, directory, stop: &monitor.stop, progress };
+    comparison.measure(&mut levels, "closed")?;
+    if let Some(percent) = arguments.load {
+        let mut open_loops: Vec<Level<'_>> = levels.iter().map(|level| level.open_loop(percent)).collect();
+        comparison.measure(&mut open_loops, "open")?;
+        levels.extend(open_loops);
+    }
+    levels.iter().map(|level| comparison.simulate(level)).collect()
+}
 
-    // Repeats are the outer loop, so that each row's runs are spread over the whole measurement, and show how
-    // the disk's speed varies over time.
-    let mut measured: Vec<Vec<Timings>> = levels.iter().map(|_| Vec::new()).collect();
-    for repeat in 0..arguments.repeats {
-        if monitor.is_stopped() {
-            return Err("the benchmark was interrupted".into());
+impl Comparison<'_> {
+    /// `name` distinguishes the stores of these levels from others.
+    fn measure(&self, levels: &mut [Level<'_>], name: &str) -> Result<()> {
+        // A streams frame is signed by its origin and by its latest hop.
+        let signatures = if self.arguments.guard { 1 } else { 2 };
+        // Repeats are the outer loop, so that each row's runs are spread over the whole measurement, and show how
+        // the disk's speed varies over time.
+        for repeat in 0..self.arguments.repeats {
+            let mut frames_by_streams = BTreeMap::new();
+            for (row, level) in levels.iter_mut().enumerate() {
+                if self.stop.load(Ordering::Relaxed) {
+                    return Err("the benchmark was interrupted".into());
+                }
+                let sign = || self.sign_frames(level, wall_now(), Crypto::Ed25519);
+                let frames = frames_by_streams.entry(self.streams(level)).or_insert_with(sign);
+                let load = self.load(level, frames, Crypto::Ed25519, repeat);
+                let store = subdirectory(self.directory, &format!("{name}-{repeat}-{row}"));
+                let before_ns = verification_ns();
+                level.measured.push(run_on_real_machine(load, level.threads, &store)?);
+                let verifying = Duration::from_nanos(signatures * before_ns.midpoint(verification_ns()));
+                level.limits_per_s.push(per_second(level.threads.into(), verifying));
+                self.progress.step(|| 0);
+            }
         }
-        let frames = sign_frames(wall_now());
-        for (row, &(threads, in_flight, _)) in levels.iter().enumerate() {
-            let store = directory.path().join(format!("{repeat}-{row}"));
-            measured[row].push(run_on_real_machine(new_load(&frames, in_flight), threads, &store)?);
-            progress.step(|| 0);
-        }
+        Ok(())
     }
 
-    // Simulated clocks start at `EPOCH_MS`, so these transactions must be valid then.
-    let frames = sign_frames(WallMs(EPOCH_MS));
-    let mut rows = Vec::new();
-    for ((threads, in_flight, machine), measured) in levels.into_iter().zip(measured) {
+    fn simulate(&self, level: &Level<'_>) -> Result<Row> {
+        // Simulated clocks start at `EPOCH_MS`, so the frames must be valid then. A keyed hash is charged like a
+        // signature, and takes less real time.
+        let frames = self.sign_frames(level, WallMs(EPOCH_MS), Crypto::KeyedHash);
         let mut simulated = Vec::new();
-        for seed in 0..arguments.repeats {
-            let load = new_load(&frames, in_flight);
-            simulated.push(machine.run(seed.into(), &monitor.stop, |host, directory| async move {
-                load.run(host, &directory).await
+        for repeat in 0..self.arguments.repeats {
+            let load = self.load(level, &frames, Crypto::KeyedHash, repeat);
+            simulated.push(level.machine.run(repeat.into(), self.stop, |host, directory| async move {
+                load.run(host, &directory, |host, time| host.sleep(time)).await
             })?);
-            progress.step(|| 0);
+            self.progress.step(|| 0);
         }
-        rows.push(Row::new(threads, in_flight, &simulated, &measured));
+        let limit_per_s = percentile_of(&level.limits_per_s, 50);
+        let Level { threads, in_flight, offered_per_s, .. } = *level;
+        let setting = RowSetting { threads, in_flight, offered_per_s };
+        Ok(Row::new(setting, limit_per_s, &simulated, &level.measured))
     }
-    Ok(rows)
+
+    /// The number of streams, or of the guard's senders.
+    fn streams(&self, level: &Level<'_>) -> u32 {
+        if self.arguments.guard { level.in_flight } else { self.arguments.streams.unwrap_or(STREAMS_MAX) }
+    }
+
+    fn sign_frames(&self, level: &Level<'_>, now: WallMs, crypto: Crypto) -> Arc<Vec<Bytes>> {
+        let streams = self.streams(level);
+        if !self.arguments.guard {
+            return sign_transactions(streams, now, crypto);
+        }
+        let sign = |number: u32| sign_envelope(number.into(), streams.into(), now, crypto).encode();
+        Arc::new((0..STREAMS_MAX).map(sign).collect())
+    }
+
+    fn load(&self, level: &Level<'_>, frames: &Arc<Vec<Bytes>>, crypto: Crypto, repeat: u32) -> LaneLoad {
+        let duration = self.arguments.seconds;
+        LaneLoad {
+            frames: Arc::clone(frames),
+            crypto,
+            is_for_guard: self.arguments.guard,
+            streams: self.streams(level) as usize,
+            in_flight: level.in_flight as usize,
+            arrivals_ns: level
+                .offered_per_s
+                .map(|per_s| Arc::new(poisson_arrivals_ns(per_s, duration, repeat))),
+            duration,
+            stop: Arc::clone(self.stop),
+        }
+    }
+}
+
+fn sign_transactions(streams: u32, now: WallMs, crypto: Crypto) -> Arc<Vec<Bytes>> {
+    Arc::new(prepare_transactions(Some(streams), now, crypto, |payload| payload.encoded().clone()))
+}
+
+/// The times of up to [`STREAMS_MAX`] independent arrivals, of which the first is at 0. A real and a simulated
+/// run get the same times from the same `seed`.
+fn poisson_arrivals_ns(per_s: u64, duration: Duration, seed: u32) -> Vec<u64> {
+    let mut arrivals_ns = Vec::new();
+    let mut at = Duration::ZERO;
+    for number in 0..STREAMS_MAX {
+        if at >= duration {
+            break;
+        }
+        arrivals_ns.push(at.as_nanos() as u64);
+        let hash = sha256(&[&seed.to_be_bytes(), &number.to_be_bytes()]);
+        let bits = u32::from_be_bytes(*hash.first_chunk().expect("a hash has 32 bytes"));
+        let uniform = f64::from(bits.max(1)) / f64::from(u32::MAX);
+        at += Duration::from_secs_f64(uniform.ln().abs() / per_s as f64);
+    }
+    arrivals_ns
 }
 
 /// Applies the load to a new store in `directory`. Disk operations block other threads than the `threads` that
@@ -140,111 +263,31 @@ fn compare(
 fn run_on_real_machine(load: LaneLoad, threads: u8, directory: &Path) -> Result<Timings> {
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(threads.into()).enable_all().build()?;
-    runtime.block_on(async { load.run(NativeMachine::new(directory)?.host(), &DiskPath::root()).await })
+    runtime.block_on(run_natively(load, directory))
 }
 
-/// The comparison for one number of threads and of admissions in flight.
-#[derive(Serialize)]
-struct Row {
-    threads: u8,
-    in_flight: u32,
-    admissions_per_s: Prediction,
-    p50_ns: Prediction,
-    p99_ns: Prediction,
+async fn run_natively(load: LaneLoad, directory: &Path) -> Result<Timings> {
+    // The thread that waits for the load runs no lane, so it may block. Tokio's timers have steps of 1 ms.
+    let sleep: Sleep = |_, time| Box::pin(async move { std::thread::sleep(time) });
+    load.run(NativeMachine::new(directory)?.host(), &DiskPath::root(), sleep).await
 }
 
-impl Row {
-    fn new(threads: u8, in_flight: u32, simulated: &[Timings], measured: &[Timings]) -> Self {
-        let predict = |metric: fn(&Timings) -> Option<u64>| {
-            let simulated = Spread::from_runs(simulated.iter().map(metric));
-            let measured = Spread::from_runs(measured.iter().map(metric));
-            Prediction::new(simulated, measured)
-        };
-        Self {
-            threads,
-            in_flight,
-            admissions_per_s: predict(|run| Some(per_second(run.latency_ns.len(), run.elapsed))),
-            p50_ns: predict(|run| run.percentile_ns("p50")),
-            p99_ns: predict(|run| run.percentile_ns("p99")),
-        }
-    }
-
-    /// The cells of one table row per metric.
-    fn table_rows(&self) -> [Vec<String>; 3] {
-        let table_row = |metric: &str, prediction: &Prediction, format: fn(u64) -> String| {
-            let cells = [
-                Some(count(self.threads.into())),
-                Some(count(self.in_flight.into())),
-                Some(metric.to_owned()),
-                prediction.simulated.map(|spread| format(spread.median)),
-                prediction.measured.map(|spread| format(spread.median)),
-                prediction.measured.map(|spread| format(spread.min)),
-                prediction.measured.map(|spread| format(spread.max)),
-                prediction.error_percent.map(|percent| format!("{percent:+.1} %")),
-            ];
-            cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())).to_vec()
-        };
-        [
-            table_row("admitted/s", &self.admissions_per_s, count),
-            table_row("p50", &self.p50_ns, duration),
-            table_row("p99", &self.p99_ns, duration),
-        ]
-    }
-}
-
-/// The simulated and the measured value of one metric, and the relative error of the simulated median.
-#[derive(Serialize)]
-struct Prediction {
-    simulated: Option<Spread>,
-    measured: Option<Spread>,
-    error_percent: Option<f64>,
-}
-
-impl Prediction {
-    fn new(simulated: Option<Spread>, measured: Option<Spread>) -> Self {
-        let error_percent = match (simulated, measured) {
-            (Some(simulated), Some(measured)) if measured.median > 0 => {
-                Some(100.0 * (simulated.median as f64 / measured.median as f64 - 1.0))
-            }
-            _ => None,
-        };
-        Self { simulated, measured, error_percent }
-    }
-}
-
-/// One metric over repeated runs.
-#[derive(Clone, Copy, Serialize)]
-struct Spread {
-    min: u64,
-    median: u64,
-    max: u64,
-}
-
-impl Spread {
-    /// Returns `None` if any run has too few samples for the metric. Every run has the same length, so such a
-    /// run is among the slowest, and omitting it would bias the result.
-    fn from_runs(runs: impl Iterator<Item = Option<u64>>) -> Option<Self> {
-        let values: Vec<u64> = runs.collect::<Option<_>>()?;
-        Some(Self {
-            min: percentile_of(&values, 0),
-            median: percentile_of(&values, 50),
-            max: percentile_of(&values, 100),
-        })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_error_is_relative_to_the_median_real_run() {
-        let spread = |values: [u64; 3]| Spread::from_runs(values.into_iter().map(Some));
-        let simulated = spread([150, 150, 150]);
-        let measured = spread([900, 100, 200]);
-        let prediction = json!(Prediction::new(simulated, measured));
-        assert_eq!(prediction["measured"], json!({ "min": 100, "median": 200, "max": 900 }));
-        assert_eq!(prediction["error_percent"], json!(-25.0));
-        assert!(Spread::from_runs([Some(1), None].into_iter()).is_none());
-    }
+/// The processor time of one admission without signatures and without the threads that wait for the disk. Large
+/// batches of few streams keep the writer's share small.
+pub fn time_admission(directory: &Path) -> Result<u64> {
+    const STREAMS: u32 = 8;
+    let load = LaneLoad {
+        frames: sign_transactions(STREAMS, wall_now(), Crypto::KeyedHash),
+        crypto: Crypto::KeyedHash,
+        is_for_guard: false,
+        streams: STREAMS as usize,
+        in_flight: 4_096,
+        arrivals_ns: None,
+        duration: Duration::from_millis(200),
+        stop: Arc::default(),
+    };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let started_ns = thread_time_ns();
+    let timings = runtime.block_on(run_natively(load, directory))?;
+    Ok((thread_time_ns() - started_ns) / timings.latency_ns.len().max(1))
 }

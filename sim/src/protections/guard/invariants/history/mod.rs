@@ -46,7 +46,7 @@ impl History {
         // One message costs a frame and a verification. Probes can be queued before it and cost the same.
         Self {
             config,
-            message_work_ns: plan.profile.processor_time_ns(1, 1, packet_bytes(plan)) * config.load_factor(),
+            message_work_ns: plan.processor_time_ns(1, 1, packet_bytes(plan)) * config.load_factor(),
             record_names: peer_record_names(plan),
             ..Self::default()
         }

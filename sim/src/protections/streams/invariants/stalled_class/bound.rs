@@ -82,5 +82,6 @@ fn frame_work_ns(plan: &Plan, frame_bytes: u64) -> u64 {
     let frame_kib = frame_bytes.div_ceil(1_024);
     VERIFICATIONS_PER_FRAME * costs.verification_ns
         + frame_kib * (HASHES_PER_FRAME * costs.hash_kib_ns + costs.code_kib_ns)
+        + plan.processor_model().admission_ns
         + costs.handler_ns
 }
