@@ -1,10 +1,11 @@
-//! Compiles the library that gives external programs their simulated clocks and their random bytes.
+//! Compiles the library that gives external programs their simulated clocks, random bytes and disk errors.
 //!
 //! The simulator preloads this C library into their processes. Only the `external` feature needs it.
 
 const HEADER: &str = "src/external/preload/clock/preload.h";
-const SOURCES: [&str; 7] = [
+const SOURCES: [&str; 8] = [
     "src/external/preload/clock/aliases.c",
+    "src/external/preload/clock/disk_errors.c",
     "src/external/preload/clock/shared.c",
     "src/external/preload/clock/spins.c",
     "src/external/preload/clock/time.c",

@@ -7,11 +7,11 @@ use crate::format::{count, counted, duration};
 use crate::report::ScenarioFacts;
 use crate::sizing::Unit;
 use crate::totals::Totals;
+use crate::untested::tested;
 use groundhog_sim::figures::{Cell, Figure, LimitUse, Shape};
 use groundhog_sim::ledger::loss::LossCause;
 use groundhog_sim::metrics::{BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT};
 use groundhog_sim::protection;
-use groundhog_sim::tested::Tested;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -49,7 +49,7 @@ pub(crate) fn period_lines(totals: &Totals) -> Vec<(String, String)> {
 /// The lost messages by cause, without those that were never sent to an external program.
 pub(crate) fn undelivered(totals: &Totals) -> BTreeMap<&'static str, u64> {
     let mut losses = totals.losses.clone();
-    if Tested::from_figures(|id| totals.figures.get(id).map(|total| &total.figure)).is_external() {
+    if tested(totals).is_external() {
         losses.remove(LossCause::NOT_READY.id());
         losses.remove(LossCause::SENDER_CRASH.id());
     }
@@ -73,6 +73,8 @@ pub(crate) fn load_lines_with_limits_from(totals: &Totals, min_percent: u8) -> V
         ("refused", refusals(totals)),
         ("backlog", backlog(totals)),
         (RECONNECTION, reconnection(totals)),
+        ("redeliveries", redeliveries(totals)),
+        ("exits", exits(totals)),
         ("peak use", peak_use(totals, min_percent)),
         ("changed limits", changed_limits(totals)),
         ("excused", excused([totals])),
@@ -192,6 +194,25 @@ fn reconnection(totals: &Totals) -> Option<String> {
     let Shape::Limit { used, .. } = totals.figures.get(RECONNECTION)?.figure.shape else { return None };
     let [longest, limit] = [used.most, used.limit].map(|ms| duration(ms.saturating_mul(1_000_000)));
     Some(format!("up to {longest} after the faults; the limit is {limit}"))
+}
+
+/// The events that a sender without retries has not had acknowledged.
+fn redeliveries(totals: &Totals) -> Option<String> {
+    let counts = metric_counts(totals, "redeliveries").filter(|_| tested(totals).is_external())?;
+    let events = counted(counts.values().sum(), "event");
+    let without_effect = count(counts.get("without-effect").copied().unwrap_or(0));
+    Some(format!("{events} would need a manual redelivery; {without_effect} of them had no effect"))
+}
+
+/// The exits of an external program that violate no invariant.
+fn exits(totals: &Totals) -> Option<String> {
+    let counts = metric_counts(totals, "exits").filter(|_| tested(totals).is_external())?;
+    let occasions = [
+        ("after-disk-error", "after a disk error"),
+        ("at-malformed-signature", "at a missing or malformed signature, which anyone can send"),
+    ];
+    let describe = |(id, occasion)| Some(format!("{} {occasion}", count(*counts.get(id)?)));
+    comma_separated(occasions.into_iter().filter_map(describe).collect())
 }
 
 /// The peak and the final number of messages in flight.

@@ -28,6 +28,16 @@ pub fn nth(number: u64) -> String {
     format!("{number}{ending}")
 }
 
+/// Formats a long time in whole hours or minutes, rounded down, and a short one like [`time`].
+#[cfg(feature = "external")]
+pub(crate) fn round_time(us: u64) -> String {
+    match us / 60_000_000 {
+        0..5 => time(us / 1_000 * 1_000),
+        minutes @ 5..180 => format!("{minutes} min"),
+        minutes => format!("{} h", minutes / 60),
+    }
+}
+
 /// Formats microseconds of simulated time without rounding: `50 ms`, `1.5 s`, `48.213 ms`, `320 us`.
 pub fn time(us: u64) -> String {
     let (unit_us, decimal_places, unit) = match us {

@@ -20,7 +20,7 @@
 //! | `system` | Resources of the real machine, and cleaning up |
 //! | `protocol` | Requests, answers and packets |
 //! | `files` | From system calls to file operations |
-//! | `preload` | Simulated clocks and random bytes for real processes |
+//! | `preload` | Simulated clocks, random bytes and disk errors for real processes |
 //! | `command` | The command, its options and its request file |
 //! | `process` | Starting real processes, and running them in turns |
 //! | `boot` | One boot of a process on its node's simulated disk |

@@ -3,8 +3,8 @@
 //! Protections use them to decide how long a run needs to finish its work, and how late a delivery may be.
 
 use super::disk_model::Percentiles;
-use super::{DiskLatency, Plan};
 use super::processor_model::MAX_RESUME_WAIT_NS;
+use super::{DiskLatency, Plan};
 use groundhog_engine::store::CONCURRENT_FILES;
 use std::num::NonZero;
 

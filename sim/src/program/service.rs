@@ -4,12 +4,12 @@
 //! response, or never come. Senders may also retry at any replica.
 
 use super::Peer;
-use super::attacks::forgeries::{Forgery, ForgeryStage};
+use super::attacks::forgeries::{Forgery, ForgeryStage, SignatureDefect};
 use super::attacks::history;
 use super::guarantee::{Guarantee, Scope};
 use super::service_events::{Fact, Finding, Response};
 use super::transport::{self, Transport, Verdict, replays};
-use super::work::{Message, Packet, Sent, Work};
+use super::work::{Message, Packet, Sent, Tampering, Work};
 use crate::plan::Plan;
 use crate::units::{FrameNumber, MessageId, NodeId, REPLAYED};
 use crate::world::World;
@@ -94,6 +94,11 @@ impl Packet {
         Self { copy: self.copy, ..self.extra_copy() }
     }
 
+    /// What is wrong with its signature, if it is forged.
+    pub(crate) fn signature_defect(&self) -> Option<SignatureDefect> {
+        if let Some(Tampering::Forged(defect)) = self.sent.tampering { Some(defect) } else { None }
+    }
+
     /// This packet after a later one from another sender.
     pub(crate) fn overtaken(self) -> Self {
         Self { in_order: false, ..self }
@@ -126,10 +131,10 @@ pub(crate) fn is_queued(world: &mut World, node: NodeId, message: MessageId) -> 
         .any(|work| matches!(work, Work::Packet(packet) if packet.id() == message && packet.copy != REPLAYED))
 }
 
-/// Uses up a retry that the plan has armed on the route of this packet, if there is one.
-pub(crate) fn take_armed_retry(world: &mut World, packet: &Packet) -> bool {
+/// Uses up a retry that the plan has armed on the route of this packet, and returns its delay in microseconds.
+pub(crate) fn take_armed_retry(world: &mut World, packet: &Packet) -> Option<u64> {
     let retries = &mut world.protection_state_mut::<Transport>().retries;
-    retries.take_armed(packet.sender(), packet.receiver()).is_some()
+    retries.take_armed(packet.sender(), packet.receiver())
 }
 
 /// Makes the attackers wait, or lets them go on.

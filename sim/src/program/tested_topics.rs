@@ -25,6 +25,18 @@ pub(crate) enum TopicReport {
     Tried(Topic),
     /// The topic cannot be tested with this program, or with the way in which it is run.
     Unavailable(Topic),
+    /// The topic is counted for this program, although it is not for every program.
+    #[cfg_attr(
+        not(feature = "external"),
+        expect(dead_code, reason = "only an external program reports this")
+    )]
+    Applies(Topic),
+    /// The topic is not counted for this program.
+    #[cfg_attr(
+        not(feature = "external"),
+        expect(dead_code, reason = "only an external program reports this")
+    )]
+    Irrelevant(Topic),
     /// The node could not use its server for the packet that it is deciding.
     #[cfg_attr(
         not(feature = "external"),
@@ -141,6 +153,8 @@ impl TestedTopics {
         match report {
             TopicReport::Tried(topic) => self.tested.count(*topic),
             TopicReport::Unavailable(topic) => self.tested.rule_out(*topic),
+            TopicReport::Applies(topic) => self.tested.start_counting(*topic),
+            TopicReport::Irrelevant(topic) => self.tested.stop_counting(*topic),
             TopicReport::Signed => self.is_signed = true,
             TopicReport::ServerUnavailable => self.nodes[node.index()].has_missed_server = true,
             TopicReport::Decided { packet, is_accepted } => {

@@ -5,6 +5,7 @@
 //! a packet holds without parsing it.
 
 use super::event::NodeEvent;
+use crate::program::attacks::forgeries::SignatureDefect;
 use crate::units::{FrameNumber, Life, MessageId, NodeId, SimTime};
 use crate::world::network::REPLAYED;
 use bytes::Bytes;
@@ -155,7 +156,7 @@ pub(super) enum Tampering {
     /// Changed the unsigned parts of a genuine packet.
     Altered,
     /// Built a packet whose authentication is invalid.
-    Forged,
+    Forged(SignatureDefect),
 }
 
 /// The simulator's record of a sent packet.
@@ -171,6 +172,6 @@ pub(super) struct Sent {
 
 impl Sent {
     pub fn is_forged(&self) -> bool {
-        self.tampering == Some(Tampering::Forged)
+        matches!(self.tampering, Some(Tampering::Forged(_)))
     }
 }

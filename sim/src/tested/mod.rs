@@ -53,13 +53,20 @@ pub struct Untested {
     pub what: String,
     /// How to enable it.
     pub remedy: String,
+    /// Whether it is a limit of `exec` that no user can lift.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub is_fixed_limit: bool,
 }
+
+/// The start of a [`listing`].
+#[doc(hidden)]
+pub const LABEL: &str = "not tested   ";
 
 /// Formats the `not tested` part of a summary, with a line for each topic. `wrap` gets the text of a line and
 /// its indentation.
 #[doc(hidden)]
 pub fn listing(topics: &[Untested], wrap: impl Fn(&str, usize) -> String) -> String {
-    const LABEL: &str = "not tested   ";
     let line = |(index, topic): (usize, &Untested)| {
         let label = if index == 0 { LABEL } else { "" };
         let text = wrap(&format!("{} ({})", topic.what, topic.remedy), LABEL.len() + 2);
@@ -119,8 +126,7 @@ impl Tested {
         Self { tried, reordering_depth: Some(0), ..Self::default() }
     }
 
-    /// Whether the program runs in another process. Only such programs have the topic `CpuTime`.
-    /// Whether the runs were of an external program.
+    /// Whether the runs were of an external program. Only such programs have the topic `CpuTime`.
     #[doc(hidden)]
     pub fn is_external(&self) -> bool {
         self.tried.contains_key(&Topic::CpuTime)
@@ -183,10 +189,29 @@ impl Tested {
             let is_tested_by_caller = caller == Caller::Sweep && topic == Topic::Sweep;
             if self.is_untried(topic) && !is_tested_by_caller {
                 let remedy = self.remedy(topic, caller);
-                untested.push(Untested { id: topic.id(), what: self.describe(topic), remedy });
+                let is_fixed_limit = self.is_fixed_limit(topic);
+                untested.push(Untested {
+                    id: topic.id(),
+                    what: self.describe(topic),
+                    remedy,
+                    is_fixed_limit,
+                });
             }
         }
         untested
+    }
+
+    fn is_fixed_limit(&self, topic: Topic) -> bool {
+        match topic {
+            Topic::SeparateCrashes | Topic::RealTimers | Topic::CrashAfterSkip | Topic::CpuTime => true,
+            Topic::NumberGaps => self.is_service(),
+            Topic::DiskErrors => self.has_server(),
+            _ => false,
+        }
+    }
+
+    fn has_server(&self) -> bool {
+        self.tried.contains_key(&Topic::Races)
     }
 
     fn remedy(&self, topic: Topic, caller: Caller) -> String {
@@ -202,6 +227,7 @@ impl Tested {
             (Topic::StrictDisk, _) if self.is_untried(Topic::Durability) && !self.is_ruled_out(topic) => {
                 remedy::for_topics(&[topic, Topic::Durability], caller)
             }
+            (Topic::DiskErrors, _) if self.has_server() => "not supported for a shared server".to_owned(),
             _ if is_retried || !self.is_ruled_out(topic) => {
                 remedy::for_available_topic(topic, caller, is_external)
             }
@@ -231,6 +257,13 @@ impl Tested {
             Topic::DeeperReordering => was_tried(Topic::Reordering) && self.reordering_depth.is_some(),
             // The entry for signatures covers it.
             Topic::Forgeries if self.is_ruled_out(Topic::Signatures) => false,
+            // One entry covers both.
+            Topic::SharedObjects if self.is_untried(Topic::SharedKeys) => false,
+            Topic::LateRetries | Topic::SharedKeys | Topic::SharedObjects => {
+                self.tried.get(&topic) == Some(&0)
+            }
+            // The errors of a replica's own files say nothing about the server.
+            Topic::DiskErrors if self.has_server() => true,
             _ if topic.is_counted() => self.tried.get(&topic) == Some(&0),
             // The remaining topics are caveats. A run marks a caveat that applies as unavailable.
             _ => self.is_ruled_out(topic),
@@ -251,6 +284,9 @@ impl Tested {
             (Topic::DeeperReordering, Some(depth)) => {
                 format!("a packet overtaken by more than {}", counted(depth, "newer one"))
             }
+            (Topic::SharedKeys, _) if self.tried.get(&Topic::SharedObjects) == Some(&0) => {
+                format!("{}, and {}", topic.description(), Topic::SharedObjects.description())
+            }
             _ => topic.description().to_owned(),
         }
     }
@@ -270,6 +306,14 @@ impl Tested {
     /// Records that an attack or a fault reached the program.
     pub(crate) fn count(&mut self, topic: Topic) {
         *self.tried.entry(topic).or_default() += 1;
+    }
+
+    pub(crate) fn start_counting(&mut self, topic: Topic) {
+        self.tried.entry(topic).or_default();
+    }
+
+    pub(crate) fn stop_counting(&mut self, topic: Topic) {
+        self.tried.remove(&topic);
     }
 
     /// Marks a topic as unavailable in this run. This is also how a run reports that a caveat applies.

@@ -56,6 +56,9 @@ fn enabling_settings(topic: Topic) -> Vec<(&'static str, &'static str)> {
         Topic::LongOutages | Topic::ClientTimeouts => vec![(SERVER.stall_ms.path, "3m")],
         Topic::Overlaps => vec![(EXEC.overlaps.path, "4")],
         Topic::Sweep
+        | Topic::LateRetries
+        | Topic::SharedKeys
+        | Topic::SharedObjects
         | Topic::BlockingForgeries
         | Topic::Loss
         | Topic::LaterReplays
@@ -109,6 +112,7 @@ pub(super) const fn for_unavailable_topic(topic: Topic, is_external: bool) -> &'
         (Topic::OutsideServer, _) => "start it with --server",
         (Topic::RealClock, _) => "remove --real-clock; needs 64-bit Linux with glibc",
         (Topic::IgnoredClock, _) => "take the time from at_ms",
+        (Topic::DiskErrors, _) => "needs tracing, and a program that uses the simulated clocks",
         // The remaining topics are ruled out only if file operations are not traced.
         _ => "remove --no-trace",
     }
@@ -195,7 +199,12 @@ pub(super) fn for_available_topic(topic: Topic, caller: Caller, is_external: boo
         }
         Topic::Sweep if caller == Caller::Test => "sweep, in a command built with main_with".to_owned(),
         Topic::Sweep => "sweep SCENARIO".to_owned(),
-        Topic::DiskErrors if is_external => "not supported".to_owned(),
+        Topic::LateRetries => {
+            "set `retries_for` in the request file, and run a seed that is a multiple of 4".to_owned()
+        }
+        Topic::SharedKeys | Topic::SharedObjects => {
+            "make a key of {number} and an object of {from}, as in docs/recipes.md".to_owned()
+        }
         Topic::AlteredReplays if !is_external => format!("implement Program::altered, then {keys}"),
         Topic::LongOutages => format!("an odd seed with {keys}"),
         Topic::ClientTimeouts => format!("an even seed with {keys}"),

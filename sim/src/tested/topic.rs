@@ -12,7 +12,7 @@ macro_rules! topics {
         }
 
         impl Topic {
-            /// All topics, most important first.
+            /// All topics. Those that are most likely to hide a duplicate or a loss come first.
             pub(super) const ALL: &[Self] = &[$(Self::$topic,)*];
 
             /// Its name in metrics and JSON.
@@ -36,45 +36,48 @@ topics! {
     OutsideServer = "outside-server", "everything that the server behind an allowed socket stores, which survives each crash and seed";
     Replays = "replays", "replays";
     Loss = "loss", "loss of acknowledged events";
-    RealClock = "real-clock", "expiry and clock faults in code that reads the system's clocks";
-    IgnoredClock = "ignored-clock", "expiry and clock faults in a process that ignores the simulated clocks, as static and Go executables do";
-    RealWaits = "real-waits", "repeatable timing, because the program waited for something in real time";
-    BlockingForgeries = "blocking-forgeries", "whether a forgery blocks genuine packets, because refusals after forgeries were excused";
     Durability = "durability", "durability, because no power failure was followed by a replay";
     Crashes = "crashes", "replays after a crash";
+    Retries = "retries", "retries of accepted messages";
+    LateRetries = "late-retries", "retries after minutes or days, when ids may have expired";
     Races = "races", "one packet at two replicas at the same time";
+    Overlaps = "overlaps", "one packet twice in one process at the same time";
     Outages = "outages", "replays during an outage of the server";
     LostReplies = "lost-replies", "lost replies of the server";
     LongOutages = "long-outages", "refused connections until a replica gives up";
     ClientTimeouts = "client-timeouts", "timeouts of calls to the server";
-    SeparateCrashes = "separate-crashes", "a crash of one server alone";
-    Overlaps = "overlaps", "one packet twice in one process at the same time";
-    RealTimers = "real-timers", "expiry that uses file timestamps";
+    RealClock = "real-clock", "expiry and clock faults in code that reads the system's clocks";
+    IgnoredClock = "ignored-clock", "expiry and clock faults in a process that ignores the simulated clocks, as static and Go executables do";
     LaterReplays = "later-replays", "later replays";
+    SharedKeys = "shared-keys", "two callers with one key";
+    SharedObjects = "shared-objects", "several events about one object";
+    Signatures = "signatures", "signatures and forged packets";
+    Forgeries = "forgeries", "forged packets";
+    BlockingForgeries = "blocking-forgeries", "whether a forgery blocks genuine packets, because refusals after forgeries were excused";
+    AlteredReplays = "altered-replays", "altered replays";
+    DiskErrors = "disk-errors", "disk errors";
+    StrictDisk = "strict-disk", "a missing fsync of a directory";
     LongRuns = "long-runs", "replays after 1,000 newer messages";
     LongerRuns = "longer-runs", "replays after more messages";
     SeveralSenders = "several-senders", "several senders for one receiver";
     Reordering = "reordering", "reordering";
     DeeperReordering = "deeper-reordering", "deeper reordering";
-    AlteredReplays = "altered-replays", "altered replays";
     ClockSteps = "clock-steps", "clock steps";
-    Signatures = "signatures", "signatures and forged packets";
-    Forgeries = "forgeries", "forged packets";
-    Retries = "retries", "retries of accepted messages";
     NumberGaps = "number-gaps", "gaps in numbers";
-    CrashAfterSkip = "crash-after-skip", "reuse of numbers by a sender that crashes right after skip_to";
     OtherReceivers = "other-receivers", "replays to other nodes";
-    StrictDisk = "strict-disk", "a missing fsync of a directory";
     Sweep = "sweep", "a crash at every file operation";
     Corruption = "corruption", "corrupt files";
     Backups = "backups", "restored backups";
-    DiskErrors = "disk-errors", "disk errors";
+    RealWaits = "real-waits", "repeatable timing, because the program waited for something in real time";
+    SeparateCrashes = "separate-crashes", "a crash of one server alone";
+    RealTimers = "real-timers", "expiry that uses file timestamps";
+    CrashAfterSkip = "crash-after-skip", "reuse of numbers by a sender that crashes right after skip_to";
     CpuTime = "cpu-time", "the program's CPU time, which counts as zero";
 }
 
 impl Topic {
-    /// Whether every run counts how often it was tried. The other topics are the caveats, and those that go
-    /// beyond the greatest value that a run reached.
+    /// Whether every run counts how often it was tried. The other topics are the caveats, those of HTTP
+    /// services, and those that go beyond the greatest value that a run reached.
     pub(super) const fn is_counted(self) -> bool {
         !matches!(
             self,
@@ -91,6 +94,9 @@ impl Topic {
                 | Self::RealWaits
                 | Self::RealTimers
                 | Self::Signatures
+                | Self::LateRetries
+                | Self::SharedKeys
+                | Self::SharedObjects
         )
     }
 

@@ -51,6 +51,49 @@ impl ActiveDiskFault {
     }
 }
 
+/// An active fault that fails the calls of an external program.
+#[cfg(feature = "external")]
+#[derive(Clone, Copy)]
+pub(crate) struct CallErrors {
+    /// The fault's index in the plan.
+    pub index: usize,
+    pub fault: DiskFault,
+    pub skip: u32,
+    pub remaining: Option<u32>,
+}
+
+/// Whether an external program must meet this fault in its own calls. The simulated disk repeats only those that
+/// have succeeded.
+const fn fails_calls(fault: DiskFault) -> bool {
+    use DiskFault::{Error, FailedDirectoryFlush, FailedFlush, NoSpace};
+    matches!(fault, Error | NoSpace | FailedFlush | FailedDirectoryFlush { .. })
+}
+
+#[cfg(feature = "external")]
+impl World {
+    /// The earliest of the node's active faults that fail calls.
+    pub(crate) fn call_errors(&self, node: NodeId) -> Option<CallErrors> {
+        self.faults.disks[node.index()].iter().find_map(|&ActiveDiskFault { index, skip, remaining }| {
+            let FaultKind::Disk { fault, .. } = self.plan.faults[index].kind else { return None };
+            fails_calls(fault).then_some(CallErrors { index, fault, skip, remaining })
+        })
+    }
+
+    /// Notes that the fault at `index` has failed calls, and ends it if that uses up its count.
+    pub(crate) fn record_failed_calls(&mut self, node: NodeId, index: usize, failures: u64) {
+        self.faults.without_effect.remove(&self.plan.faults[index].id);
+        let mut faults = self.faults.disks[node.index()].iter_mut();
+        let Some(active) = faults.find(|active| active.index == index) else { return };
+        active.skip = 0;
+        if let Some(remaining) = &mut active.remaining {
+            *remaining = remaining.saturating_sub(u32::try_from(failures).unwrap_or(u32::MAX));
+        }
+        if active.is_used_up() {
+            self.end_fault(index);
+        }
+    }
+}
+
 impl World {
     /// Applies the active disk faults to an operation, and ends those that have used up their count.
     pub(super) fn apply_disk_faults(&mut self, call: &mut DiskCallMeta) {
@@ -62,6 +105,9 @@ impl World {
                 unreachable!("the list holds only disk faults");
             };
             if !call.request.is_affected_by(*fault, operations, dsync) || active.is_used_up() {
+                continue;
+            }
+            if fails_calls(*fault) && self.plan.protection.is_external() {
                 continue;
             }
             if active.skip > 0 {

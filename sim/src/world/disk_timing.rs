@@ -15,10 +15,10 @@ use super::disk_calls::DiskCallMeta;
 use super::processor::Processor;
 use super::timeline::QueueEntry;
 use crate::plan::disk_model::{DiskModel, QUANTILES};
+use crate::plan::processor_model::MAX_RESUME_WAIT_NS;
 use crate::plan::{DiskOperation, Plan};
 use crate::random::Purpose;
 use crate::units::NodeId;
-use crate::plan::processor_model::MAX_RESUME_WAIT_NS;
 use groundhog_engine::host::disk::{DiskRequest, FileRequest};
 use std::collections::VecDeque;
 

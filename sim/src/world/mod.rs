@@ -52,8 +52,10 @@ pub(crate) mod timeline;
 mod timers;
 pub(crate) mod view;
 
-#[doc(hidden)]
 pub use crate::compat::renamed::world::*;
+#[doc(hidden)]
+#[cfg(feature = "external")]
+pub(crate) use disk_faults::CallErrors;
 
 #[cfg(feature = "streams")]
 #[doc(hidden)]

@@ -42,7 +42,7 @@ impl Sweep<'_> {
                 text::json(&summary);
             } else {
                 text::out(&self.statistics_text(&state, &exit.coloured(text::colour())));
-                text::not_tested(&untested);
+                text::not_tested(&untested, /* is_verbose */ true);
             }
         })
     }

@@ -70,7 +70,7 @@ impl Results<'_> {
         if self.summary_options.is_checked && report.exit == Exit::Passed {
             text::out("deterministic: a second process produced identical results\n");
         }
-        text::not_tested(&not_tested(report));
+        text::not_tested(&not_tested(report), self.summary_options.verbose);
     }
 
     /// One fingerprint over all runs. With `--verbose`, also one for each scenario.

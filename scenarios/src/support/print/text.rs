@@ -6,6 +6,7 @@ use super::escape::escape;
 use clap::ValueEnum;
 use groundhog_reports::Exit;
 use groundhog_sim::tested::{self, Untested};
+use groundhog_sim::words::counted;
 use serde::Serialize;
 use std::fmt::Display;
 use std::io::{IsTerminal, Write};
@@ -54,12 +55,22 @@ pub fn err(text: impl Display) {
 }
 
 /// Prints what the runs did not exercise. An entry is wrapped only on a terminal, so that `grep` finds all
-/// of it.
-pub fn not_tested(topics: &[Untested]) {
+/// of it. Unless `is_verbose`, the fixed limits of `exec` are only counted.
+pub fn not_tested(topics: &[Untested], is_verbose: bool) {
+    let (shown, limits): (Vec<Untested>, Vec<Untested>) =
+        topics.iter().cloned().partition(|topic| is_verbose || !topic.is_fixed_limit);
     let is_terminal = std::io::stdout().is_terminal();
     let wrap =
         |text: &str, indent| if is_terminal { wrapped(text, width(), indent) } else { text.to_owned() };
-    out(&tested::listing(topics, wrap));
+    out(&tested::listing(&shown, wrap));
+    if !limits.is_empty() {
+        out(&format!(
+            "{:LABEL_WIDTH$}and {} of exec (-v)\n",
+            "",
+            counted(limits.len() as u64, "fixed limit"),
+            LABEL_WIDTH = tested::LABEL.len()
+        ));
+    }
 }
 
 /// Writes a value to standard output as JSON.

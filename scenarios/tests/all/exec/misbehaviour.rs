@@ -26,9 +26,9 @@ fn invalid_arguments_and_unresponsive_programs_are_reported() {
     let project = Project::new();
     project.assert_run("exec --no-trace -- ./missing", exit::ERROR, "is not an executable file");
     project.assert_run(
-        "exec --no-trace --set disks.errors=1 -- sh",
+        "exec --no-trace --set disks.stuck=1 -- sh",
         exit::ERROR,
-        "disk errors cannot be injected",
+        "gets disk errors only from",
     );
     project.assert_run(
         "exec --no-trace --set crashes.power_per_mille=1 -- sh",

@@ -35,7 +35,9 @@ pub enum Step {
     Numbered { to: NodeId, number: u64 },
     /// The program exited instead of answering. `was_ready` is whether it had already reported that it was
     /// ready.
-    Exited { status: ExitStatus, was_ready: bool, stderr: Vec<String> },
+    Exited { status: ExitStatus, was_ready: bool, excuse: Option<Excuse>, stderr: Vec<String> },
+    /// An injected error has failed a call of the program, which this describes.
+    DiskError(String),
     /// A service goes on without the process that had this command line.
     ProcessGone { command: String, stderr: Vec<String> },
     /// It has as many processes as before.
@@ -59,6 +61,24 @@ pub enum Step {
     CallLost { server_index: usize, text: String },
     /// A timer of a replica has ended its wait for a reply.
     GaveUp { server_index: usize, timeout: Timeout },
+}
+
+/// Why a program may exit although it is ready.
+#[derive(Clone, Copy, Debug)]
+pub enum Excuse {
+    DiskError,
+    /// It need only not act on a forgery, and the run reports that it exited.
+    MalformedSignature,
+}
+
+impl Excuse {
+    /// Its name in the metric `exits`.
+    pub const fn id(self) -> &'static str {
+        match self {
+            Self::DiskError => "after-disk-error",
+            Self::MalformedSignature => "at-malformed-signature",
+        }
+    }
 }
 
 /// A call or a reply.
@@ -130,6 +150,7 @@ impl ProgramEvent {
             Step::Answered(_) => (59, "answer"),
             Step::Numbered { .. } => (53, "number"),
             Step::Exited { .. } => (54, "exit"),
+            Step::DiskError(_) => (77, "call"),
             Step::ProcessGone { .. } => (74, "exit"),
             Step::ProcessReplaced => (75, "start"),
             Step::Unmatched(_) => (76, "acted"),
@@ -184,6 +205,7 @@ impl Reported for ProgramEvent {
             Step::File(operation) => write!(out, "{operation}"),
             Step::Numbered { to, number } => write!(out, "{number} for {to}"),
             Step::Exited { status, .. } => write!(out, "with {status}"),
+            Step::DiskError(failure) => out.write_str(failure),
             Step::ProcessGone { command, .. } => write!(out, "of the process {command}"),
             Step::ProcessReplaced => out.write_str("of another process"),
             Step::Unmatched(_) => out.write_str("has never matched"),
@@ -233,6 +255,7 @@ impl Observation for ProgramEvent {
             Step::Replied { from, chunk, .. } => Some(DiagramStep::Arrow { from: *from, label: &chunk.text }),
             &Step::Asked { message, altered, .. } => Some(DiagramStep::Request { message, altered }),
             Step::ReplyLost { .. }
+            | Step::DiskError(_)
             | Step::ProcessGone { .. }
             | Step::ConnectionRefused { .. }
             | Step::Disconnected { .. }

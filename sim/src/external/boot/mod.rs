@@ -17,7 +17,7 @@ use crate::external::command::Role;
 use crate::external::preload::clock::ClockReading;
 use crate::external::process::Process;
 use crate::external::system::port::Ports;
-use event::{ProgramEvent, Step};
+use event::{Excuse, ProgramEvent, Step};
 use mirror::Mirror;
 use sessions::Session;
 
@@ -63,6 +63,7 @@ pub struct Boot {
     /// Whether this boot follows a crash, or the gate has refused or broken one of its connections. Either
     /// can explain why the process exits before it is ready.
     pub has_met_fault: bool,
+    pub excuse: Option<Excuse>,
 }
 
 impl Boot {
@@ -76,6 +77,7 @@ impl Boot {
             peer,
             role,
             is_ready: false,
+            excuse: None,
         }
     }
 
@@ -104,8 +106,10 @@ impl Boot {
         self.with_process(Process::finish_starting)?;
         if ExternalProgram::installed().is_some_and(|program| !program.has_simulated_clock()) {
             self.peer.observe(&TopicReport::Unavailable(Topic::RealClock));
+            self.peer.observe(&TopicReport::Unavailable(Topic::DiskErrors));
         } else if self.with_process(|process| process.ignores_clock())? {
             self.peer.observe(&TopicReport::Unavailable(Topic::IgnoredClock));
+            self.peer.observe(&TopicReport::Unavailable(Topic::DiskErrors));
             self.with_session(|session| session.process.iter_mut().for_each(Process::skip_sleep_checks));
         }
         self.peer.ready();
@@ -155,7 +159,7 @@ impl Boot {
         let mut stderr = self.with_session(Session::stderr);
         // The servers share their standard error, so it does not show which one has exited.
         stderr.extend(server_name.map(|name| format!("[{name} exited]")));
-        self.report(Step::Exited { status, was_ready: self.is_ready, stderr });
+        self.report(Step::Exited { status, was_ready: self.is_ready, excuse: self.excuse, stderr });
         self.peer.exit_and_restart("exited");
     }
 

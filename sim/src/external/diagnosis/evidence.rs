@@ -78,6 +78,7 @@ pub struct Diagnosis {
     pub(super) interrupted: Option<Handling>,
     pub(super) calls: Vec<SuspectCall>,
     pub(super) was_forged: bool,
+    pub(super) was_retried_late: bool,
     pub(super) was_altered: bool,
     pub(super) unmatched_sample: Vec<String>,
 }

@@ -48,6 +48,8 @@ struct Occurrence {
     crashes_before: usize,
     /// The request that performed it. A report on a later repetition calls this the first request.
     first_request: FirstRequest,
+    /// The call of that request that failed with a disk error, if any did.
+    disk_error: Option<String>,
 }
 
 /// One node's history up to the violation.
@@ -59,6 +61,9 @@ pub struct History {
     /// The file operations of the latest request that was answered. The node's next action is attributed to
     /// this request.
     latest_request: Arc<RequestWork>,
+    /// The first call that has failed with a disk error since the latest answer, and that of the latest request.
+    unanswered_error: Option<String>,
+    latest_error: Option<String>,
     /// The latest occurrence of each action.
     occurrences: SortedMap<AtMostOnceAction, Occurrence>,
     /// The previous occurrence of the action that the node's latest event repeats. It is reset at every
@@ -83,6 +88,7 @@ impl History {
             }
             Event::Died { death: kind, fault, .. } => {
                 let interrupted = std::mem::take(&mut self.unanswered);
+                self.unanswered_error = None;
                 self.crashes.push(Crash::new(node, line.at, kind, fault, interrupted));
             }
             _ => {}
@@ -104,7 +110,9 @@ impl History {
             (Step::Answered(request), _) => {
                 self.unanswered.clear();
                 self.latest_request = request;
+                self.latest_error = self.unanswered_error.take();
             }
+            (Step::DiskError(failure), _) => _ = self.unanswered_error.get_or_insert(failure),
             (Step::Numbered { to, number }, _) => {
                 self.record_action(AtMostOnceAction::Number { to, number }, "used the number")
             }
@@ -117,8 +125,14 @@ impl History {
     fn record_action(&mut self, action: AtMostOnceAction, description: &'static str) {
         let first_request =
             FirstRequest { action: description, work: Arc::clone(&self.latest_request), is_at_server: false };
-        self.repeated =
-            self.occurrences.insert(action, Occurrence { crashes_before: self.crashes.len(), first_request });
+        self.repeated = self.occurrences.insert(
+            action,
+            Occurrence {
+                crashes_before: self.crashes.len(),
+                first_request,
+                disk_error: self.latest_error.clone(),
+            },
+        );
     }
 
     pub fn has_repeated_without_crash(&self) -> bool {
@@ -127,7 +141,14 @@ impl History {
 
     /// Explains a violation at this point of the history.
     pub fn diagnose(&self, invariant: &str) -> Diagnosis {
-        let diagnosis = self.blame_crashes(invariant);
+        let mut diagnosis = self.blame_crashes(invariant);
+        if let Some(Occurrence { disk_error: Some(failure), first_request, .. }) = &self.repeated {
+            let action = first_request.action;
+            let sentence =
+                format!("{failure} in the request that first {action}, so look for an error that is ignored");
+            diagnosis.crashes.insert(0, sentence);
+            diagnosis.has_evidence = true;
+        }
         let stderr = if is_about_refusals(invariant) { &self.stderr_at_refusal } else { &self.stderr };
         Diagnosis { stderr: stderr.clone(), ..diagnosis }
     }
@@ -178,7 +199,8 @@ impl History {
     pub fn record_replica_acceptance(&mut self, message: MessageId, server_use: &ServerUse) {
         let first_request =
             FirstRequest { action: ACCEPTED, work: Arc::clone(&server_use.work), is_at_server: true };
-        let occurrence = Occurrence { crashes_before: server_use.server_crashes, first_request };
+        let occurrence =
+            Occurrence { crashes_before: server_use.server_crashes, first_request, disk_error: None };
         self.repeated = self.occurrences.insert(AtMostOnceAction::Acceptance(message), occurrence);
     }
 

@@ -49,15 +49,20 @@ impl Judge for NumberOnce {
 #[derive(Default)]
 pub struct NoExit {
     starts: u64,
+    /// The exits that are no violation, by their excuse.
+    excused_exits: BTreeMap<&'static str, u64>,
 }
 
 impl Judge for NoExit {
     const ID: &'static str = "exec/no-exit";
-    const STATES: &'static str = "Once it is ready, the program does not exit instead of answering, unless it started from data that a fault had corrupted.";
+    const STATES: &'static str = "Once it is ready, the program does not exit instead of answering, unless a disk error preceded that, it started from data that a fault had corrupted, or the request had a malformed signature.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         match ProgramEvent::node_and_step(event) {
             Some((_, Step::Started(_))) => self.starts += 1,
+            Some((_, Step::Exited { excuse: Some(excuse), .. })) => {
+                *self.excused_exits.entry(excuse.id()).or_default() += 1;
+            }
             // A program may exit if its data is corrupt.
             Some((node, Step::Exited { status, was_ready: true, .. }))
                 if !has_read_corruption(found.view, node) =>
@@ -75,6 +80,11 @@ impl Judge for NoExit {
     fn figures(&mut self) -> Vec<(&'static str, Figure)> {
         let (kind, note) = if is_traced() { ("traced", "") } else { ("untraced", NOT_TESTED_WITHOUT_TRACE) };
         let starts = Figure::new("Program starts", "processes", Shape::Counts([(kind, self.starts)].into()));
-        vec![("program_starts", Figure { note, ..starts })]
+        let mut figures = vec![("program_starts", Figure { note, ..starts })];
+        if !self.excused_exits.is_empty() {
+            let exits = Shape::Counts(std::mem::take(&mut self.excused_exits));
+            figures.push(("exits", Figure::new("Exits that are no violation", "processes", exits)));
+        }
+        figures
     }
 }

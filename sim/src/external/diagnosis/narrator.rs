@@ -6,15 +6,19 @@ use super::record::{Acceptance, Call, Crash, Decision, Exit, Record, ServerUse};
 use super::story::{Handling, Story};
 use crate::external::boot::event::Timeout;
 use crate::external::command::ExternalProgram;
+use crate::external::node::http::{TIMED_OUT, provider};
 use crate::plan::Death;
 use crate::plan::keys::program::SERVER;
 use crate::program::service_events::Fact;
 use crate::units::{MessageId, NodeId, REPLAYED};
-use crate::words::{count, counted, time};
+use crate::words::{count, counted, round_time, time};
 use std::cmp::Reverse;
 
 const LOG_ADVICE: &str = "a log line is outside the store, so it cannot appear exactly once if a fault interrupts its \
     request; to judge what was committed, use `acted = { command = \"...\" }`";
+
+const DISK_ERROR_ADVICE: &str =
+    "a request met a disk error, so look for an error that is ignored, or a write that it leaves behind";
 
 const FORGERY_ADVICE: &str =
     "a forgery with the same id came first, so look for an id that is stored before its signature is checked";
@@ -68,6 +72,9 @@ pub fn explain_verdict(story: &Story<'_>, fact: Fact, is_log: bool) -> Account {
         }
         _ => Cause::default(),
     };
+    if first.request.disk_error.is_some() && !matches!(fact, Fact::Late { .. }) {
+        sentences = vec![DISK_ERROR_ADVICE.to_owned()];
+    }
     let mut stderr = Vec::new();
     let is_missing = fact.is_absence() || matches!(fact, Fact::NeverAcknowledged { has_effect: false, .. });
     if is_missing && let Some((sentence, exit)) = describe_exit(story.record, first.request.node) {
@@ -87,6 +94,7 @@ pub fn explain_verdict(story: &Story<'_>, fact: Fact, is_log: bool) -> Account {
         incident: Some(incident),
         suspect_crash: crash.and_then(|crash| crash.fault),
         was_forged: was_forged(story),
+        was_retried_late: late_retry_us(story).is_some(),
         was_altered: story.requests.iter().any(|handling| handling.request.altered.is_some()),
         ..Diagnosis::default()
     };
@@ -139,6 +147,15 @@ fn explain_surplus(story: &Story<'_>, first: &Handling, second: &Handling, crash
             "two requests were in progress at once, so look for a race between the check and the write",
         );
     }
+    if let Some(delay_us) = late_retry_us(story).filter(|_| crash.is_none()) {
+        let delay = round_time(delay_us);
+        return advice(&format!(
+            "the sender retried after {delay}, so look for an id that expires while retries can still come"
+        ));
+    }
+    if first.status() == Some(TIMED_OUT) && second.request.asked_at > first.request.asked_at {
+        return advice("a request timed out, so look for a handler that goes on while its retry is handled");
+    }
     if let Some(effect) = effect_calls.first()
         && effect_calls.iter().all(|call| call.server_index == effect.server_index)
         && story.calls().any(|call| call.server_index != effect.server_index && call.has_written)
@@ -177,6 +194,15 @@ fn explain_surplus(story: &Story<'_>, first: &Handling, second: &Handling, crash
         );
     }
     Cause::default()
+}
+
+/// The time from a lost acknowledgement to its retry, if that was late.
+fn late_retry_us(story: &Story<'_>) -> Option<u64> {
+    let mut requests = story.requests.iter().map(|handling| &handling.request);
+    let lost = requests.find(|request| request.is_acknowledgement_lost)?;
+    let retry = requests.find(|request| request.copy != REPLAYED && request.copy > lost.copy)?;
+    let delay_us = retry.asked_at.as_us().saturating_sub(lost.end?.0.as_us());
+    provider::is_late(delay_us).then_some(delay_us)
 }
 
 /// Whether a node has written for a message again although it had finished an earlier request that did.
@@ -240,6 +266,11 @@ fn explain_refusals(
     status: &str,
     has_effect: bool,
 ) -> Cause {
+    if status == TIMED_OUT {
+        return advice(
+            "the sender closes its connection at the timeout, so store the event, answer, and work on it later",
+        );
+    }
     let mut sentences = Vec::new();
     if has_effect {
         sentences.push(format!(

@@ -75,6 +75,8 @@ pub struct Request {
     /// Whether a line of the log reported an act while it was in progress.
     pub has_logged: bool,
     pub is_acknowledgement_lost: bool,
+    /// The first call that failed with a disk error while it was the oldest request at its node.
+    pub disk_error: Option<String>,
     pub end: Option<(SimTime, Ending)>,
     /// The writes to its node's files while it was the oldest request there.
     pub file_writes: usize,
@@ -273,6 +275,7 @@ impl Record {
                     is_decided: false,
                     has_logged: false,
                     is_acknowledgement_lost: false,
+                    disk_error: None,
                     end: None,
                     file_writes: 0,
                     failure: None,
@@ -283,6 +286,11 @@ impl Record {
             Step::File(Operation::Write { .. }) => {
                 if let Some(&oldest) = self.open_at(node).first() {
                     self.requests[oldest].file_writes += 1;
+                }
+            }
+            Step::DiskError(failure) => {
+                if let Some(&oldest) = self.open_at(node).first() {
+                    self.requests[oldest].disk_error.get_or_insert(failure);
                 }
             }
             Step::Called { from, server_index, chunk, is_tls_handshake } => {

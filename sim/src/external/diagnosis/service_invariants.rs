@@ -1,15 +1,18 @@
 //! The invariants about the effects of an HTTP service. They report the verdicts that its messages have got.
 
 use crate::external::boot::event::{ProgramEvent, Step};
-use crate::external::node::http::{Counted, Matched};
+use crate::external::command::ExternalProgram;
+use crate::external::command::request_file::RequestFile;
+use crate::external::node::http::{Counted, Matched, TIMED_OUT};
 use crate::figures::Span;
 use crate::outcome::Violation;
 use crate::program::plan_fields::PlanFields;
 use crate::program::prelude::*;
 use crate::program::service_events::{Fact, Finding};
 use crate::program::{Accepted, ActedOnce, Delivers};
-use crate::words::{counted, time};
+use crate::words::{counted, round_time, time};
 use std::any::Any;
+use std::time::Duration;
 
 /// The coverage points that count the runs in which `acted` has named a message, and those in which it should have.
 const MATCHED: &str = "acted-matched";
@@ -128,29 +131,54 @@ impl Judge for InTime {
     }
 }
 
-pub struct Acknowledged;
+#[derive(Default)]
+pub struct Acknowledged {
+    /// See [`Counted::unacknowledged`].
+    unacknowledged: Option<BTreeMap<&'static str, u64>>,
+}
 
 impl Judge for Acknowledged {
     const ID: &'static str = "exec/acknowledged";
-    const STATES: &'static str = "An HTTP service acknowledges each message that its sender retries, within \
-        server.recovery_ms of the last fault.";
+    const STATES: &'static str = "An HTTP service acknowledges each message before its sender gives up: within \
+        `retries_for` of the last fault, or else within server.recovery_ms.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some(Finding { message, node, fact }) = event.seen() else { return };
         let Fact::NeverAcknowledged { attempts, status, limit_ms, .. } = fact else { return };
         found.checked();
-        let problem = format!(
-            "still got {status} after {} and {} without faults; if that is by design, raise server.recovery_ms",
-            counted(attempts.into(), "attempt"),
-            time(limit_ms * 1_000)
-        );
+        let file = ExternalProgram::http();
+        let attempts = counted(attempts.into(), "attempt");
+        let problem = if status == TIMED_OUT {
+            let timeout = file.and_then(RequestFile::timeout).unwrap_or_default();
+            format!("got no answer within the timeout of {} ({attempts})", time(timeout.as_micros() as u64))
+        } else {
+            let retries_for = file.and_then(RequestFile::retries_for);
+            let advice = if retries_for == Some(Duration::from_millis(limit_ms)) {
+                ", so its sender gave up"
+            } else {
+                "; if that is by design, raise server.recovery_ms"
+            };
+            format!(
+                "still got {status} after {attempts} and {} without faults{advice}",
+                round_time(limit_ms * 1_000)
+            )
+        };
         report(found, node, message, problem);
     }
 
     fn observation(&mut self, _: NodeId, value: &dyn Any, found: &mut Found<'_>) {
-        if let Some(&Counted { acknowledged, .. }) = value.downcast_ref() {
-            (0..acknowledged).for_each(|_| found.checked());
+        if let Some(Counted { acknowledged, unacknowledged, .. }) = value.downcast_ref() {
+            (0..*acknowledged).for_each(|_| found.checked());
+            self.unacknowledged.clone_from(unacknowledged);
         }
+    }
+
+    fn figures(&mut self) -> Vec<(&'static str, Figure)> {
+        let Some(counts) = self.unacknowledged.take() else { return Vec::new() };
+        vec![(
+            "redeliveries",
+            Figure::new("Events that need a manual redelivery", "events", Shape::Counts(counts)),
+        )]
     }
 }
 

@@ -170,6 +170,7 @@ impl<'r> Story<'r> {
             let doubt = if request.is_failure_shared { ", for this request or another" } else { "" };
             steps.push(format!("a call to {} fails{doubt}", ExternalProgram::describe_server(index)));
         }
+        steps.extend(request.disk_error.clone());
         if request.has_logged {
             steps.push("it logs the act".to_owned());
         }

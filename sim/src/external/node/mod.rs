@@ -5,12 +5,15 @@
 //! process, and waiting for a reason to run it again: new [`Work`](crate::program::Work), a delivery from the
 //! server, or a timer. The rest of the simulation runs while the node waits.
 
+mod disk_errors;
 pub(super) mod http;
 mod requests;
 mod service;
+mod timeouts;
 mod turns;
 mod waiting;
 
+use crate::external::boot::event::Excuse;
 use crate::external::boot::{Boot, Stop, with_world};
 use crate::external::command::ExternalProgram;
 use crate::external::command::Role;
@@ -26,6 +29,7 @@ use crate::program::{Abilities, Peer};
 use crate::sorted::SortedMap;
 use crate::tested::Topic;
 use crate::world::World;
+use disk_errors::DiskErrors;
 use http::Service;
 use requests::Pending;
 use std::collections::BTreeSet;
@@ -35,8 +39,14 @@ use std::time::Duration;
 
 /// The kinds of fault that cannot be tested unless the program's system calls are traced. If tracing is off,
 /// the `not tested` line of the output lists them.
-const TOPICS_THAT_NEED_TRACING: [Topic; 5] =
-    [Topic::Durability, Topic::StrictDisk, Topic::Sweep, Topic::Corruption, Topic::Backups];
+const TOPICS_THAT_NEED_TRACING: [Topic; 6] = [
+    Topic::DiskErrors,
+    Topic::Durability,
+    Topic::StrictDisk,
+    Topic::Sweep,
+    Topic::Corruption,
+    Topic::Backups,
+];
 
 /// A node that runs the program, during one boot.
 struct ProgramNode {
@@ -56,6 +66,9 @@ struct ProgramNode {
     answered_at: Duration,
     /// The length of the waits that took no simulated time.
     ran_ahead: Duration,
+    /// Whether a sender has stopped waiting for this boot of a service.
+    has_timed_out: bool,
+    disk_errors: DiskErrors,
 }
 
 pub async fn run(peer: Peer, has_server: bool) {
@@ -69,9 +82,14 @@ pub async fn run(peer: Peer, has_server: bool) {
         request_count: 0,
         answered_at: Duration::ZERO,
         ran_ahead: Duration::ZERO,
+        has_timed_out: false,
+        disk_errors: DiskErrors::default(),
         peer,
     };
     let Err(stop) = node.serve(has_server).await;
+    if node.pending.values().any(|pending| pending.has_malformed_signature) {
+        node.boot.excuse = Some(Excuse::MalformedSignature);
+    }
     node.boot.end(stop);
 }
 
@@ -165,7 +183,12 @@ fn topic_reports(file: &RequestFile) -> Vec<TopicReport> {
     }
     if file.acknowledged.is_none() {
         reports.push(TopicReport::Unavailable(Topic::Loss));
+    } else if file.is_retried() {
+        reports.push(TopicReport::Applies(Topic::LateRetries));
+    } else {
+        reports.push(TopicReport::Irrelevant(Topic::Retries));
     }
+    reports.extend([Topic::SharedKeys, Topic::SharedObjects].map(TopicReport::Applies));
     reports
 }
 

@@ -14,6 +14,7 @@ use crate::external::protocol::{
     Answer, Decision, Echo, Header, NUMBER_LIMIT, Number, Numbered, Opened, Request, VERSION, Verdict,
     excerpt, extra_output,
 };
+use crate::program::attacks::forgeries::SignatureDefect;
 use crate::program::peer::NUMBERS_USED_UP;
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Message, Packet, ServerAccess, Work};
@@ -33,6 +34,8 @@ pub struct Pending {
     pub since: Duration,
     /// The message of its packet, unless that is forged.
     message: Option<MessageId>,
+    /// Whether it is a forgery whose signature does not even have the right form.
+    pub has_malformed_signature: bool,
 }
 
 /// What an answer is needed for.
@@ -80,7 +83,9 @@ impl ProgramNode {
     /// Whether the program can take another request. None follows a `send` before its answer, so that packets
     /// leave in the order of their numbers.
     pub(super) fn takes_work(&self) -> bool {
-        let capacity = if self.declarations.concurrent { MAX_CONCURRENT_REQUESTS } else { 1 };
+        // A service may still be working on requests that have timed out, and more would only bury it.
+        let capacity =
+            if self.declarations.concurrent && !self.has_timed_out { MAX_CONCURRENT_REQUESTS } else { 1 };
         self.pending.len() < capacity
             && !self.pending.values().any(|pending| matches!(pending.task, Task::Number(_)))
     }
@@ -136,7 +141,10 @@ impl ProgramNode {
         }
         let number = self.request_count;
         self.request_count += 1;
-        self.pending.insert(number, Pending { task, text, since: self.elapsed(), message });
+        let defect = if let Task::Decide(packet) = &task { packet.signature_defect() } else { None };
+        let has_malformed_signature = defect.is_some_and(|defect| defect != SignatureDefect::Wrong);
+        self.pending
+            .insert(number, Pending { task, text, since: self.elapsed(), message, has_malformed_signature });
         self.publish_requests();
         number
     }
@@ -216,7 +224,8 @@ impl ProgramNode {
     }
 
     fn ask_to_decide(&mut self, mut packet: Packet) -> u64 {
-        let header = Wire::decode(&packet.bytes).header(&self.declarations);
+        let mut header = Wire::decode(&packet.bytes).header(&self.declarations);
+        header.http.signature_defect = packet.signature_defect();
         let text = match &self.service {
             Some(service) => {
                 packet = self.record_request(&header, packet);
@@ -291,6 +300,7 @@ impl ProgramNode {
             // Only an attacker changes these two fields.
             unsigned: 0,
             forged: false,
+            retry: None,
         };
         let is_original = message.copy == 0;
         if is_original {

@@ -6,13 +6,13 @@
 
 use super::http::deliveries::{self, Delivery, Named};
 use super::http::history::{Answer, AttemptState, Count, Moment};
-use super::http::{Response, ServiceOutput, counts, file_with_effects, provider};
+use super::http::{Response, ServiceOutput, TIMED_OUT, counts, file_with_effects, provider};
 use super::requests::Task;
 use super::{ProgramNode, intern};
-use crate::external::boot::event::Step;
+use crate::external::boot::event::{Excuse, Step};
 use crate::external::boot::sessions::Session;
 use crate::external::command::ExternalProgram;
-use crate::external::command::request_file::{Acted, RequestFile};
+use crate::external::command::request_file::{Acted, NO_RESPONSE, RequestFile};
 use crate::external::protocol::Header;
 use crate::program::service::{self, Presumption};
 use crate::program::service_events::{Fact, Finding};
@@ -28,7 +28,7 @@ impl ProgramNode {
     pub(super) fn send_packet(&self, message: &Message, bytes: Bytes) {
         let Some(file) = file_with_effects() else { return self.peer.send(message, bytes) };
         let Some(packet) = self.peer.send_and_keep(message, bytes) else { return };
-        let is_retried = file.acknowledged.is_some();
+        let is_retried = file.is_retried();
         self.peer.node.alive(|world| {
             let index = deliveries::with(|deliveries| deliveries.add(packet, is_retried, world.now()));
             if is_retried {
@@ -52,10 +52,11 @@ impl ProgramNode {
                 counts::record_activity(world, file);
             });
         }
-        if let (Some(file), Some(replica), true) =
-            (ExternalProgram::http(), &self.replica, packet.is_authentic())
-        {
-            replica.name_message(packet.id(), file.names_of(header));
+        if let Some(file) = ExternalProgram::http().filter(|_| packet.is_authentic()) {
+            self.report_sharing(file, header);
+            if let Some(replica) = &self.replica {
+                replica.name_message(packet.id(), file.names_of(header));
+            }
         }
         if !ExternalProgram::http().is_some_and(RequestFile::needs_shared_numbers) || packet.copy == REPLAYED
         {
@@ -73,11 +74,40 @@ impl ProgramNode {
     pub(super) fn handle_service_output(&mut self, output: ServiceOutput) {
         match output {
             ServiceOutput::Logged(copy) => self.record_line(copy),
-            ServiceOutput::Responded { request, response } => {
-                if let Some(task) = self.finish_request(request) {
-                    self.record_response(task, response);
-                }
-            }
+            ServiceOutput::Responded { request, response } => self.finish_with(request, response),
+        }
+    }
+
+    pub(super) fn finish_with(&mut self, request: u64, mut response: Response) {
+        let waited = self.pending.get(&request).map(|pending| self.elapsed() - pending.since);
+        let timeout = ExternalProgram::http().and_then(RequestFile::timeout);
+        if timeout.is_some() && waited > timeout {
+            response =
+                Response { status: TIMED_OUT.to_owned(), is_success: false, is_2xx: false, ..response };
+        }
+        // A service that fails at a malformed signature closes the connection first, and exits a moment later.
+        let is_malformed = self.pending.get(&request).is_some_and(|pending| pending.has_malformed_signature);
+        if response.status != NO_RESPONSE {
+            self.boot.excuse.take_if(|excuse| matches!(excuse, Excuse::MalformedSignature));
+        } else if is_malformed {
+            self.boot.excuse.get_or_insert(Excuse::MalformedSignature);
+        }
+        if let Some(task) = self.finish_request(request) {
+            self.record_response(task, response);
+        }
+    }
+
+    /// Reports if an earlier event had the same key or the same object as this one.
+    fn report_sharing(&self, file: &RequestFile, &Header { from, number, .. }: &Header) {
+        let (first_sender, first_number) = deliveries::with(|deliveries| {
+            let first_sender = *deliveries.senders_by_number.entry(number).or_insert(from);
+            (first_sender, *deliveries.numbers_by_sender.entry(from).or_insert(number))
+        });
+        if file.sharing.has_keys && first_sender != from {
+            self.peer.observe(&TopicReport::Tried(Topic::SharedKeys));
+        }
+        if file.sharing.has_objects && first_number != number {
+            self.peer.observe(&TopicReport::Tried(Topic::SharedObjects));
         }
     }
 
@@ -174,7 +204,13 @@ impl ProgramNode {
                 let delivery = deliveries.of(message);
                 set_state(delivery, copy, AttemptState::Answered(status));
                 let is_promise = is_success && copy != REPLAYED && reaches_sender(world, delivery, node);
-                delivery.is_retried &= !is_promise;
+                if is_promise {
+                    delivery.is_retried = false;
+                    delivery.history.late_retry_at = None;
+                }
+                if copy != REPLAYED && delivery.resumed_at.is_some() {
+                    world.observe(node, &TopicReport::Tried(Topic::LateRetries));
+                }
                 delivery.history.answers.push(Answer { node, status, at: world.now(), is_promise });
             });
             counts::record_activity(world, file);
@@ -211,12 +247,20 @@ fn set_state(delivery: &mut Delivery, copy: u32, state: AttemptState) {
     }
 }
 
-/// Whether an acknowledgement from `node` arrives. The plan loses some.
-fn reaches_sender(world: &mut World, delivery: &Delivery, node: NodeId) -> bool {
-    let is_lost = delivery.is_retried && service::take_armed_retry(world, &delivery.packet);
-    if is_lost {
-        world.record_event(&Finding { message: delivery.packet.id(), node, fact: Fact::AcknowledgementLost });
-        world.observe(node, &TopicReport::Tried(Topic::Retries));
+/// Whether an acknowledgement from `node` arrives. The plan loses some, and may delay their retries.
+fn reaches_sender(world: &mut World, delivery: &mut Delivery, node: NodeId) -> bool {
+    // A second late retry would come after the sender has stopped.
+    if !delivery.is_retried || delivery.resumed_at.is_some() {
+        return true;
     }
-    !is_lost
+    let Some(delay_us) = service::take_armed_retry(world, &delivery.packet) else { return true };
+    world.record_event(&Finding { message: delivery.packet.id(), node, fact: Fact::AcknowledgementLost });
+    world.observe(node, &TopicReport::Tried(Topic::Retries));
+    delivery.has_lost_acknowledgement = true;
+    if provider::is_late(delay_us) {
+        let sent_at = delivery.history.attempts[0].began_at;
+        delivery.history.late_retry_at = Some(sent_at.plus_ns(delay_us * 1_000));
+        delivery.is_retried = false;
+    }
+    false
 }

@@ -26,6 +26,7 @@ impl ProgramNode {
         if let Some(replica) = &mut self.replica {
             replica.prepare_turn()?;
         }
+        self.update_disk_errors()?;
         Ok(self.boot.update_clock()?.is_some_and(|until_timer| until_timer.is_zero()))
     }
 
@@ -61,6 +62,7 @@ impl ProgramNode {
             }
             process.take_turn()
         })?;
+        self.update_disk_errors()?;
         let outputs = self.collect_outputs(lines, &batch)?;
         let facts = TurnFacts { was_started_by_timer, has_answered: !outputs.is_empty() };
         let calls = match &mut self.replica {

@@ -5,6 +5,7 @@
 //! until it answers or times out. If it does continue after such a step, the result reports that.
 
 use super::ProgramNode;
+use super::http::deliveries;
 use crate::external::boot::{Stop, with_world};
 use crate::external::gate::ToReplica;
 use crate::external::gate::replica::{self, Expectation, Replica};
@@ -21,7 +22,8 @@ use std::time::Duration;
 /// one would wait forever, so broken connections are also closed once a request has lasted this long.
 const BLOCKED_BEFORE_RESET: Duration = Duration::from_millis(100);
 
-/// A program that waits in real time is stalled for at most its timeout divided by this.
+/// A program that waits in real time is stalled for at most its timeout divided by this. After as long, a
+/// request to a service counts as hung, and simulated time jumps to its sender's timeout.
 const REAL_STALL_DIVISOR: u32 = 4;
 
 enum Input {
@@ -37,6 +39,14 @@ enum Wait {
     Simulated(Duration),
     /// This has already passed in real time, so the program may have done something.
     Real(Duration),
+}
+
+/// Whether a request of this run has waited in vain for something real, if only now.
+fn has_hung(is_hanging: bool) -> bool {
+    deliveries::with(|deliveries| {
+        deliveries.has_hung |= is_hanging;
+        deliveries.has_hung
+    })
 }
 
 impl ProgramNode {
@@ -56,7 +66,14 @@ impl ProgramNode {
             self.replica.iter_mut().for_each(|replica| replica.close_broken_connections(&mut self.boot));
             return self.take_turn().await;
         }
-        let wait = self.plan_wait()?;
+        let until_timeout = self.time_until_timeout();
+        if until_timeout.is_some_and(|time| time.is_zero()) {
+            return self.close_overdue_request().await;
+        }
+        let wait = match (self.plan_wait()?, until_timeout) {
+            (Wait::Simulated(length), Some(until_timeout)) => Wait::Simulated(length.min(until_timeout)),
+            (wait, _) => wait,
+        };
         let input = match wait {
             Wait::Simulated(length) | Wait::Real(length) if self.stops_simulation(wait) => {
                 // Real time moves the clocks only if some of the program's processes read the real ones.
@@ -112,7 +129,12 @@ impl ProgramNode {
     fn plan_wait(&self) -> Result<Wait, String> {
         let until_timer = self.boot.update_clock()?;
         let Some(waited) = self.waited() else {
-            let shortest_jump = pace::shortest_jump(self.elapsed() - self.answered_at);
+            let idle = self.elapsed() - self.answered_at;
+            // While effects are awaited, a worker needs its turns.
+            let is_at_rest =
+                self.service.is_some() && !deliveries::with(|deliveries| deliveries.is_count_scheduled);
+            let shortest_jump =
+                if is_at_rest { pace::shortest_resting_jump(idle) } else { pace::shortest_jump(idle) };
             return Ok(until_timer.map_or(Wait::Forever, |time| Wait::Simulated(time.max(shortest_jump))));
         };
         // A replica that waits for its server as it starts may poll throughout an outage.
@@ -140,9 +162,20 @@ impl ProgramNode {
             }
             _ => {}
         }
-        let timeout = self.boot.with_process(|process| {
+        let timeout = self.boot.with_process(|process| Ok(process.timeout))?;
+        if let Some(until_timeout) = self.time_until_timeout()
+            && !needs_real_time
+            && has_hung(waited > timeout / REAL_STALL_DIVISOR)
+        {
+            return Ok(Wait::Simulated(if expectation == Expectation::Nothing {
+                until_timeout
+            } else {
+                step
+            }));
+        }
+        self.boot.with_process(|process| {
             process.pause(step);
-            Ok(process.timeout)
+            Ok(())
         })?;
         if expectation == Expectation::StallEnd && waited > timeout / REAL_STALL_DIVISOR {
             with_world(&self.peer, drills::cut_stall_short);

@@ -1,4 +1,4 @@
-//! The C library that is preloaded into a program to give it simulated clocks and seeded random bytes.
+//! The C library that is preloaded into a program to give it simulated clocks, seeded random bytes and disk errors.
 
 pub(super) mod clock;
 pub(super) mod library;

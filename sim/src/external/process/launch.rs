@@ -60,6 +60,7 @@ impl Launch<'_> {
         let mut environment: Vec<_> = clock.iter().map(SharedClock::variable).collect();
         environment.extend(seed_file.as_ref().map(SeedFile::variable));
         if clock.is_some() {
+            environment.push(("GROUNDHOG_DISK", disk.clone().into()));
             environment.extend(library::environment(program.user(role))?);
         }
         if let Some(user) = program.user(role) {

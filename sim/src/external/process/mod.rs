@@ -156,6 +156,15 @@ impl Process {
         self.clock.as_ref().map_or(Ok(None), SharedClock::time_until_timer).map_err(clock_error)
     }
 
+    /// Calls `action` with the file of its preloaded library. Without one, the result is the default.
+    pub fn with_library<T: Default>(
+        &self,
+        action: impl FnOnce(&SharedClock) -> io::Result<T>,
+    ) -> Result<T, String> {
+        let result = self.clock.as_ref().map_or_else(|| Ok(T::default()), action);
+        result.map_err(|error| format!("cannot reach the program's preloaded library: {error}"))
+    }
+
     fn fire_timer(&mut self) -> Result<bool, String> {
         let Some(clock) = &mut self.clock else { return Ok(false) };
         clock.fire_timer(|thread| self.threads.contains(thread)).map_err(clock_error)

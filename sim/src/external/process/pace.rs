@@ -30,6 +30,12 @@ pub fn shortest_idle_jump(waited: Duration) -> Duration {
     SHORTEST_STEP.max(waited / 2)
 }
 
+/// The shortest jump for a service that has had no request for `waited`, and of which no effect is awaited. After
+/// the minutes in which it keeps time, it is as coarse as that of a server.
+pub fn shortest_resting_jump(waited: Duration) -> Duration {
+    if waited < Duration::from_secs(256) { shortest_jump(waited) } else { shortest_idle_jump(waited) }
+}
+
 /// The step for a wait whose end is unknown, such as a wait in real time.
 pub fn step(waited: Duration) -> Duration {
     SHORTEST_STEP.max(waited / 8)
@@ -56,6 +62,7 @@ mod tests {
         let day = Duration::from_secs(86_400);
         assert!(turns(day, shortest_jump) < 2_500);
         assert!(turns(day, shortest_idle_jump) < 50);
+        assert!(turns(3 * day, shortest_resting_jump) < 550);
         assert_eq!(shortest_jump(Duration::from_secs(250)), Duration::from_secs(1));
     }
 }

@@ -5,6 +5,7 @@
 //! need.
 
 mod crash_times;
+mod disk_errors;
 mod replays;
 mod restrictions;
 mod service;
@@ -28,6 +29,7 @@ use crate::program::plan_fields::PlanFields;
 use crate::program::prelude::*;
 use crate::program::{Abilities, default_invariants, protected};
 use crate::protection::{EXTERNAL_ID, Protected, Protection, Setup, Vocabulary};
+use crate::words::round_time;
 use crate::world::network::Frame;
 use crate::world::{Node, World};
 use bytes::Bytes;
@@ -82,7 +84,7 @@ impl Program for Proxy {
         let own = [
             judged(NumberOnce::default()),
             judged(NotLost),
-            judged(Acknowledged),
+            judged(Acknowledged::default()),
             judged(InTime::default()),
             judged(NoExit::default()),
         ];
@@ -113,7 +115,10 @@ impl Protection for Supervised {
         service::record_time_limits(draft);
         self.inner.draw(draft);
         generate::add_attacks_and_faults(draft);
+        disk_errors::adapt(draft);
         replays::generate(draft);
+        service::vary_forgeries(draft);
+        service::delay_retries(draft);
         service::keep_losses_visible(draft);
         crash_times::spread(draft);
         crash_times::add_late_crashes(draft);
@@ -204,8 +209,12 @@ impl Protection for Supervised {
     fn told(&self, node: NodeId, act: &Entry) -> String {
         let description = self.inner.told(node, act);
         let declaration = match act.read::<Attack>() {
-            Ok(Attack::Retry { to, .. }) if service::is_retried() => {
-                return format!("the next acknowledgement of a message from {node} to {to} is lost");
+            Ok(Attack::Retry { to, after_us }) if service::is_acknowledged() => {
+                let loss = format!("the next acknowledgement of a message from {node} to {to} is lost");
+                if !http::provider::is_late(after_us) {
+                    return loss;
+                }
+                return format!("{loss}, and the sender retries {} later", round_time(after_us));
             }
             // The request file has made these declarations.
             Ok(Attack::Race { .. }) if ExternalProgram::http().is_some() => return description,

@@ -1,8 +1,9 @@
 //! Rejects the scenario keys and the plans that cannot work with an external program.
 //!
-//! Some faults never work, such as disk errors. Others need tracing, because the simulated disk is not used
+//! Some faults never work, such as a read-only disk. Others need tracing, because the simulated disk is not used
 //! without it. The faults of the gate need `--server`.
 
+use super::disk_errors::failed_operation;
 use crate::external::command::settings::{can_be_positive, has_server, is_traced};
 use crate::external::gate::faults;
 use crate::plan::check::{ensure, ensure_in_range};
@@ -80,8 +81,19 @@ pub fn check(plan: &Plan) -> Result<(), PlanError> {
     ensure(!plan.profile.disk_ignores_case, "disk_ignores_case", NO_CASE_FOLDING)?;
     for fault in &plan.faults {
         let subject = format_args!("fault {}", fault.id.0);
-        if let FaultKind::Disk { fault: disk_fault, .. } = &fault.kind {
-            ensure(lets_call_succeed(disk_fault), subject, NO_DISK_ERRORS)?;
+        if let FaultKind::Disk { node, fault: disk_fault, operations, .. } = &fault.kind
+            && !lets_call_succeed(disk_fault)
+        {
+            let Some(operation) = failed_operation(*disk_fault) else {
+                return Err(PlanError::wrong(subject.to_string(), NO_DISK_ERRORS));
+            };
+            let problem = "only the writes and flushes of an external program can fail";
+            ensure(operations.iter().all(|listed| *listed == operation), subject, problem)?;
+            ensure(
+                plan.protection.server(plan) != Some(*node),
+                subject,
+                "a shared server gets no disk errors",
+            )?;
         }
         ensure(is_traced() || !uses_disk(plan, fault), subject, NEEDS_TRACE)?;
     }

@@ -1,20 +1,28 @@
 //! Adapts a plan to an HTTP service whose effects are counted.
 
 use crate::external::command::ExternalProgram;
+use crate::external::command::request_file::RequestFile;
 use crate::external::command::settings::sample;
 use crate::external::node::http::file_with_effects;
 use crate::plan::keys::CRASHES;
-use crate::plan::keys::program::SERVER;
-use crate::plan::{Draft, Draw, FaultKind};
+use crate::plan::keys::program::{GUARANTEE, SERVER};
+use crate::plan::{Draft, Draw, Entry, FaultKind};
 use crate::program::Act;
 use crate::program::attacks::Attack;
+use crate::program::attacks::forgeries::SignatureDefect;
 use crate::program::plan_fields::PlanFields;
 
 /// Queues redeliver a job after minutes, and some after an hour.
 const OVERTIME_MS: u64 = 2 * 3_600_000;
 
-/// Whether senders retry until they get an acknowledgement.
-pub fn is_retried() -> bool {
+/// Every seed that is a multiple of this has late retries. The others save the turns of the long wait.
+const LATE_RETRY_SEEDS: u64 = 4;
+
+/// A late retry comes before the end of its period by the period divided by this, which leaves time to repeat it.
+const LATE_RETRY_MARGIN_DIVISOR: u64 = 32;
+
+/// Whether the request file has statuses that acknowledge an event.
+pub fn is_acknowledged() -> bool {
     ExternalProgram::http().is_some_and(|file| file.acknowledged.is_some())
 }
 
@@ -37,7 +45,7 @@ pub fn record_time_limits(draft: &mut Draft) {
 /// A replay can repair a loss, and effects are first counted after the faults. If losses are judged, every
 /// second seed therefore has no replay before then.
 pub fn keep_losses_visible(draft: &mut Draft) {
-    if !is_retried() || !draft.seed.is_multiple_of(2) {
+    if !is_acknowledged() || !draft.seed.is_multiple_of(2) {
         return;
     }
     let faults_end_us = draft.chaos_us;
@@ -49,5 +57,39 @@ pub fn keep_losses_visible(draft: &mut Draft) {
     // Without a crash, the key would be reported as unused.
     if draft.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Crash { .. })) {
         draft.scenario.draws.insert(CRASHES.recent_replays.path, Draw::Fixed(0));
+    }
+}
+
+/// Lets the forgeries of a signed request take turns with their defects.
+pub fn vary_forgeries(draft: &mut Draft) {
+    if !ExternalProgram::http().is_some_and(RequestFile::is_signed) {
+        return;
+    }
+    let mut defects = SignatureDefect::ALL.into_iter().cycle();
+    for action in &mut draft.actions {
+        if let Ok(Attack::Forge { to, ahead, .. }) = action.act.read() {
+            action.act =
+                Entry::of(&Attack::Forge { to, ahead, signature: defects.next().unwrap_or_default() });
+        }
+    }
+}
+
+/// Delays the retries of lost acknowledgements until the sender is about to stop, or the horizon is about to end.
+/// All have the same delay, so they share one wait.
+pub fn delay_retries(draft: &mut Draft) {
+    let Some(file) = ExternalProgram::http().filter(|file| file.is_retried()) else { return };
+    let horizon_ms: u64 = sample(draft, &GUARANTEE.horizon_ms);
+    let horizon_us = (horizon_ms > 0).then_some(horizon_ms * 1_000);
+    let retries_for_us = file.retries_for().map(|period| period.as_micros() as u64);
+    let Some(period_us) = horizon_us.into_iter().chain(retries_for_us).min() else { return };
+    // Steady traffic measures rates, which a long idle time would distort.
+    if !draft.seed.is_multiple_of(LATE_RETRY_SEEDS) || draft.steady.is_some() {
+        return;
+    }
+    let after_us = period_us - period_us / LATE_RETRY_MARGIN_DIVISOR;
+    for action in &mut draft.actions {
+        if let Ok(Attack::Retry { to, .. }) = action.act.read() {
+            action.act = Entry::of(&Attack::Retry { to, after_us });
+        }
     }
 }

@@ -6,6 +6,7 @@
 pub(super) mod numbering;
 pub(super) mod wire;
 
+use crate::program::attacks::forgeries::SignatureDefect;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -90,6 +91,19 @@ pub struct Header {
     /// An id that is the same in every retry of a message. Present only if the sender has declared `retries`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
+    #[serde(skip)]
+    pub http: HttpFields,
+}
+
+/// The fields of a packet that only an HTTP service gets.
+#[derive(Clone, Copy, Default)]
+pub struct HttpFields {
+    /// The number of earlier attempts of its sender.
+    pub attempt: u32,
+    /// The stamp of the first attempt.
+    pub created_ms: u64,
+    /// `None` unless it is forged.
+    pub signature_defect: Option<SignatureDefect>,
 }
 
 /// The answer to one kind of request.

@@ -3,7 +3,7 @@
 //! A packet is a [`Wire`] in JSON, padded with spaces to the size of a header plus the payload. The program
 //! never sees this form: it gets a [`Header`].
 
-use super::{Header, Opened};
+use super::{Header, HttpFields, Opened};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -31,6 +31,9 @@ pub struct Wire {
     pub unsigned: u8,
     /// Whether an attacker made the packet, so that its signature would be invalid.
     pub forged: bool,
+    /// If a provider has stamped it again: the number of the attempt, and the first stamp.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retry: Option<(u32, u64)>,
 }
 
 impl Wire {
@@ -68,7 +71,9 @@ impl Wire {
         }
         // A program that does not authenticate packets gets the field `authentic` only on a forgery.
         let reports_authenticity = receiver.authenticates || self.forged;
+        let (attempt, created_ms) = self.retry.unwrap_or((0, self.stamp_ms));
         Header {
+            http: HttpFields { attempt, created_ms, signature_defect: None },
             from: self.from,
             to: self.to,
             number: self.number,
@@ -101,7 +106,8 @@ pub fn forged(packet: &Bytes, ahead: u64) -> Bytes {
     Wire { number: wire.number.saturating_add(ahead), forged: true, ..wire }.padded(packet.len())
 }
 
-/// A copy of the packet that its sender has stamped again.
-pub fn restamped(packet: &Bytes, stamp_ms: u64) -> Bytes {
-    Wire { stamp_ms, ..Wire::decode(packet) }.padded(packet.len())
+/// A later attempt to deliver `original`, which its sender has stamped again.
+pub fn restamped(original: &Bytes, attempt: u32, stamp_ms: u64) -> Bytes {
+    let wire = Wire::decode(original);
+    Wire { stamp_ms, retry: Some((attempt, wire.stamp_ms)), ..wire }.padded(original.len())
 }

@@ -88,7 +88,7 @@ fn sample_operation(dice: &mut Dice) -> Awaited {
 }
 
 impl Draft {
-    fn sample_crash_kind(&self, dice: &mut Dice) -> Death {
+    pub(crate) fn sample_crash_kind(&self, dice: &mut Dice) -> Death {
         if self.chance(&keys::CRASHES.power_per_mille, dice) { Death::Power } else { Death::Process }
     }
 

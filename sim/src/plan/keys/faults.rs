@@ -59,16 +59,16 @@ declare! {
             topology: Hubs, exec: Never(NO_DISK_ERRORS);
         /// Operations that fail with an input/output error.
         errors = 0, COUNT => "disk-errors" x 3 "Disk operations that fail with an input/output error.",
-            aim: Node, lasts: &[Ms(lasts_ms)], exec: Never(NO_DISK_ERRORS);
+            aim: Node, lasts: &[Ms(lasts_ms)], exec: IfTraced;
         /// Periods in which a disk is full.
         no_space = 0, COUNT => "no-space" x 3 "Periods in which a disk is full.",
-            aim: Node, lasts: &[Ms(lasts_ms)], exec: Never(NO_DISK_ERRORS);
+            aim: Node, lasts: &[Ms(lasts_ms)], exec: IfTraced;
         /// File flushes that fail.
         failed_flushes = 0, COUNT => "failed-flushes" x 3 "File flushes that fail.",
-            aim: Node, lasts: &[Ms(lasts_ms)], exec: Never(NO_DISK_ERRORS);
+            aim: Node, lasts: &[Ms(lasts_ms)], exec: IfTraced;
         /// Directory flushes that fail.
         failed_directory_flushes = 0, COUNT => "failed-directory-flushes" x 3 "Directory flushes that fail.",
-            aim: Node, lasts: &[Ms(lasts_ms)], exec: Never(NO_DISK_ERRORS);
+            aim: Node, lasts: &[Ms(lasts_ms)], exec: IfTraced;
         /// Directory flushes that fail and turn the file system read-only until the node restarts.
         read_only = 0, COUNT
             => "read-only-disks" x 2 "File systems that turn read-only until their node restarts.",

@@ -113,8 +113,7 @@ pub(crate) enum ExecSupport {
     Never(&'static str),
 }
 
-pub(crate) const NO_DISK_ERRORS: &str =
-    "disk errors cannot be injected into an external program, which has already seen each call succeed";
+pub(crate) const NO_DISK_ERRORS: &str = "an external program gets disk errors only from disks.errors, no_space, failed_flushes and failed_directory_flushes";
 pub(crate) const NO_CASE_FOLDING: &str =
     "an external program sees the case sensitivity of the real file system";
 

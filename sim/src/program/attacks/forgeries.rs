@@ -14,6 +14,7 @@ use crate::words::count;
 use crate::world::World;
 use bytes::Bytes;
 use groundhog_engine::host::observe::{self, Encode, NodeLookup, Reported};
+use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
 
@@ -47,6 +48,35 @@ pub(in crate::program) struct Armed {
     pub from: NodeId,
     pub to: NodeId,
     pub ahead: u64,
+    pub signature: SignatureDefect,
+}
+
+/// What is wrong with the signature of a forged HTTP request.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum SignatureDefect {
+    /// It has the right form.
+    #[default]
+    Wrong,
+    Absent,
+    /// It is the start of the right one.
+    Truncated,
+    Empty,
+}
+
+impl SignatureDefect {
+    #[cfg(feature = "external")]
+    pub const ALL: [Self; 4] = [Self::Wrong, Self::Absent, Self::Truncated, Self::Empty];
+
+    /// Continues the description of a forgery's number.
+    pub(super) const fn remark(self) -> &'static str {
+        match self {
+            Self::Wrong => "",
+            Self::Absent => " and no signature",
+            Self::Truncated => " and only the start of the signature",
+            Self::Empty => " and an empty signature",
+        }
+    }
 }
 
 /// Describes a forgery's number, relative to that of the genuine packet.
@@ -70,9 +100,9 @@ pub(in crate::program) fn send_if_armed(world: &mut World, genuine: &Sent, bytes
     if world.connection(from, to).is_none() {
         return;
     }
-    let Armed { ahead, .. } = world.protection_state_mut::<Transport>().forgeries.remove(index);
+    let Armed { ahead, signature, .. } = world.protection_state_mut::<Transport>().forgeries.remove(index);
     world.record_event(&Forgery { from, to, stage: ForgeryStage::Sent { ahead } });
-    let forged = Arc::new(Sent { tampering: Some(Tampering::Forged), ..*genuine });
+    let forged = Arc::new(Sent { tampering: Some(Tampering::Forged(signature)), ..*genuine });
     let header = FrameHeader { from, to, message: None, copy: 0, number: genuine.number, salt: SALT };
     transport::send_frame(world, header, forged, forge(bytes, ahead));
 }

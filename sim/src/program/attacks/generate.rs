@@ -1,5 +1,6 @@
 //! Generates the actions of the `[attacks]` section.
 
+use super::forgeries::SignatureDefect;
 use super::{Attack, ReplaySelection, gaps};
 use crate::plan::keys::MACHINES;
 use crate::plan::keys::program::{ATTACKS, LOAD};
@@ -92,7 +93,11 @@ fn make_room(draft: &mut Draft, length_us: u64, dice: &mut Dice) -> BurstSlot {
 pub(in crate::program) fn add_attacks(draft: &mut Draft, abilities: &Abilities, routes: &[RouteBursts]) {
     report_unused_keys(draft, abilities);
     if abilities.forge.is_some() {
-        let forge = |to, dice: &mut Dice| Attack::Forge { to, ahead: dice.weighted(&FORGED_AHEAD) };
+        let forge = |to, dice: &mut Dice| Attack::Forge {
+            to,
+            ahead: dice.weighted(&FORGED_AHEAD),
+            signature: SignatureDefect::Wrong,
+        };
         arm_at_packets(draft, &ATTACKS.forgeries, routes, forge);
     }
     if abilities.retries {

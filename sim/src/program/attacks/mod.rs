@@ -16,6 +16,7 @@ use super::drills::StallManner;
 use crate::plan::{Entry, is_default};
 use crate::units::NodeId;
 use crate::words::{apart, counted, nth, time};
+use forgeries::SignatureDefect;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use history::ReplaySelection;
@@ -31,7 +32,12 @@ pub(crate) enum Attack {
     /// Replays packets that the node has accepted, as soon as it is ready and idle.
     ReplayAccepted(ReplaySelection),
     /// Precedes the node's next packet to `to` with a forgery whose number is higher by `ahead`.
-    Forge { to: NodeId, ahead: u64 },
+    Forge {
+        to: NodeId,
+        ahead: u64,
+        #[serde(default, skip_serializing_if = "is_default")]
+        signature: SignatureDefect,
+    },
     /// Makes the node retry the next message that `to` accepts from it, `after_us` later.
     Retry { to: NodeId, after_us: u64 },
     /// Sends up to `count` messages, `every_us` apart. The sender's counter skips ahead, so that their packet
@@ -97,8 +103,8 @@ impl Attack {
                      accepted from each sender{altered}"
                 )
             }
-            Self::Forge { to, ahead } => {
-                let number = forgeries::describe_number(ahead);
+            Self::Forge { to, ahead, signature } => {
+                let number = forgeries::describe_number(ahead) + signature.remark();
                 format!(
                     "an attacker precedes the next packet from {node} to {to} with a forgery that has {number}"
                 )

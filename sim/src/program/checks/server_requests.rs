@@ -1,4 +1,4 @@
-//! Decides when a replica is right to refuse a new packet because of its shared server or of another request.
+//! Decides when a replica is right to refuse a new packet because of its shared server, its disk or another request.
 //!
 //! A *request* is a replica's handling of one packet. A refusal is excused if the request met a fault, or if
 //! the replica has accepted nothing since an earlier one did. It is also excused if the message is *in
@@ -18,6 +18,8 @@ pub(crate) enum ServerAccess {
     Reached(MessageId),
     /// A connection or a call of the replica has failed.
     MetFault,
+    /// A write or a flush of the node has failed. It may refuse until it accepts again or restarts.
+    DiskError,
 }
 
 struct Request {
@@ -61,6 +63,13 @@ impl ServerRequests {
                 if self.is_recovery_timed {
                     self.recovering.insert(node);
                 }
+            }
+            Some(ServerAccess::DiskError) => {
+                for request in self.current.iter_mut().filter(|request| request.node == node) {
+                    request.has_met_fault = true;
+                    request.may_have_recorded = true;
+                }
+                self.recovering.insert(node);
             }
             None => {}
         }

@@ -44,8 +44,8 @@ pub(in crate::program) fn execute_action(world: &mut World, index: u32, ordinal:
         ParsedAction::ReplayAccepted(selection) => {
             history::replay_when_idle(world, action.id, node, selection)
         }
-        ParsedAction::Forge { to, ahead } => {
-            let forgery = forgeries::Armed { from: node, to, ahead };
+        ParsedAction::Forge { to, ahead, signature } => {
+            let forgery = forgeries::Armed { from: node, to, ahead, signature };
             world.protection_state_mut::<Transport>().forgeries.push(forgery);
         }
         ParsedAction::Drill { to, stall } => drills::start(world, index, to, stall),

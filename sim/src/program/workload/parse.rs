@@ -8,6 +8,7 @@ use crate::plan::check::{MAX_RUN_US, ensure, ensure_in_range};
 use crate::plan::keys::program::MAX_DRILL_MS;
 use crate::plan::message_limits::{MessageTotal, check_message_size};
 use crate::plan::{Action, Entry, Plan, PlanError};
+use crate::program::attacks::forgeries::SignatureDefect;
 use crate::program::attacks::{Attack, ReplaySelection};
 use crate::program::drills::Stall;
 use crate::program::plan_fields::PlanFields;
@@ -21,7 +22,7 @@ pub(in crate::program) enum ParsedAction {
     Replay { recorded: RecordedPacket, target: NodeId },
     Restore(DiskRollback),
     ReplayAccepted(ReplaySelection),
-    Forge { to: NodeId, ahead: u64 },
+    Forge { to: NodeId, ahead: u64, signature: SignatureDefect },
     Retry { to: NodeId, after_us: u64 },
     NumberGaps { to: NodeId, count: u32, every_us: u64 },
     Race { to: NodeId, target: NodeId, after_calls: u32 },
@@ -37,7 +38,7 @@ impl From<Attack> for ParsedAction {
                 target,
             },
             Attack::ReplayAccepted(selection) => Self::ReplayAccepted(selection),
-            Attack::Forge { to, ahead } => Self::Forge { to, ahead },
+            Attack::Forge { to, ahead, signature } => Self::Forge { to, ahead, signature },
             Attack::Retry { to, after_us } => Self::Retry { to, after_us },
             Attack::NumberGaps { to, count, every_us } => Self::NumberGaps { to, count, every_us },
             Attack::Race { to, target, after_calls } => Self::Race { to, target, after_calls },

@@ -3,6 +3,12 @@
 use super::placeholders::{BODY, ID, NUMBER, OF_PACKET, PORTS, SIGNATURE, UNSIGNED, UUID, found_in};
 use super::signature::Signature;
 use super::{Acted, RequestFile};
+use std::time::Duration;
+
+/// Simulated time stops jumping in a longer wait for an answer.
+const MAX_TIMEOUT: Duration = Duration::from_secs(300);
+
+const MAX_RETRIES_FOR: Duration = Duration::from_secs(30 * 86_400);
 
 impl RequestFile {
     pub(super) fn check(&self) -> Result<(), &'static str> {
@@ -20,10 +26,23 @@ impl RequestFile {
                  was lost; use `acted.command` or `acted.log`",
             );
         }
-        if self.acknowledged.is_some() && !self.expected_refusals.0.is_empty() {
+        self.check_sender()?;
+        if self.is_retried() && !self.expected_refusals.0.is_empty() {
             return Err("with `acknowledged`, every other answer is retried; remove `expected_refusals`");
         }
         self.signature.as_ref().map_or(Ok(()), |signature| self.check_signature(signature))
+    }
+
+    fn check_sender(&self) -> Result<(), &'static str> {
+        if self.acknowledged.is_none() && (self.timeout.is_some() || self.retries_for.is_some()) {
+            Err("`timeout` and `retries_for` describe a sender that waits for a status; add `acknowledged`")
+        } else if self.timeout().is_some_and(|timeout| timeout.is_zero() || timeout > MAX_TIMEOUT) {
+            Err("`timeout` must be from 1ms to 5m")
+        } else if self.retries_for().is_some_and(|period| period > MAX_RETRIES_FOR) {
+            Err("`retries_for` must be at most 30d")
+        } else {
+            Ok(())
+        }
     }
 
     fn check_signature(&self, signature: &Signature) -> Result<(), &'static str> {

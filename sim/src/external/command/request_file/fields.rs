@@ -2,7 +2,9 @@
 //! an error has its line.
 
 use super::NO_RESPONSE;
+use jiff::{Span, SpanRelativeTo};
 use serde::Deserialize;
+use std::time::Duration;
 use toml::Value;
 
 /// Groundhog frames the request itself.
@@ -149,5 +151,23 @@ impl TryFrom<Value> for Reasons {
             None => (text == NO_RESPONSE).then(|| text.to_owned()),
         };
         list_of(value, parse).map(Self).ok_or("expected a reason such as \"status-503\" or \"no-response\"")
+    }
+}
+
+/// A time with its unit, in whole milliseconds.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(try_from = "Value")]
+pub(super) struct Period(pub Duration);
+
+impl TryFrom<Value> for Period {
+    type Error = &'static str;
+
+    fn try_from(value: Value) -> Result<Self, Self::Error> {
+        let parse = |text: &str| {
+            let span: Span = text.trim().parse().ok()?;
+            Duration::try_from(span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?).ok()
+        };
+        let period = value.as_str().and_then(parse).filter(|period| period.subsec_nanos() % 1_000_000 == 0);
+        period.map(Self).ok_or("expected a time in quotes with ms, s, m, h or d, such as \"10s\" or \"3d\"")
     }
 }

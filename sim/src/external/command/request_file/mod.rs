@@ -14,16 +14,20 @@ pub(in crate::external) use acted::Acted;
 
 use crate::compat::request_file::is_request_file_of_0_1_4;
 use crate::external::protocol::Header;
-use fields::{Body, HeaderName, HeaderValue, Reasons, RequestLine, Statuses};
-use placeholders::{FROM, ID, NUMBER, UNSIGNED, UUID, uuid_for, words_around_ids};
+use fields::{Body, HeaderName, HeaderValue, Period, Reasons, RequestLine, Statuses};
+use placeholders::{FROM, ID, NUMBER, UNSIGNED, UUID, uuid_for, words_around_ids, words_for};
 use serde::{Deserialize, Deserializer};
 use signature::Signature;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::time::Duration;
 use toml::de::DeTable;
 
 /// The refusal reason of a request whose connection the service closes without a response.
 pub const NO_RESPONSE: &str = "no-response";
+
+/// No common provider waits longer for a response.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -38,10 +42,23 @@ pub(crate) struct RequestFile {
     /// The statuses after which a provider stops retrying.
     #[serde(default, deserialize_with = "some_statuses")]
     pub(in crate::external) acknowledged: Option<Vec<u16>>,
+    timeout: Option<Period>,
+    retries_for: Option<Period>,
     #[serde(default)]
     expected_refusals: Reasons,
     #[serde(skip)]
     pub(super) warnings: Vec<String>,
+    #[serde(skip)]
+    pub(in crate::external) sharing: Sharing,
+}
+
+/// Which words of a request recur in other events.
+#[derive(Clone, Copy, Debug, Default)]
+pub(in crate::external) struct Sharing {
+    /// A word depends only on `{number}`, so that several senders use it.
+    pub has_keys: bool,
+    /// A word depends only on `{from}`, so that several events are about it.
+    pub has_objects: bool,
 }
 
 fn some_statuses<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<u16>>, D::Error> {
@@ -81,6 +98,7 @@ impl RequestFile {
             file.warnings.push(format!("{problem}, so it is sent as text"));
         }
         file.warnings.extend(file.json_defect());
+        file.sharing = file.find_sharing();
         Ok(file)
     }
 
@@ -101,6 +119,36 @@ impl RequestFile {
     /// Whether there is more to know about a request than the status of its response.
     pub(in crate::external) const fn has_effects(&self) -> bool {
         !matches!(self.acted, Acted::Status(_))
+    }
+
+    /// How long a sender waits for a response. Without `acknowledged`, it waits for ever.
+    pub(in crate::external) fn timeout(&self) -> Option<Duration> {
+        self.acknowledged.as_ref().map(|_| self.timeout.map_or(DEFAULT_TIMEOUT, |timeout| timeout.0))
+    }
+
+    pub(in crate::external) fn retries_for(&self) -> Option<Duration> {
+        self.retries_for.map(|period| period.0)
+    }
+
+    /// Whether a sender repeats an event that is not acknowledged.
+    pub(in crate::external) fn is_retried(&self) -> bool {
+        self.acknowledged.is_some() && self.retries_for() != Some(Duration::ZERO)
+    }
+
+    /// What different events have in common.
+    fn find_sharing(&self) -> Sharing {
+        // These values are unlikely to be in the text of a template.
+        let words = |from, number| words_for(self.parts().map(|(_, template)| template), from, number);
+        let event = words(60_001, 900_001);
+        let of_other_sender = words(60_002, 900_001);
+        let of_other_number = words(60_001, 900_002);
+        let is_only_in = |some: &BTreeSet<String>, other: &BTreeSet<String>| {
+            event.intersection(some).any(|word| !other.contains(word))
+        };
+        Sharing {
+            has_keys: is_only_in(&of_other_sender, &of_other_number) && !self.needs_shared_numbers(),
+            has_objects: is_only_in(&of_other_number, &of_other_sender),
+        }
     }
 
     pub(in crate::external) const fn is_signed(&self) -> bool {

@@ -1,8 +1,9 @@
 //! The placeholders of the request file, and their values.
 
-use crate::external::protocol::Header;
+use crate::external::protocol::{Header, HttpFields};
 use crate::external::system::port;
 use sha2::{Digest, Sha256};
+use std::collections::BTreeSet;
 
 pub(super) const ID: &str = "{id}";
 pub(super) const UUID: &str = "{uuid}";
@@ -10,6 +11,9 @@ pub(super) const NUMBER: &str = "{number}";
 pub(super) const FROM: &str = "{from}";
 const STAMP_MS: &str = "{stamp_ms}";
 const STAMP_S: &str = "{stamp_s}";
+const CREATED_MS: &str = "{created_ms}";
+const CREATED_S: &str = "{created_s}";
+const ATTEMPT: &str = "{attempt}";
 pub(super) const UNSIGNED: &str = "{unsigned}";
 pub(super) const SIGNATURE: &str = "{signature}";
 pub(super) const BODY: &str = "{body}";
@@ -17,7 +21,8 @@ pub(super) const BODY: &str = "{body}";
 pub(in crate::external) const UUID_LENGTH: usize = 36;
 
 /// The placeholders that [`fill`] replaces.
-pub(super) const OF_PACKET: [&str; 7] = [ID, UUID, NUMBER, FROM, STAMP_MS, STAMP_S, UNSIGNED];
+pub(super) const OF_PACKET: [&str; 10] =
+    [ID, UUID, NUMBER, FROM, STAMP_MS, STAMP_S, CREATED_MS, CREATED_S, ATTEMPT, UNSIGNED];
 
 /// The placeholders of commands.
 pub(super) const PORTS: [&str; 3] = ["{port}", "{port2}", port::LISTEN_PLACEHOLDER];
@@ -38,6 +43,9 @@ pub(super) fn fill(template: &str, packet: &Header) -> String {
         .replace(FROM, &packet.from.to_string())
         .replace(STAMP_MS, &packet.stamp_ms.to_string())
         .replace(STAMP_S, &(packet.stamp_ms / 1000).to_string())
+        .replace(CREATED_MS, &packet.http.created_ms.to_string())
+        .replace(CREATED_S, &(packet.http.created_ms / 1000).to_string())
+        .replace(ATTEMPT, &packet.http.attempt.to_string())
         .replace(UNSIGNED, &packet.unsigned.to_string())
 }
 
@@ -54,6 +62,7 @@ pub(super) fn sample_packet() -> Header {
         unsigned: 0,
         authentic: None,
         message: None,
+        http: HttpFields { created_ms: 5999, ..HttpFields::default() },
     }
 }
 
@@ -77,4 +86,15 @@ pub(super) fn words_around_ids(template: &str, packet: &Header) -> impl Iterator
         let end = rest.len() - rest.trim_start_matches(is_in_word).len();
         format!("{}{}", &before[start..], &rest[..end])
     })
+}
+
+/// The whole words of `templates` for the event with this sender and number.
+pub(super) fn words_for<'t>(
+    templates: impl Iterator<Item = &'t str>,
+    from: u16,
+    number: u64,
+) -> BTreeSet<String> {
+    let packet = Header { from, number, id: format!("{from}-{number}"), ..sample_packet() };
+    let text = templates.map(|template| fill(template, &packet)).collect::<Vec<_>>().join(" ");
+    text.split(|character| !is_in_word(character) && character != '_').map(str::to_owned).collect()
 }

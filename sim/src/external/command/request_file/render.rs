@@ -3,6 +3,7 @@
 use super::RequestFile;
 use super::placeholders::{SIGNATURE, fill, sample_packet};
 use crate::external::protocol::Header;
+use crate::program::attacks::forgeries::SignatureDefect;
 
 const JSON: &str = "application/json";
 const FORM: &str = "application/x-www-form-urlencoded";
@@ -21,6 +22,9 @@ impl RequestFile {
             let in_url = signature.replace('+', "%2B").replace('/', "%2F").replace('=', "%3D");
             path = path.replace(SIGNATURE, &in_url);
             body = body.replace(SIGNATURE, if content_type == Some(FORM) { &in_url } else { &signature });
+            if packet.http.signature_defect == Some(SignatureDefect::Absent) {
+                headers.retain(|(_, value)| !value.contains(SIGNATURE));
+            }
             for (_, value) in &mut headers {
                 *value = value.replace(SIGNATURE, &signature);
             }

@@ -4,8 +4,17 @@
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 
-const KEYS: [&str; 7] =
-    ["request", "headers", "body", "signature", "acted", "acknowledged", "expected_refusals"];
+const KEYS: [&str; 9] = [
+    "request",
+    "headers",
+    "body",
+    "signature",
+    "acted",
+    "acknowledged",
+    "expected_refusals",
+    "timeout",
+    "retries_for",
+];
 
 /// The offset of the first such key in `text`, and its error. `file` is the parsed text.
 pub(super) fn misplaced_key(text: &str, file: &DeTable<'_>) -> Option<(usize, String)> {
@@ -13,7 +22,9 @@ pub(super) fn misplaced_key(text: &str, file: &DeTable<'_>) -> Option<(usize, St
         let section = section.get_ref();
         // A payload may have fields such as `request` of its own.
         let is_payload = |key: &str| section == "body" && file.contains_key(key);
-        let key = find_in(text, value, &|key| KEYS.contains(&key) && !is_payload(key))?;
+        // Releases before these keys sent a header or a field named `timeout`, which is a common name.
+        let is_sent = |key: &str| key == "timeout" && (section == "body" || section == "headers");
+        let key = find_in(text, value, &|key| KEYS.contains(&key) && !is_payload(key) && !is_sent(key))?;
         let problem = format!(
             "`{}` is below [{section}], so TOML makes it part of `{section}`; move it above the first line in \
              square brackets",

@@ -4,6 +4,7 @@
 
 use super::placeholders::{BODY, fill, found_in};
 use crate::external::protocol::Header;
+use crate::program::attacks::forgeries::SignatureDefect;
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_PAD_INDIFFERENT};
 use hmac::{EagerHash, Hmac, KeyInit, Mac};
@@ -15,6 +16,9 @@ use toml::Value;
 
 const EXPECTED: &str = "`signature` must be a table of texts in quotes: `hmac`, `key` or `key_base64`, `of` and \
     `encoding`";
+
+/// A multiple of three, so that it is a prefix of the right signature in base64 too.
+const TRUNCATED_BYTES: usize = 6;
 
 /// Standard Webhooks writes this before a secret in base64.
 const SECRET_PREFIX: &str = "whsec_";
@@ -77,12 +81,15 @@ fn hmac<Hash: EagerHash>(key: &[u8], text: &str) -> Vec<u8> {
 }
 
 impl Signature {
-    /// The value of `{signature}`. That of a forgery has the same form, but is wrong in every bit.
+    /// The value of `{signature}`.
     pub fn for_packet(&self, packet: &Header, body: &str) -> String {
         let text = fill(&self.of, packet).replace(BODY, body);
         let mut bytes = (self.hmac)(&self.key, &text);
-        if packet.authentic == Some(false) {
-            bytes.iter_mut().for_each(|byte| *byte = !*byte);
+        match packet.http.signature_defect {
+            None => {}
+            Some(SignatureDefect::Wrong) => bytes.iter_mut().for_each(|byte| *byte = !*byte),
+            Some(SignatureDefect::Truncated) => bytes.truncate(TRUNCATED_BYTES),
+            Some(SignatureDefect::Empty | SignatureDefect::Absent) => bytes.clear(),
         }
         (self.encode)(bytes)
     }

@@ -1,5 +1,7 @@
 use super::placeholders::sample_packet as packet;
 use super::*;
+use crate::external::protocol::HttpFields;
+use crate::program::attacks::forgeries::SignatureDefect;
 
 const LOG: &str = "acted = { log = 'charged {id}' }";
 const SIGNED: &str =
@@ -61,7 +63,15 @@ fn only_a_retry_and_a_forgery_change_the_signature() {
     let original = render(&lines, &packet());
     assert_eq!(render(&lines, &Header { unsigned: 1, ..packet() }), original.replace("A: 5.0", "A: 5.1"));
     assert_ne!(render(&lines, &Header { stamp_ms: 6000, ..packet() }), original.replace("A: 5.0", "A: 6.0"));
-    let forgery = render(&lines, &Header { authentic: Some(false), ..packet() });
+    let forge = |defect| {
+        let http = HttpFields { signature_defect: Some(defect), ..packet().http };
+        render(&lines, &Header { http, ..packet() })
+    };
+    let start = &original[..original.find("B: ").unwrap()];
+    assert_eq!(forge(SignatureDefect::Absent), format!("{start}\r\n"));
+    assert_eq!(forge(SignatureDefect::Empty), format!("{start}B: \r\n\r\n"));
+    assert_eq!(forge(SignatureDefect::Truncated), format!("{}\r\n\r\n", &original[..start.len() + 15]));
+    let forgery = forge(SignatureDefect::Wrong);
     assert!(forgery != original && forgery.len() == original.len(), "{forgery}");
     let file = parse(&lines).unwrap();
     assert_eq!(file.unsigned_field().unwrap(), "the header A");
@@ -137,5 +147,34 @@ fn an_error_names_its_cause_and_never_the_key() {
     for (lines, cause) in cases {
         let error = parse(lines).unwrap_err();
         assert!(error.contains(cause) && !error.contains("hunter2"), "{error}");
+    }
+}
+
+#[test]
+fn the_times_of_a_sender_need_a_unit_and_an_acknowledgement() {
+    let file = parse(&[LOG, "acknowledged = 200", "timeout = '1.5s'", "retries_for = '3d'"]).unwrap();
+    assert_eq!(
+        (file.timeout().unwrap().as_millis(), file.retries_for().unwrap().as_secs()),
+        (1_500, 259_200)
+    );
+    for (lines, cause) in [
+        ("timeout = '3s'", "add `acknowledged`"),
+        ("acknowledged = 200\ntimeout = 3", "line 4: expected a time"),
+        ("acknowledged = 200\ntimeout = '0s'", "from 1ms to 5m"),
+        ("acknowledged = 200\nretries_for = '-1h'", "expected a time"),
+        ("acknowledged = 200\nretries_for = '31d'", "at most 30d"),
+    ] {
+        let error = parse(&[LOG, lines]).unwrap_err();
+        assert!(error.contains(cause), "{error}");
+    }
+}
+
+#[test]
+fn only_a_word_of_its_own_is_shared_between_events() {
+    for (body, expected) in
+        [("T{from}x{number}", (false, false)), ("key-{number}", (true, false)), ("T_{from}", (false, true))]
+    {
+        let sharing = parse(&[LOG, &format!("body = '{body}'")]).unwrap().sharing;
+        assert_eq!((sharing.has_keys, sharing.has_objects), expected, "{body}");
     }
 }

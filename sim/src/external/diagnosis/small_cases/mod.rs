@@ -12,8 +12,10 @@ mod interruptions;
 use super::evidence::{Diagnosis, Incident, follows_fault, is_stall};
 use super::record::Decision;
 use crate::explore::shrink::{Hints, without_unused_nodes};
+use crate::external::command::ExternalProgram;
 use crate::outcome::{Outcome, Violation};
 use crate::plan::{Action, ClockPlan, Entry, Fault, FaultKind, Plan, When};
+use crate::program::attacks::forgeries::SignatureDefect;
 use crate::program::attacks::{Attack, ReplaySelection};
 use crate::program::{Act, Authentic, Burst, Judge, RecordedPacket, ReplayMode, drills};
 use crate::units::{ActionId, NodeId, SimTime};
@@ -61,7 +63,7 @@ impl SmallCases {
                 cases
                     .hints
                     .small_cases
-                    .splice(..0, alone.as_ref().and_then(|case| with_forgery(case, FAR_AHEAD)));
+                    .splice(..0, alone.iter().flat_map(|case| with_forgeries(case, FAR_AHEAD)));
             }
             cases.hints.small_cases.extend(alone);
             return cases;
@@ -91,12 +93,22 @@ fn first_message_alone(plan: &Plan) -> Option<Plan> {
     Some(ended_at(without_faults(Plan { actions: vec![send], ..plan.clone() }), end_us))
 }
 
-/// Precedes the only message of `case` with a forgery whose number is higher by `ahead`.
-fn with_forgery(case: &Plan, ahead: u64) -> Option<Plan> {
+/// Precedes the first message of `case` with an attack on its receiver.
+fn with_attack(case: &Plan, attack: impl FnOnce(NodeId) -> Attack) -> Option<Plan> {
     let send = case.actions.first()?;
     let Ok(Act::Send(Burst { to, .. })) = send.act.read() else { return None };
-    let forge = Action { id: ActionId(0), act: Entry::of(&Attack::Forge { to, ahead }), ..send.clone() };
-    Some(Plan { actions: vec![forge, Action { id: ActionId(1), ..send.clone() }], ..case.clone() })
+    let attack = Action { id: ActionId(0), act: Entry::of(&attack(to)), ..send.clone() };
+    Some(Plan { actions: vec![attack, Action { id: ActionId(1), ..send.clone() }], ..case.clone() })
+}
+
+/// A case for each kind of forgery whose number is higher by `ahead`.
+fn with_forgeries(case: &Plan, ahead: u64) -> Vec<Plan> {
+    let defects =
+        if ExternalProgram::http().is_some() { &SignatureDefect::ALL[..] } else { &[SignatureDefect::Wrong] };
+    defects
+        .iter()
+        .filter_map(|&signature| with_attack(case, |to| Attack::Forge { to, ahead, signature }))
+        .collect()
 }
 
 /// For a violation after the faults have ended: a stall alone, and then with the probe that follows it.
@@ -182,6 +194,9 @@ impl<'a> CaseBuilder<'a> {
     fn repetition_cases(&self, earlier: Decision) -> Vec<Plan> {
         let observed = self.observed_arrivals(earlier);
         let mut cases = vec![self.plain_replay(earlier)];
+        if self.diagnosis.was_retried_late {
+            cases.splice(..0, self.late_retry(earlier));
+        }
         if self.diagnosis.was_altered {
             cases.push(self.altered_replay(earlier));
         }
@@ -216,7 +231,7 @@ impl<'a> CaseBuilder<'a> {
             return cases;
         }
         if self.diagnosis.was_forged {
-            cases.extend(with_forgery(&alone, 0));
+            cases.extend(with_forgeries(&alone, 0));
         }
         cases.extend(self.interruptions(None));
         cases.extend(self.crashes_between(self.incident.violating, None));
@@ -228,6 +243,15 @@ impl<'a> CaseBuilder<'a> {
         let original_us = earlier.asked_at.as_us();
         let copy = Some((self.copy_target(earlier), original_us + self.request_us));
         without_faults(self.case(Arrivals { original_us, copy }, Vec::new()))
+    }
+
+    fn late_retry(&self, earlier: Decision) -> Option<Plan> {
+        let after_us = self.plan.actions.iter().find_map(|action| match action.act.read() {
+            Ok(Attack::Retry { after_us, .. }) => Some(after_us),
+            _ => None,
+        })?;
+        let arrivals = Arrivals { original_us: earlier.asked_at.as_us(), copy: None };
+        with_attack(&without_faults(self.case(arrivals, Vec::new())), |to| Attack::Retry { to, after_us })
     }
 
     fn altered_replay(&self, earlier: Decision) -> Plan {

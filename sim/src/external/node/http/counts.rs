@@ -16,6 +16,7 @@ use crate::program::{drills, service};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{MessageId, NodeId, SimTime};
 use crate::world::World;
+use std::collections::BTreeMap;
 use std::mem::discriminant;
 
 /// The timers of a program's retries are below this one, and those of drills far above.
@@ -24,11 +25,17 @@ pub const TIMER: u32 = 1 << 30;
 /// For a plan that was not made for a service.
 const DEFAULT_SETTLE_MS: u64 = 200;
 
+/// How long a handler may go on after its sender has closed the connection, and still have its effect counted.
+const ABANDONED_HANDLER_NS: u64 = 60_000 * NS_PER_MS;
+
 /// The time since the last request grows by this factor between two counts that miss an effect.
 const PATIENCE_FACTOR: u64 = 6;
 
 /// Once the effect is late, it grows only by itself divided by this, so that a report can say how late.
 const OVERTIME_DIVISOR: u64 = 8;
+
+/// While a count must wait, it is tried again after the time since the last request divided by this.
+const BUSY_DIVISOR: u64 = 256;
 
 /// The number of effects of each message, by the node that has them.
 type Effects = SortedMap<MessageId, SortedMap<NodeId, u64>>;
@@ -41,8 +48,10 @@ pub struct Counted {
     pub beyond_horizon: u64,
     /// Those that must have an effect.
     pub promised: u64,
-    /// Those whose senders would have retried until they were acknowledged.
+    /// Those that were acknowledged, if senders wait for that.
     pub acknowledged: u64,
+    /// If senders never retry: the messages that were sent and not acknowledged, by whether they have an effect.
+    pub unacknowledged: Option<BTreeMap<&'static str, u64>>,
 }
 
 fn settle_ns(world: &World) -> u64 {
@@ -91,15 +100,18 @@ fn try_count(
     let now = world.now();
     let calm_since = deliveries.active_at.unwrap_or_default().max(SimTime::from_us(world.plan.quiesce_us));
     let settled_at = calm_since.plus_ns(settle_ns(world).max(deliveries.slowest_effect_ns));
+    let handlers_end_at = deliveries.abandoned_at.map(|at| at.plus_ns(ABANDONED_HANDLER_NS));
+    let settled_at = settled_at.max(handlers_end_at.unwrap_or_default());
     if now < settled_at {
-        if deliveries.slowest_effect_ns > 0 {
+        if deliveries.slowest_effect_ns > 0 || handlers_end_at.is_some() {
             world.await_until(settled_at);
         }
         return Ok(Some(settled_at));
     }
     let is_retrying = deliveries.all.iter().any(|delivery| delivery.is_retried);
     if is_retrying || !service::is_quiet(world) || drills::current_stall(world).is_some() {
-        return Ok(Some(now.plus_ns(settle_ns(world))));
+        // Senders may retry for days.
+        return Ok(Some(now.plus_ns(settle_ns(world).max((now.0 - calm_since.0) / BUSY_DIVISOR))));
     }
     count(world, file, deliveries, Moment::Settled)?;
     let rules = deliveries.rules(world, file);
@@ -191,13 +203,21 @@ fn announce(world: &mut World, deliveries: &mut Deliveries, rules: &Rules) -> Ve
 }
 
 fn cases(deliveries: &Deliveries, rules: &Rules) -> Counted {
-    let mut counted = Counted { messages: 0, beyond_horizon: 0, promised: 0, acknowledged: 0 };
+    let mut counted =
+        Counted { messages: 0, beyond_horizon: 0, promised: 0, acknowledged: 0, unacknowledged: None };
+    if rules.is_acknowledged && rules.retry_ms.is_none() {
+        counted.unacknowledged = Some(BTreeMap::new());
+    }
     for Delivery { history, .. } in &deliveries.all {
         let is_owed = rules.is_effect_owed(history);
         counted.messages += u64::from(!history.answers.is_empty());
         counted.beyond_horizon += u64::from(rules.is_beyond_horizon(history));
         counted.promised += u64::from(is_owed && rules.judges_loss());
-        counted.acknowledged += u64::from(is_owed && rules.is_retried);
+        counted.acknowledged += u64::from(is_owed && rules.is_acknowledged);
+        if let Some(unacknowledged) = counted.unacknowledged.as_mut().filter(|_| !is_owed) {
+            let kind = if history.effects() > 0 { "with-effect" } else { "without-effect" };
+            *unacknowledged.entry(kind).or_default() += 1;
+        }
     }
     counted
 }

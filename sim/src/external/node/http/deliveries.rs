@@ -25,8 +25,12 @@ thread_local! {
 pub struct Delivery {
     pub packet: Packet,
     pub history: History,
-    /// Whether its sender will try again.
+    /// Whether its sender will try again soon.
     pub is_retried: bool,
+    /// Whether the plan has lost the answer to its latest attempt. That is no reason to give up on the service.
+    pub has_lost_acknowledgement: bool,
+    /// When its late retry began, if it has.
+    pub resumed_at: Option<SimTime>,
     /// The nodes that invariants take to have acted on it, if only a command shows its effects.
     pub presumed_actors: Vec<NodeId>,
     /// The latest verdict that has entered the run as an event.
@@ -51,8 +55,16 @@ pub struct Deliveries {
     pub receivers: SortedSet<NodeId>,
     /// The latest crash of each node.
     pub crashed_at: SortedMap<NodeId, SimTime>,
-    /// The latest time at which a replica was stalled.
-    pub stalled_at: SimTime,
+    /// The latest time at which a replica was stalled, or at which a node first crashed after the faults.
+    pub disturbed_at: SimTime,
+    /// When a sender last closed a connection. Its handler may still be running.
+    pub abandoned_at: Option<SimTime>,
+    /// Whether real time has passed in vain for a request, so that waiting again would be wasted too.
+    pub has_hung: bool,
+    /// The sender of the first genuine request with each number.
+    pub senders_by_number: SortedMap<u64, u16>,
+    /// The number of each sender's first genuine request.
+    pub numbers_by_sender: SortedMap<u16, u64>,
     /// The latest request, response or crash, unless the effects have been counted since.
     pub active_at: Option<SimTime>,
     pub is_count_scheduled: bool,
@@ -82,7 +94,15 @@ impl Deliveries {
     pub fn add(&mut self, packet: Packet, is_retried: bool, now: SimTime) -> usize {
         self.indices.insert(packet.id(), self.all.len());
         let history = History::new(packet.receiver(), now);
-        self.all.push(Delivery { packet, history, is_retried, presumed_actors: Vec::new(), announced: None });
+        self.all.push(Delivery {
+            packet,
+            history,
+            is_retried,
+            has_lost_acknowledgement: false,
+            resumed_at: None,
+            presumed_actors: Vec::new(),
+            announced: None,
+        });
         self.all.len() - 1
     }
 
@@ -92,15 +112,20 @@ impl Deliveries {
 
     pub fn rules(&self, world: &World, file: &RequestFile) -> Rules {
         let PlanFields { recovery_ms, overtime_ms, may_be_late, .. } = PlanFields::of(&world.plan);
+        let recovery_ms =
+            if recovery_ms == 0 { SERVER.recovery_ms.default.unsigned_abs() } else { recovery_ms };
+        let retry_ms = match file.retries_for().map(|period| period.as_millis() as u64) {
+            None => recovery_ms,
+            Some(period_ms) if may_be_late => period_ms,
+            // The user has set `server.recovery_ms`.
+            Some(period_ms) => period_ms.min(recovery_ms),
+        };
         Rules {
-            is_retried: file.acknowledged.is_some(),
+            is_acknowledged: file.acknowledged.is_some(),
+            retry_ms: file.is_retried().then_some(retry_ms),
             is_listed: matches!(file.acted, Acted::Command(_)),
-            calm_since: SimTime::from_us(world.plan.quiesce_us).max(self.stalled_at),
-            recovery_ms: if recovery_ms == 0 {
-                SERVER.recovery_ms.default.unsigned_abs()
-            } else {
-                recovery_ms
-            },
+            calm_since: SimTime::from_us(world.plan.quiesce_us).max(self.disturbed_at),
+            recovery_ms,
             overtime_ms,
             may_be_late,
             horizon_ms: service::horizon_ms(&world.plan),

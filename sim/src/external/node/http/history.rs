@@ -60,6 +60,8 @@ pub struct History {
     pub attempts: Vec<Attempt>,
     /// How the last attempt failed, if the sender has given up.
     pub given_up: Option<&'static str>,
+    /// When the sender will retry, while it waits for a late retry.
+    pub late_retry_at: Option<SimTime>,
     pub first_asked_at: Option<SimTime>,
     pub answers: Vec<Answer>,
     pub counts: Vec<Count>,
@@ -68,7 +70,14 @@ pub struct History {
 impl History {
     pub fn new(target: NodeId, sent_at: SimTime) -> Self {
         let attempts = vec![Attempt { target, began_at: sent_at, state: AttemptState::Sent }];
-        Self { attempts, given_up: None, first_asked_at: None, answers: Vec::new(), counts: Vec::new() }
+        Self {
+            attempts,
+            given_up: None,
+            late_retry_at: None,
+            first_asked_at: None,
+            answers: Vec::new(),
+            counts: Vec::new(),
+        }
     }
 
     pub fn latest_attempt(&self) -> Attempt {

@@ -1,6 +1,7 @@
 //! Turns the [`History`] of a message into its result. Nothing else decides what has become of a message.
 
-use super::history::{History, Moment};
+use super::TIMED_OUT;
+use super::history::{AttemptState, History, Moment};
 use crate::program::service_events::Fact;
 use crate::units::SimTime;
 
@@ -9,13 +10,15 @@ pub const NS_PER_MS: u64 = 1_000_000;
 /// What the request file and the plan require.
 #[derive(Clone, Copy)]
 pub struct Rules {
-    /// Whether senders retry until they are acknowledged.
-    pub is_retried: bool,
+    /// Whether the request file has statuses that promise an effect.
+    pub is_acknowledged: bool,
+    /// How long senders retry until they get one. `None` if they do not.
+    pub retry_ms: Option<u64>,
     /// Whether a command lists the effects. The lines of a log have times, so `program/acted-once` compares those.
     pub is_listed: bool,
     /// The end of the last fault or stall.
     pub calm_since: SimTime,
-    /// The time to acknowledge a message, and then to commit its effect.
+    /// The time to commit the effect of an acknowledged message.
     pub recovery_ms: u64,
     /// How much longer a missing effect is awaited, to tell a late one from a lost one.
     pub overtime_ms: u64,
@@ -42,9 +45,9 @@ pub fn judge(history: &History, rules: &Rules) -> Verdict {
     if effects > 1 && rules.is_listed && !rules.is_beyond_horizon(history) {
         return Verdict::Found(Fact::Repeated(effects));
     }
-    if let Some(status) = history.given_up {
+    if let Some(status) = history.given_up.or_else(|| needless_timeout(history, rules)) {
         let attempts = history.attempts.len() as u32;
-        let limit_ms = rules.recovery_ms;
+        let limit_ms = rules.retry_ms.unwrap_or(0);
         return Verdict::Found(Fact::NeverAcknowledged {
             attempts,
             status,
@@ -61,11 +64,11 @@ pub fn judge(history: &History, rules: &Rules) -> Verdict {
     };
     match count.moment {
         Moment::CutShort => return Verdict::Found(Fact::Excused),
-        Moment::Settled if count.at >= active_at => {}
+        Moment::Settled if count.at >= active_at && history.late_retry_at.is_none() => {}
         Moment::Settled | Moment::Busy => return Verdict::Open,
     }
     let Some(promise) = history.promise() else {
-        let is_refused = !rules.is_retried && !history.answers.is_empty();
+        let is_refused = rules.retry_ms.is_none() && !history.answers.is_empty();
         return Verdict::Found(if is_refused { Fact::Refused } else { Fact::Excused });
     };
     if !rules.is_effect_owed(history) {
@@ -83,6 +86,14 @@ pub fn judge(history: &History, rules: &Rules) -> Verdict {
     } else {
         Verdict::Found(Fact::Refused)
     }
+}
+
+/// [`TIMED_OUT`], if the only attempt of a sender that never retries has timed out after the faults.
+fn needless_timeout(history: &History, rules: &Rules) -> Option<&'static str> {
+    let attempt = history.latest_attempt();
+    let has_timed_out =
+        matches!(attempt.state, AttemptState::Answered(TIMED_OUT)) && history.promise().is_none();
+    (has_timed_out && rules.retry_ms.is_none() && attempt.began_at > rules.calm_since).then_some(TIMED_OUT)
 }
 
 /// An effect is late only if a count has missed it when it was due.
@@ -107,13 +118,13 @@ impl Rules {
 
     /// With only a log, a success without a line may be the way in which a service refuses.
     pub const fn judges_loss(&self) -> bool {
-        self.is_retried || self.is_listed
+        self.is_acknowledged || self.is_listed
     }
 
-    /// Without retries, a service only promises not to act twice, so a fault may lose its work in progress.
+    /// Without `acknowledged`, a service only promises not to act twice, so a fault may lose its work in progress.
     pub fn is_effect_owed(&self, history: &History) -> bool {
         let last_fault_at = history.counts.last().and_then(|count| count.last_fault_at);
-        history.promise().is_some() && (self.is_retried || last_fault_at < history.first_asked_at)
+        history.promise().is_some() && (self.is_acknowledged || last_fault_at < history.first_asked_at)
     }
 
     /// Whether the service was allowed to act again on some copy. A count cannot tell which copy an effect is from.
@@ -130,12 +141,13 @@ impl Rules {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::{Answer, Count};
+    use super::super::history::{Answer, Attempt, Count};
     use super::*;
     use crate::units::NodeId;
 
     const RETRIED: Rules = Rules {
-        is_retried: true,
+        is_acknowledged: true,
+        retry_ms: Some(60_000),
         is_listed: true,
         calm_since: SimTime(0),
         recovery_ms: 60_000,
@@ -157,6 +169,11 @@ mod tests {
                 "ok" => history.answers.push(answer("status-200", true)),
                 "error" => history.answers.push(answer("status-409", false)),
                 "gives-up" => history.given_up = Some("status-409"),
+                "waits" => history.late_retry_at = Some(at),
+                "timeout" => {
+                    let state = AttemptState::Answered(TIMED_OUT);
+                    history.attempts[0] = Attempt { target: NodeId(0), began_at: at, state };
+                }
                 "crash" => last_fault_at = Some(at),
                 "busy" => history.counts.push(count(0, Moment::Busy)),
                 "cut" => history.counts.push(count(0, Moment::CutShort)),
@@ -169,7 +186,8 @@ mod tests {
     #[test]
     fn each_history_has_its_verdict() {
         let strict = Rules { may_be_late: false, ..RETRIED };
-        let unretried = Rules { is_retried: false, ..RETRIED };
+        let sent_once = Rules { retry_ms: None, ..RETRIED };
+        let unretried = Rules { is_acknowledged: false, ..sent_once };
         let logged = Rules { is_listed: false, ..unretried };
         let stalled = Rules { calm_since: SimTime::from_us(100_000_000), ..RETRIED };
         let expiring = Rules { horizon_ms: Some(5_000), ..RETRIED };
@@ -192,6 +210,11 @@ mod tests {
             (RETRIED, "1:ok 60:0 70:1", "Done"),
             (RETRIED, "1:ok 61:0 91:1 95:1", "waited_ms: 90000, is_allowed: true"),
             (strict, "1:ok 61:0 91:1", "waited_ms: 90000, is_allowed: false"),
+            (RETRIED, "1:error 900:waits 2:0", "Open"),
+            (sent_once, "1:ok 2:crash 161:0", "Lost"),
+            (sent_once, "1:error 2:0", "Refused"),
+            (sent_once, "0:timeout 20:1", "Done"),
+            (sent_once, "1:timeout 20:1", "NeverAcknowledged"),
             (unretried, "1:error 2:1", "Done"),
             (unretried, "1:crash 2:0", "Excused"),
             (unretried, "1:error 2:0", "Refused"),

@@ -10,7 +10,7 @@ pub(super) mod history;
 mod judge;
 mod listing;
 mod matching;
-pub(super) mod provider;
+pub(in crate::external) mod provider;
 mod response;
 mod run;
 
@@ -32,6 +32,9 @@ use response::ResponseReader;
 use std::io;
 use std::net::{Ipv4Addr, TcpStream};
 use std::ops::Range;
+
+/// Takes the place of a status if the sender has stopped waiting.
+pub(in crate::external) const TIMED_OUT: &str = "timeout";
 
 const SUCCESSES: Range<u16> = 200..300;
 const REDIRECTS: Range<u16> = 300..400;
@@ -114,6 +117,11 @@ impl Service {
         exchange.socket.send(text.as_bytes(), false);
         self.exchanges.insert(number, exchange);
         Ok(())
+    }
+
+    /// Closes the connection of a request.
+    pub fn close(&mut self, number: u64) {
+        self.exchanges.remove(&number);
     }
 
     /// The outputs of a turn in order, each with the number of file operations in `batch` that preceded it.

@@ -3,10 +3,10 @@
 //! The original crosses the simulated network. The provider outlives the node that sent it, and hands its
 //! retries to the replicas directly. Each message has one timer, at which its latest attempt is examined.
 
-use super::counts;
 use super::deliveries::{self, Deliveries, Delivery};
-use super::history::{Attempt, AttemptState, Moment};
+use super::history::{Attempt, AttemptState, Count, Moment};
 use super::judge::NS_PER_MS;
+use super::{TIMED_OUT, counts};
 use crate::external::command::request_file::{NO_RESPONSE, RequestFile};
 use crate::external::command::settings::Config;
 use crate::external::protocol::wire;
@@ -26,9 +26,13 @@ const MAX_DOUBLINGS: u32 = 10;
 /// In a long wait, the backoff is at least the age of the message divided by this.
 const AGE_DIVISOR: u64 = 32;
 
-/// No common provider waits longer for a response.
-const TIMEOUT_NS: u64 = 30_000 * NS_PER_MS;
-const TIMED_OUT: &str = "timeout";
+/// The same for a sender with `retries_for`, which may wait for days.
+const PATIENT_AGE_DIVISOR: u64 = 4;
+
+/// Whether the plan asks for a *late retry* with this delay. Shorter ones leave the time to the backoff.
+pub const fn is_late(delay_us: u64) -> bool {
+    delay_us >= 1_000_000
+}
 
 /// Sets the timer of a message that has just been sent.
 pub fn start(world: &mut World, index: usize) {
@@ -53,13 +57,24 @@ fn advance(
     index: usize,
 ) -> Option<SimTime> {
     let now = world.now();
-    let delivery = &deliveries.all[index];
+    let delivery = &mut deliveries.all[index];
+    let began_at = delivery.history.latest_attempt().began_at;
+    let later = now.plus_ns(FIRST_BACKOFF_NS.max((now.0 - began_at.0) / 4));
+    if let Some(at) = delivery.history.late_retry_at {
+        // Attackers wait for a missing effect, so its retry must not be late.
+        let is_missing = |count: &Count| count.effects == 0 && count.at > began_at;
+        if now < at && !delivery.history.counts.last().is_some_and(is_missing) {
+            world.await_until(at);
+            return Some(if delivery.history.effects() > 0 { at } else { later.min(at) });
+        }
+        delivery.history.late_retry_at = None;
+        delivery.is_retried = true;
+        delivery.resumed_at = (now >= at).then_some(now);
+    }
     if !delivery.is_retried {
         return None;
     }
-    let began_at = delivery.history.latest_attempt().began_at;
-    let later = now.plus_ns(FIRST_BACKOFF_NS.max((now.0 - began_at.0) / 4));
-    let Some(status) = failure_of(world, delivery) else { return Some(later) };
+    let Some(status) = failure_of(world, file, delivery) else { return Some(later) };
     let rules = deliveries.rules(world, file);
     // If a service fails every request, one message shows that as well as thousands of retries would.
     let is_down = now >= rules.calm_since && !deliveries.matching.has_success;
@@ -67,9 +82,12 @@ fn advance(
         return Some(later);
     }
     let delivery = &mut deliveries.all[index];
-    let sent_at = delivery.history.attempts[0].began_at;
-    let deadline = rules.deadline(sent_at);
-    if began_at >= deadline {
+    let sent_at = delivery.resumed_at.unwrap_or(delivery.history.attempts[0].began_at);
+    // A late retry is near the end of its sender's patience, so it gets only the time to recover.
+    let limit_ms = rules.retry_ms.filter(|_| delivery.resumed_at.is_none()).unwrap_or(rules.recovery_ms);
+    let deadline = sent_at.max(rules.calm_since).plus_ns(limit_ms * NS_PER_MS);
+    let was_acknowledged = std::mem::take(&mut delivery.has_lost_acknowledgement);
+    if began_at >= deadline && !was_acknowledged {
         delivery.is_retried = false;
         delivery.history.given_up = Some(status);
         counts::count_unsettled(world, file, deliveries, Moment::Busy);
@@ -78,18 +96,19 @@ fn advance(
     world.await_until(deadline);
     retry(world, delivery, index);
     let retries = delivery.history.attempts.len() as u32 - 1;
-    let backoff_ns = (FIRST_BACKOFF_NS << retries.min(MAX_DOUBLINGS)).max((now.0 - sent_at.0) / AGE_DIVISOR);
+    let age_divisor = if file.retries_for().is_some() { PATIENT_AGE_DIVISOR } else { AGE_DIVISOR };
+    let backoff_ns = (FIRST_BACKOFF_NS << retries.min(MAX_DOUBLINGS)).max((now.0 - sent_at.0) / age_divisor);
     Some(now.plus_ns(backoff_ns).min(deadline).max(now.plus_ns(FIRST_BACKOFF_NS)))
 }
 
 /// How the latest attempt has failed, or `None` if it is in progress.
-fn failure_of(world: &mut World, delivery: &Delivery) -> Option<&'static str> {
+fn failure_of(world: &mut World, file: &RequestFile, delivery: &Delivery) -> Option<&'static str> {
     let Attempt { target, state, .. } = delivery.history.latest_attempt();
     match state {
         // The queue of a node is Groundhog's limit on concurrent requests, so it counts towards no timeout.
         AttemptState::Sent if service::is_queued(world, target, delivery.packet.id()) => None,
         AttemptState::Taken { boot, at } if world.is_alive(target, boot) => {
-            (world.now() >= at.plus_ns(TIMEOUT_NS)).then_some(TIMED_OUT)
+            (world.now() >= at.plus_ns(file.timeout()?.as_nanos() as u64)).then_some(TIMED_OUT)
         }
         AttemptState::Sent | AttemptState::Taken { .. } => Some(NO_RESPONSE),
         AttemptState::Answered(status) => Some(status),
@@ -103,7 +122,7 @@ fn retry(world: &mut World, delivery: &mut Delivery, index: usize) {
     delivery.history.attempts.push(Attempt { target, began_at: world.now(), state: AttemptState::Sent });
     // Otherwise the connection is refused.
     if world.is_ready(target) {
-        let bytes = wire::restamped(&delivery.packet.bytes, stamp_ms(world, world.now()));
+        let bytes = wire::restamped(&delivery.packet.bytes, copy, stamp_ms(world, world.now()));
         service::deliver_retry(world, &delivery.packet, target, copy, bytes);
     }
 }

@@ -21,7 +21,7 @@ pub(in crate::external) fn file_with_effects() -> Option<&'static RequestFile> {
 pub fn handle_timer(world: &mut World, timer: u32) -> bool {
     let Some(file) = file_with_effects() else { return false };
     if drills::current_stall(world).is_some() {
-        deliveries::with(|deliveries| deliveries.stalled_at = world.now());
+        deliveries::with(|deliveries| deliveries.disturbed_at = world.now());
     }
     match timer {
         counts::TIMER => counts::check(world, file),
@@ -33,7 +33,13 @@ pub fn handle_timer(world: &mut World, timer: u32) -> bool {
 
 pub fn record_crash(world: &mut World, node: NodeId) {
     let Some(file) = file_with_effects() else { return };
-    deliveries::with(|deliveries| deliveries.crashed_at.insert(node, world.now()));
+    deliveries::with(|deliveries| {
+        let previous = deliveries.crashed_at.insert(node, world.now());
+        // Only one such crash gives the service more time, so that endless restarts cannot.
+        if previous.is_none_or(|at| at.as_us() < world.plan.quiesce_us) {
+            deliveries.disturbed_at = world.now();
+        }
+    });
     counts::record_activity(world, file);
 }
 
@@ -65,7 +71,11 @@ pub fn unfinished_work(world: &World) -> u64 {
         return 0;
     }
     deliveries::with(|deliveries| {
-        let retried = deliveries.all.iter().filter(|delivery| delivery.is_retried).count();
+        let retried = deliveries
+            .all
+            .iter()
+            .filter(|delivery| delivery.is_retried || delivery.history.late_retry_at.is_some())
+            .count();
         retried as u64 + u64::from(deliveries.is_count_scheduled)
     })
 }

@@ -4,6 +4,7 @@
 //! library enters every deadline in that file, and then waits without a timeout. Groundhog reads the deadlines
 //! to learn when the program must run next, and sends a signal for each one that has passed.
 
+pub(in crate::external) mod disk_errors;
 mod table;
 
 use super::library;

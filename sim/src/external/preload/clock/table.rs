@@ -9,8 +9,10 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::time::Duration;
 
-const WORD_BYTES: usize = 8;
-const HEADER_BYTES: usize = 6 * WORD_BYTES;
+pub const WORD_BYTES: usize = 8;
+pub const DISK_ERRORS_OFFSET: u64 = 6 * WORD_BYTES as u64;
+pub const PATH_BYTES: usize = 64;
+const HEADER_BYTES: usize = 12 * WORD_BYTES + PATH_BYTES;
 const USED_OFFSET: u64 = 4 * WORD_BYTES as u64;
 const ENTRY_BYTES: usize = 9 * WORD_BYTES;
 const INTERVAL_WORD: usize = 3;
@@ -68,33 +70,35 @@ pub struct Entries {
     pub handshakes: Vec<Handshake>,
 }
 
-pub struct Table(File);
+pub struct Table {
+    pub file: File,
+}
 
 impl Table {
     pub fn create(path: &Path) -> io::Result<Self> {
         let file = File::options().read(true).write(true).create_new(true).open(path)?;
         file.set_len((HEADER_BYTES + ENTRY_COUNT * ENTRY_BYTES) as u64)?;
-        Ok(Self(file))
+        Ok(Self { file })
     }
 
     pub fn write_clocks(&self, reading: ClockReading) -> io::Result<()> {
         let copy = [encode(reading.wall), encode(reading.monotonic)];
         // The reading is stored twice, so that the library can detect a partial write.
         let copies = [copy, copy];
-        self.0.write_all_at(copies.as_flattened().as_flattened(), 0)
+        self.file.write_all_at(copies.as_flattened().as_flattened(), 0)
     }
 
     /// Moves the deadline of a timer on its clock. Zero disarms it.
     pub fn write_deadline(&self, timer: Timer, at: Duration) -> io::Result<()> {
         let offset = HEADER_BYTES + timer.index * ENTRY_BYTES + DEADLINE_WORD * WORD_BYTES;
-        self.0.write_all_at(&encode(at), offset as u64)
+        self.file.write_all_at(&encode(at), offset as u64)
     }
 
     pub fn read_entries(&self) -> io::Result<Entries> {
         let mut used = [0; WORD_BYTES];
-        self.0.read_exact_at(&mut used, USED_OFFSET)?;
+        self.file.read_exact_at(&mut used, USED_OFFSET)?;
         let mut bytes = vec![0; ENTRY_COUNT.min(u64::from_ne_bytes(used) as usize) * ENTRY_BYTES];
-        self.0.read_exact_at(&mut bytes, HEADER_BYTES as u64)?;
+        self.file.read_exact_at(&mut bytes, HEADER_BYTES as u64)?;
         let mut entries = Entries::default();
         for (index, entry) in bytes.chunks_exact(ENTRY_BYTES).enumerate() {
             let word = |position: usize| u64::from_ne_bytes(entry.as_chunks().0[position]);

@@ -1,0 +1,25 @@
+//! Writes and flushes that fail. `full_disk.py` lists its modes.
+
+use super::Project;
+use crate::common::exit;
+
+const SCENARIO: &str = "format = 1\nname = 'few'\nnodes = 2\ntime = { chaos_ms = 40, settle_ms = 100 }\n\
+    links = { hubs = 1, spokes = 1, chords = 0 }\n\
+    load = { bursts = 4, after_quiesce_bursts = 1, messages = 8, every_us = 2000 }\n";
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_program_may_refuse_or_exit_after_a_disk_error_but_not_accept() {
+    let project = Project::new()
+        .with_file("few.toml", SCENARIO)
+        .with_file("full_disk.py", include_str!("full_disk.py"));
+    let exec = |key: &str, mode: &str| {
+        format!(
+            "exec --scenario few.toml --seeds 2 --no-shrink --set disks.{key}=3 -- python3 full_disk.py {mode}"
+        )
+    };
+    project.assert_run(&exec("errors", "accepts"), exit::FAILED, "fails with EIO");
+    project.assert_run(&exec("no_space", "accepts"), exit::FAILED, "fails with ENOSPC");
+    project.assert_run(&exec("failed_flushes", "refuses"), exit::SUCCESS, "PASSED");
+    project.assert_run(&exec("errors", "exits"), exit::SUCCESS, "exits");
+}

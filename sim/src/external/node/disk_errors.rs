@@ -1,0 +1,78 @@
+//! Lets the plan's disk errors strike the program's own calls, and records those that did.
+//!
+//! The simulated disk repeats an operation only after the program has seen it succeed, so the preloaded library
+//! fails the call instead. A boot is spared, because a program that cannot start shows nothing.
+
+use super::ProgramNode;
+use crate::external::boot::event::{Excuse, Step, printable};
+use crate::external::boot::with_world;
+use crate::external::preload::clock::disk_errors::{DiskCall, ErrorOrder, ErrorReport};
+use crate::plan::DiskFault;
+use crate::program::ServerAccess;
+use crate::program::tested_topics::TopicReport;
+use crate::tested::Topic;
+use crate::world::CallErrors;
+use rustix::io::Errno;
+
+/// The state of the library in one boot.
+#[derive(Default)]
+pub struct DiskErrors {
+    /// The fault that it applies.
+    ordered: Option<CallErrors>,
+    /// Its latest report.
+    seen: ErrorReport,
+}
+
+/// The call that a fault fails, with its error and their names.
+const fn failed_call(fault: DiskFault) -> (DiskCall, Errno, &'static str, &'static str) {
+    match fault {
+        DiskFault::NoSpace => (DiskCall::Write, Errno::NOSPC, "write", "ENOSPC"),
+        DiskFault::FailedFlush => (DiskCall::FileFlush, Errno::IO, "fsync", "EIO"),
+        DiskFault::FailedDirectoryFlush { .. } => (DiskCall::DirectoryFlush, Errno::IO, "fsync", "EIO"),
+        _ => (DiskCall::Write, Errno::IO, "write", "EIO"),
+    }
+}
+
+impl ProgramNode {
+    /// Records the failures since the previous call, and orders those of the fault that is active now. Call this
+    /// before and after each turn.
+    pub(super) fn update_disk_errors(&mut self) -> Result<(), String> {
+        if let Some(ordered) = self.disk_errors.ordered {
+            self.record_failures(ordered)?;
+        }
+        let active = with_world(&self.peer, |world| world.call_errors(self.peer.id()));
+        let active = active.filter(|_| self.boot.is_ready);
+        let previous = self.disk_errors.ordered;
+        if active.map(|errors| errors.index) == previous.map(|errors| errors.index) {
+            return Ok(());
+        }
+        self.disk_errors.ordered = active;
+        let order = active.map(|CallErrors { fault, skip, remaining, .. }| {
+            let (call, error, ..) = failed_call(fault);
+            let first = self.disk_errors.seen.calls.saturating_add(skip.into());
+            let end = first.saturating_add(remaining.unwrap_or(u32::MAX).into());
+            ErrorOrder { error, call, numbers: first..end }
+        });
+        self.boot
+            .with_process(|process| process.with_library(|library| library.order_disk_errors(order.as_ref())))
+    }
+
+    fn record_failures(&mut self, ordered: CallErrors) -> Result<(), String> {
+        let report =
+            self.boot.with_process(|process| process.with_library(|library| library.read_disk_errors()))?;
+        let failures = report.failures.saturating_sub(self.disk_errors.seen.failures);
+        if failures > 0 {
+            let (_, _, call, error) = failed_call(ordered.fault);
+            self.boot
+                .report(Step::DiskError(format!("`{call} {}` fails with {error}", printable(&report.path))));
+            self.boot.excuse = Some(Excuse::DiskError);
+            self.peer.observe(&ServerAccess::DiskError);
+            self.peer.observe(&TopicReport::Tried(Topic::DiskErrors));
+            with_world(&self.peer, |world| {
+                world.record_failed_calls(self.peer.id(), ordered.index, failures)
+            });
+        }
+        self.disk_errors.seen = report;
+        Ok(())
+    }
+}
