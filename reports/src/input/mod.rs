@@ -70,8 +70,10 @@ pub fn decode<'a>(input: impl Read + 'a) -> io::Result<(Box<dyn Read + 'a>, Text
         [0xef, 0xbb, 0xbf, ..] => (3, None),
         [0xff, 0xfe, ..] => (2, Some(ByteOrder::Little)),
         [0xfe, 0xff, ..] => (2, Some(ByteOrder::Big)),
-        // UTF-16 without a mark. JSON and TOML start with an ASCII character and never contain NUL.
+        // UTF-16 without a mark. JSON and TOML start with an ASCII character and never contain NUL. A log
+        // can start with one NUL, but two ASCII characters then follow it.
         [1..=0x7f, 0, ..] => (0, Some(ByteOrder::Little)),
+        [0, 1..=0x7f, 0x20..=0x7e, 1..=0x7e] => (0, None),
         [0, 1..=0x7f, ..] => (0, Some(ByteOrder::Big)),
         _ => (0, None),
     };

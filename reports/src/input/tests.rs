@@ -11,8 +11,8 @@ proptest! {
 
     #[test]
     fn text_survives_any_format_an_append_and_a_split_read(
-        // An optional byte order mark, then `{` as in JSON, then any printable text.
-        first in "\u{feff}?\\{\\PC*",
+        // An optional byte order mark, then `{"` as in JSON, then any printable text.
+        first in "\u{feff}?\\{\"\\PC*",
         appended in "\\PC*",
         is_gzip: bool,
         utf16 in prop::sample::select(vec![None, Some(ByteOrder::Little), Some(ByteOrder::Big)]),
@@ -55,4 +55,9 @@ fn damaged_and_unsupported_files_are_rejected_with_the_cause() {
 fn reading_stops_at_the_size_limit() {
     assert_eq!(read_at_most(io::repeat(1).take(100), 100).unwrap().len(), 100);
     assert!(read_at_most(io::repeat(1), 100).is_err());
+}
+
+#[test]
+fn one_leading_nul_is_no_sign_of_utf_16() {
+    assert_eq!(decode_all(&b"\0do=config"[..]).unwrap().0, b"\0do=config");
 }

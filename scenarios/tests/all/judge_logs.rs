@@ -382,6 +382,7 @@ fn an_error_about_the_whole_log_names_no_line() {
         (&[][..], CSV.replace("at_ms,do", "when,what"), "error: missing fields `do` and `at_ms`"),
         (&[], CSV.lines().next().unwrap().to_owned(), "error: the table has a header but no rows"),
         (&[], CSV.split_once('\n').unwrap().1.to_owned(), "error: the table has no header"),
+        (&[], r#"{"config": 1, "time": 2}"#.to_owned(), "error: missing fields `do` and `at_ms`"),
         (&["--field", "observed=result"], LOG.to_owned(), "error: no record has the path"),
     ] {
         let output = judge(&[&["guard"], options].concat(), &log);

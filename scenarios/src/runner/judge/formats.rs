@@ -98,12 +98,14 @@ impl<'a> LineFormats<'a> {
     /// Explains why a log that has ended had no records, if its content shows a reason.
     pub fn why_empty(&self) -> Option<String> {
         let names = &self.search.other_names;
+        let is_number = |name: &String| name.starts_with(|first: char| first.is_ascii_digit());
         match &self.table {
             _ if self.has_records => None,
             Some(_) => Some("the table has a header but no rows".to_owned()),
             // A single name could be any line of text, so it is no evidence of fields.
             None if names.len() <= 1 => None,
-            None if names.iter().any(|name| self.schema.is_action(name)) => {
+            // A row has an action and a time. The keys of a JSON log may include only the former.
+            None if names.iter().any(|name| self.schema.is_action(name)) && names.iter().any(is_number) => {
                 Some("the table has no header; add one that names its columns".to_owned())
             }
             None => Some(format!("missing fields `do` and `at_ms`{}", missing_field_hint(names))),
