@@ -94,6 +94,9 @@ pub struct Lane(pub u8);
 /// The copy number of a message that an attacker replayed or forged. Genuine copies are numbered from 0.
 pub const REPLAYED: u32 = u32::MAX;
 
+/// The copy number of mail that a node fetched from a carrier.
+pub(crate) const FETCHED: u32 = REPLAYED - 1;
+
 /// True wall time when a run begins: 2026-01-01 00:00:00 UTC, in milliseconds since the Unix epoch.
 #[doc(hidden)]
 pub const EPOCH_MS: u64 = 1_767_225_600_000;

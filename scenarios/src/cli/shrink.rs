@@ -7,7 +7,7 @@
 use crate::runner::campaign::signals;
 use crate::runner::diagnosis;
 use crate::runner::exit::{WriteErrors, print_failures, print_with_statistics};
-use crate::runner::explanation::Explanation;
+use crate::runner::explanation::{Explanation, severity};
 use crate::runner::options::{Jobs, Polls};
 use crate::runner::recording::simulate_or_record;
 use crate::runner::results::failures::violation_failure;
@@ -37,7 +37,7 @@ const EXITS: &str = "Exit codes:\n  1  the plan was shrunk, or is already minima
 pub struct Arguments {
     /// The failing plan file (.json).
     plan: String,
-    /// The invariant that must stay violated [default: the one recorded in the plan, or the first one violated]
+    /// The invariant that must stay violated [default: the one recorded in the plan, or the one that `run` reports]
     #[arg(long, value_name = "ID", value_parser = target::parse_invariant)]
     invariant: Option<String>,
     /// Real-time limit, after which the best result so far is written [default: GROUNDHOG_SHRINK_TIME, or 60s]
@@ -168,7 +168,7 @@ fn output_file(arguments: &Arguments) -> Result<PathBuf> {
 }
 
 /// The invariant to shrink for: the one given with `--invariant`, else the one recorded in the plan, else the
-/// first one violated.
+/// most severe one, which `run` reports.
 fn choose_invariant(arguments: &Arguments, plan: &Plan, outcome: &Outcome) -> Result<&'static str, String> {
     let violated = || outcome.violations.iter().map(|violation| violation.invariant);
     let find_violated = |id: &String| violated().find(|invariant| invariant == id);
@@ -177,7 +177,8 @@ fn choose_invariant(arguments: &Arguments, plan: &Plan, outcome: &Outcome) -> Re
         return find_violated(requested)
             .ok_or_else(|| format!("{path} does not violate {requested} in this build"));
     }
-    let chosen = plan.shows.as_ref().and_then(find_violated).or_else(|| violated().next());
+    let chosen =
+        plan.shows.as_ref().and_then(find_violated).or_else(|| violated().min_by_key(|id| severity(id)));
     chosen.ok_or_else(|| format!("{path} violates no invariant in this build: there is nothing to shrink"))
 }
 

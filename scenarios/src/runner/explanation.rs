@@ -326,19 +326,35 @@ fn changed_settings(plan: &Plan) -> Vec<String> {
             *value = key.format(number).into();
         }
     }
-    differences("", &fields, &defaults)
+    let as_setting = |(name, value): (String, Value)| {
+        let is_key = |path: &String| vocabulary.keys().any(|key| key.path == path);
+        // A plan stores some times in microseconds whose keys are in milliseconds.
+        let in_ms = name.strip_suffix("_us").zip(value.as_u64().filter(|us| us % 1_000 == 0));
+        let in_ms = in_ms.map(|(stem, us)| (format!("{stem}_ms"), Value::from(us / 1_000)));
+        for (name, value) in [(name.clone(), value.clone())].into_iter().chain(in_ms) {
+            let paths = [name.clone(), format!("config.{name}"), format!("{}.{name}", plan.protection.id())];
+            if let Some(path) = paths.into_iter().find(is_key) {
+                return format!("{path} {value}");
+            }
+        }
+        format!("{name} {value}")
+    };
+    differences("", &fields, &defaults).into_iter().map(as_setting).collect()
 }
 
-/// Lists each field whose value differs from its default as `NAME VALUE`, with dots between the names of
-/// nested fields.
-fn differences(prefix: &str, fields: &Map<String, Value>, defaults: &Map<String, Value>) -> Vec<String> {
+/// The name and value of each field that differs from its default, with dots between the names of nested fields.
+fn differences(
+    prefix: &str,
+    fields: &Map<String, Value>,
+    defaults: &Map<String, Value>,
+) -> Vec<(String, Value)> {
     let mut changed = Vec::new();
     for (name, value) in fields.iter().filter(|(name, value)| defaults.get(*name) != Some(value)) {
         if let Value::Object(nested) = value {
             let defaults = defaults.get(name).and_then(Value::as_object).cloned().unwrap_or_default();
             changed.extend(differences(&format!("{prefix}{name}."), nested, &defaults));
         } else if !value.is_null() {
-            changed.push(format!("{prefix}{name} {value}"));
+            changed.push((format!("{prefix}{name}"), value.clone()));
         }
     }
     changed
@@ -417,7 +433,9 @@ mod tests {
         let fields = object(
             serde_json::json!({ "same": 1, "size": 2, "limits": { "a": 1, "b": 0 }, "new": { "c": 5 } }),
         );
-        assert_eq!(differences("", &fields, &defaults), ["size 2", "limits.b 0", "new.c 5"]);
+        let expected =
+            [("size", 2), ("limits.b", 0), ("new.c", 5)].map(|(name, value)| (name.to_owned(), value.into()));
+        assert_eq!(differences("", &fields, &defaults), expected);
     }
 
     #[test]

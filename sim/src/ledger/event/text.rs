@@ -128,6 +128,7 @@ impl fmt::Display for Copy {
         match self.0 {
             0 => Ok(()),
             REPLAYED => f.write_str(" replayed"),
+            crate::units::FETCHED => f.write_str(" from the inbox"),
             copy => write!(f, " copy {copy}"),
         }
     }

@@ -4,8 +4,8 @@
 //! fingerprint; for an enum, the first byte is an arbitrary tag that distinguishes the variants.
 
 use crate::ledger::event::Copy as CopySuffix;
+use crate::units::FETCHED;
 use crate::units::NodeId;
-use crate::world::network::REPLAYED;
 use groundhog_engine::host::observe::{Encode, NodeLookup, number};
 use groundhog_engine::streams::key::StreamKey;
 use groundhog_engine::streams::window::VerdictKind;
@@ -41,7 +41,7 @@ pub struct Passage {
     /// and channel. That excludes retransmissions, transport duplicates, replays and relayed frames.
     /// `streams/honest` applies only to such frames.
     pub honest: bool,
-    /// The workload's copy number, from 0. It is [`REPLAYED`] for an adversary's frame, and `REPLAYED - 1`
+    /// The workload's copy number, from 0. It is [`REPLAYED`](crate::units::REPLAYED) for an adversary's frame, and `REPLAYED - 1`
     /// for mail from the relay inbox.
     pub copy: u32,
     /// The generation (serial number) of its connection if it is link-local, and otherwise `None`.
@@ -53,7 +53,7 @@ pub struct Passage {
 
 impl Passage {
     /// The passage of mail from the destination's own relay inbox.
-    pub const FROM_INBOX: Self = Self { honest: false, copy: REPLAYED - 1, link: None };
+    pub const FROM_INBOX: Self = Self { honest: false, copy: FETCHED, link: None };
 
     /// Whether it came out of the destination's own relay inbox.
     pub const fn is_from_inbox(self) -> bool {

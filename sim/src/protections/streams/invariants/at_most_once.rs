@@ -81,7 +81,7 @@ fn check_redelivery(
     let may_be_in_custody = delivery.is_some_and(|delivery| delivery.may_be_held(life, delivery.wall));
     if !passage.is_from_inbox() || !may_be_in_custody {
         let name = now.names.transaction(transaction);
-        let detail = "again as mail in custody, but it was not in custody";
+        let detail = "as mail in custody, but it was not in custody";
         findings.violation(node, format!("{node} dispatched {name} {detail}"));
     }
 }

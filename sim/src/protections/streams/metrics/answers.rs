@@ -7,7 +7,7 @@ use super::*;
 pub struct Answers {
     /// The number of admissions with each verdict.
     verdicts: BTreeMap<&'static str, u64>,
-    /// The number of refused admissions, refused sequence reservations and failed opens, by reason.
+    /// The number of refused admissions, failed verifications, refused sequence reservations and failed opens, by reason.
     reasons: BTreeMap<&'static str, u64>,
     slices: Slices,
     /// The number of admissions in each time slice that led to no dispatch.
@@ -15,7 +15,7 @@ pub struct Answers {
 }
 
 impl Monitor for Answers {
-    reads!(World { OpenFailed } Seen { Answered ReserveAnswered });
+    reads!(World { OpenFailed } Seen { Unverified Answered ReserveAnswered });
 
     fn begin(&mut self, plan: &Plan) -> bool {
         self.slices = Slices::for_plan(plan);
@@ -38,6 +38,7 @@ impl Monitor for Answers {
                 *self.slices.entry(&mut self.undispatched, now.at) += u64::from(!answer.dispatches());
             }
             Event::Seen(Observed::ReserveAnswered { refusal: Some(reason), .. })
+            | Event::Seen(Observed::Unverified { reason, .. })
             | Event::World(World::OpenFailed { reason, .. }) => *self.reasons.entry(reason).or_default() += 1,
             _ => {}
         }

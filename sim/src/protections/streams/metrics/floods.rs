@@ -29,7 +29,7 @@ struct Victim {
     attackers: SortedSet<NodeId>,
     flood_streams_opened: u64,
     flood_streams_refused: u64,
-    /// Refusals of honest new streams whose introducer was certainly below its floor.
+    /// Refusals of honest new streams whose introducer was certainly below its floor. Only a slot has one.
     honest_refused_below_floor: u64,
     /// All other refusals of honest new streams.
     honest_refused_above_floor: u64,
@@ -122,7 +122,7 @@ impl Victim {
         let RefusedNew { introducer, most: max_charged, .. } = *refused;
         if !is_honest {
             self.flood_streams_refused += 1;
-        } else if max_charged < u64::from(now.limits.floor) {
+        } else if matches!(introducer, Introducer::Slot(_)) && max_charged < u64::from(now.limits.floor) {
             self.honest_refused_below_floor += 1;
         } else {
             self.honest_refused_above_floor += 1;
