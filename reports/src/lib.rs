@@ -64,6 +64,8 @@ mod overview;
 mod page;
 mod plot;
 mod report;
+#[doc(hidden)]
+pub mod requirement;
 mod sections;
 mod sequence_diagram;
 #[doc(hidden)]
@@ -99,14 +101,14 @@ pub use {
     folder::{EARLIER, moved, write_files},
     format::{count, counted, duration, file_stem, first_of, hex, measurement, real, simulated},
     groundhog_sim::latency::{LADDER, percentile},
-    page::{nights_page, sizing_page},
+    page::{Additions, nights_page, sizing_page},
     sections::adjusted::adjustment_lines,
     sequence_diagram::{Mark, Place, SequenceDiagram, Step},
     terminal::{terminal_about, terminal_nightly},
-    text::{labelled, table, wrapped},
+    text::{labelled, one_line, table, wrapped},
     totals::cut_id,
     untested::{not_tested, tested},
-    write::{PLAN, write_nights, write_sizing, write_with_history, write_with_timelines},
+    write::{PLAN, write_nights, write_sizing, write_with, write_with_timelines},
 };
 
 /// The version of Groundhog.

@@ -71,6 +71,7 @@ pub(crate) fn load_lines_with_limits_from(totals: &Totals, min_percent: u8) -> V
     let lines = [
         ("throughput", throughput(totals)),
         ("refused", refusals(totals)),
+        ("flood", harmless_flood(totals)),
         ("backlog", backlog(totals)),
         (RECONNECTION, reconnection(totals)),
         ("redeliveries", redeliveries(totals)),
@@ -188,6 +189,28 @@ fn refusals(totals: &Totals) -> Option<String> {
     reasons.sort_by_key(|(_, messages)| Reverse(**messages));
     let reasons = reasons.iter().map(|(reason, messages)| format!("{reason} {}", count(**messages)));
     comma_separated(reasons.collect())
+}
+
+/// Says so if attackers opened streams and none was refused, which leaves the limits on streams untested.
+fn harmless_flood(totals: &Totals) -> Option<String> {
+    let Shape::Table { rows, .. } = &totals.figures.get("attackers")?.figure.shape else { return None };
+    let mut opened = 0;
+    for row in rows.values() {
+        let [Cell::Count(streams_opened), Cell::Count(0), ..] = row[..] else { return None };
+        opened += streams_opened;
+    }
+    let Shape::Limit { used, .. } = totals.figures.get("busiest-connection")?.figure.shape else {
+        return None;
+    };
+    if opened == 0 {
+        return None;
+    }
+    Some(format!(
+        "reached no limit: one connection had up to {} of {} streams (set adversaries.flood_keys={})",
+        count(used.most),
+        count(used.limit),
+        used.limit.saturating_mul(2),
+    ))
 }
 
 fn reconnection(totals: &Totals) -> Option<String> {

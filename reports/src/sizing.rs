@@ -20,6 +20,8 @@ pub struct SearchReport {
     pub varied_key: String,
     /// The command that repeats the search.
     pub repeat: String,
+    /// The machine profile of the trials.
+    pub profile: Option<String>,
     /// A second key, if the search was repeated for several of its values.
     pub by: Option<String>,
     /// Paragraphs below the answer, such as the binding limit and warnings.
@@ -160,6 +162,10 @@ pub struct Trial {
     pub label: String,
     /// Whether all requirements were met.
     pub passed: bool,
+    /// Whether it did not pass, but noise can explain that.
+    pub is_unsure: bool,
+    /// The number of seeds that it ran, or 0 if that is not known.
+    pub seeds: u64,
     /// Whether this is a longer run to confirm the answer.
     pub is_confirmation: bool,
     /// Results by metric name. A percentile that falls among undelivered messages is infinite.
@@ -169,7 +175,15 @@ pub struct Trial {
 impl Trial {
     /// Creates a trial without measurements.
     pub fn new(value: f64, passed: bool) -> Self {
-        Self { value, label: decimal(value), passed, is_confirmation: false, measured: BTreeMap::new() }
+        Self {
+            value,
+            label: decimal(value),
+            passed,
+            is_unsure: false,
+            seeds: 0,
+            is_confirmation: false,
+            measured: BTreeMap::new(),
+        }
     }
 
     /// The value of `metric`, unless it is missing or not a number.

@@ -7,7 +7,7 @@ use crate::format::hex;
 use crate::histograms::histograms;
 use crate::history::NightlyRun;
 use crate::junit::junit;
-use crate::page::{Attachment, curves_page, history_page, report_page, search_page};
+use crate::page::{Additions, Attachment, curves_page, history_page, report_page, search_page};
 use crate::plot::Charts;
 use crate::report::Report;
 use crate::sizing::SearchReport;
@@ -46,19 +46,17 @@ pub fn write_with_timelines(
     timelines: &[Timeline],
     is_interim: bool,
 ) -> Result<PathBuf, ReportError> {
-    write_with_history(folder, report, timelines, &[], is_interim)
+    write_with(folder, report, &Additions { timelines, ..Additions::default() }, is_interim)
 }
 
-/// Like [`write_with_timelines`]. For a nightly run, `nights` is its history, oldest first, and ends with that
-/// run. The HTML report takes its title and its trend from them.
+/// Like [`write()`], with more content in the HTML report.
 ///
 /// # Errors
 /// If a file cannot be written. No file is left half-written.
-pub fn write_with_history(
+pub fn write_with(
     folder: &Path,
     report: &Report<'_>,
-    timelines: &[Timeline],
-    nights: &[NightlyRun],
+    additions: &Additions<'_>,
     is_interim: bool,
 ) -> Result<PathBuf, ReportError> {
     // A long run writes an interim report every second, and can have hundreds of histograms.
@@ -69,7 +67,7 @@ pub fn write_with_history(
     let attachments = machine_readable_files(report);
     let mut charts = Charts::default();
     // Rendering the HTML also adds each of its charts to `charts`.
-    let page = report_page(report, timelines, nights, &attachments, &mut charts);
+    let page = report_page(report, additions, &attachments, &mut charts);
     let mut files = vec![(HTML_REPORT.to_owned(), page)];
     if !is_interim {
         write_charts(folder, &charts)?;

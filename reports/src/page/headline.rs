@@ -96,8 +96,10 @@ fn latencies(totals: &Totals) -> Vec<Headline> {
     }
     let period = if steady.is_some() { " after the warm-up" } else { "" };
     let samples = format!("{}{period}", counted(histogram.len(), "message"));
+    // A requirement counts an undelivered message as infinitely late, so its percentile can differ.
+    let subject = if totals.dispatched < totals.intended { "of delivered" } else { "latency" };
     let headline = |rank: Percentile| {
-        let name = format!("{} latency", rank.label);
+        let name = format!("{} {subject}", rank.label);
         match percentile(&histogram, rank) {
             Some(ns) => Headline::new(&name, format_period(ns), samples.clone()),
             // There are too few samples, but their maximum bounds any percentile.

@@ -9,9 +9,13 @@ use crate::sections::{Section, counts_with_shares, latency_table, sections};
 use crate::totals::Totals;
 use groundhog_sim::figures::{ByName, Shape};
 use groundhog_sim::latency::Latency;
+use groundhog_sim::metrics::STEADY_LATENCY;
 use groundhog_sim::units::SimTime;
 use hdrhistogram::Histogram;
 use maud::{Markup, html};
+
+/// Two latencies look alike on a logarithmic axis if they differ by at most one part in this many.
+const ALIKE_DIVISOR: u64 = 10;
 
 /// The chapters of all metrics, in this order: limits, latencies, time series of a single run, counters and
 /// the remaining tables.
@@ -27,7 +31,11 @@ pub(super) fn metric_chapters(
     for table in &tables {
         match totals.figures.get(table.id).map(|total| &total.figure.shape) {
             Some(Shape::Latency(latencies)) => {
-                chapters.push((table.title, latency_chapter(table, latencies, charts)))
+                // The chart of the steady traffic stands for that of all messages, unless they differ.
+                let is_repeated = table.id != STEADY_LATENCY
+                    && steady_latency(totals)
+                        .is_some_and(|steady| are_alike(corrected(steady), corrected(latencies)));
+                chapters.push((table.title, latency_chapter(table, latencies, is_repeated, charts)))
             }
             _ if table.id == "limits" => {
                 chapters.insert(0, (table.title, html! { div.bars { (section(table)) } }))
@@ -57,20 +65,54 @@ fn counter_columns(counters: &[Section], totals: &Totals) -> Markup {
     }
 }
 
-/// Charts and tables of corrected and uncorrected latency.
-fn latency_chapter(corrected_table: &Section, latencies: &ByName<Latency>, charts: &mut Charts) -> Markup {
-    let corrected_title = format!("{} from the intended send time (corrected)", corrected_table.title);
-    let uncorrected_title = format!("{} from the actual send time (uncorrected)", corrected_table.title);
+fn steady_latency(totals: &Totals) -> Option<&ByName<Latency>> {
+    let Shape::Latency(latencies) = &totals.figures.get(STEADY_LATENCY)?.figure.shape else { return None };
+    Some(latencies)
+}
+
+/// The histograms from the intended send time.
+fn corrected(latencies: &ByName<Latency>) -> Vec<&Histogram<u64>> {
+    latencies.values().map(|latency| &latency.from_intended).collect()
+}
+
+/// Whether the charts of two lists of histograms would look the same.
+fn are_alike(mut left: Vec<&Histogram<u64>>, mut right: Vec<&Histogram<u64>>) -> bool {
+    let is_close = |one: u64, other: u64| one.abs_diff(other) <= one.max(other) / ALIKE_DIVISOR;
+    let is_alike = |(one, other): (&&Histogram<u64>, &&Histogram<u64>)| {
+        let quantiles = [0.5, 0.9, 0.99];
+        quantiles.iter().all(|rank| is_close(one.value_at_quantile(*rank), other.value_at_quantile(*rank)))
+    };
+    left.retain(|histogram| !histogram.is_empty());
+    right.retain(|histogram| !histogram.is_empty());
+    left.len() == right.len() && left.iter().zip(&right).all(is_alike)
+}
+
+/// The table of a latency, with a chart unless that `is_repeated`. The uncorrected latency follows if it differs.
+fn latency_chapter(
+    table: &Section,
+    latencies: &ByName<Latency>,
+    is_repeated: bool,
+    charts: &mut Charts,
+) -> Markup {
+    let corrected_title = format!("{} from the intended send time (corrected)", table.title);
+    let uncorrected_title = format!("{} from the actual send time (uncorrected)", table.title);
+    let uncorrected = latencies.values().map(|latency| &latency.from_sent).collect();
+    let shows_uncorrected = !are_alike(corrected(latencies), uncorrected);
     html! {
-        p.note {
-            "Times are simulated: they come from the protocol and the disk, network and CPU models. "
-            "Both axes of the plots are logarithmic; the horizontal one shows 1 / (1 \u{2212} percentile). "
-            "A line ends when fewer than ten samples are above it; the dot to its right is the maximum."
+        @if !is_repeated {
+            p.note {
+                "Times are simulated: they come from the protocol and the disk, network and CPU models. "
+                "Both axes of the plots are logarithmic; the horizontal one shows 1 / (1 \u{2212} percentile). "
+                "A line ends when fewer than ten samples are above it; the dot to its right is the maximum."
+            }
+            (latency_charts(&corrected_title, latencies, |latency| &latency.from_intended, charts))
         }
-        (latency_charts(&corrected_title, latencies, |latency| &latency.from_intended, charts))
-        (section(corrected_table))
-        (latency_charts(&uncorrected_title, latencies, |latency| &latency.from_sent, charts))
-        (section(&latency_table(latencies, |latency| &latency.from_sent)))
+        (section(table))
+        @if shows_uncorrected {
+            @if !is_repeated { (latency_charts(&uncorrected_title, latencies, |latency| &latency.from_sent, charts)) }
+            @if is_repeated { h3 { (uncorrected_title) } }
+            (section(&latency_table(latencies, |latency| &latency.from_sent)))
+        }
     }
 }
 
@@ -88,7 +130,10 @@ fn latency_charts(
     html! {
         @for group in series.chunks(MAX_SERIES) {
             @let group: Vec<_> = group.iter().copied().filter(|line| !line.histogram.is_empty()).collect();
-            @if !group.is_empty() { (charts.add(&plot::latency(title, &group))) }
+            @if !group.is_empty() {
+                @let plot = plot::latency(title, &group, &charts.requirements);
+                (charts.add(&plot))
+            }
         }
     }
 }
@@ -98,7 +143,10 @@ pub(super) fn throughput_and_latency(run: Run<'_>, charts: &mut Charts) -> Chapt
     let note = "Messages that never arrived are counted when they were offered, and have no latency. Latency is from the \
                 offer, and is shown at the time of delivery. Each step of a percentile covers enough deliveries to have ten \
                 above it: at least 20 for p50, 100 for p90 and 1,000 for p99. With fewer in the whole run, it is left out.";
-    ("Throughput and latency", over_time(run, &plot::messages_over_time(run), note, charts))
+    (
+        "Throughput and latency",
+        over_time(run, &plot::messages_over_time(run, &charts.requirements), note, charts),
+    )
 }
 
 fn other_metrics(run: Run<'_>, charts: &mut Charts) -> Markup {

@@ -16,17 +16,18 @@ mod search;
 
 use crate::VERSION;
 use crate::curves::Sizing;
-use crate::failure::Exit;
+use crate::failure::{Exit, Failure};
 use crate::format::{count, counted, file_stem, hex, real, reserve_unique_name};
 use crate::history::NightlyRun;
 use crate::plot::{self, Charts};
 use crate::report::{Report, ScenarioFacts};
+use crate::requirement::RequirementResult;
 use crate::sections::Section;
 use crate::timeline::Timeline;
 use crate::totals::Totals;
 use crate::trace::Trace;
 use chapters::scenario_chapters;
-use elements::{facts, failures, page, section, verdict_line};
+use elements::{facts, failures, page, section, table, verdict_line};
 use groundhog_sim::outcome::Outcome;
 pub(crate) use history::history_page;
 pub use history::nights_page;
@@ -42,19 +43,44 @@ pub(crate) struct Attachment {
     pub content: String,
 }
 
+/// What an HTML report can show besides its [`Report`].
+#[derive(Default)]
+#[non_exhaustive]
+pub struct Additions<'a> {
+    /// See [`write_with_timelines`](crate::write_with_timelines).
+    pub timelines: &'a [Timeline],
+    /// For a nightly run, its history, oldest first and ending with that run. The report takes its title and its
+    /// trend from it.
+    pub nights: &'a [NightlyRun],
+    /// The results of `--require`.
+    pub requirements: &'a [RequirementResult],
+}
+
 /// A heading and its content.
 type Chapter<'r> = (&'r str, Markup);
 
-/// Renders a report as HTML. For a nightly run, `nights` is its history and ends with that run.
+/// Renders a report as HTML.
 pub(crate) fn report_page(
     report: &Report<'_>,
-    timelines: &[Timeline],
-    nights: &[NightlyRun],
+    additions: &Additions<'_>,
     attachments: &[Attachment],
     charts: &mut Charts,
 ) -> String {
+    let Additions { timelines, nights, requirements } = *additions;
+    if let [_] = report.scenarios {
+        charts.requirements = requirements.to_vec();
+    }
     let title = nights.last().map_or_else(|| report_title(report), history::title);
     let mut explanation = explain_verdict(report);
+    let missed = requirements.iter().filter(|requirement| !requirement.is_met).count() as u64;
+    if missed > 0 {
+        explanation = format!("{} missed; {explanation}", counted(missed, "requirement"));
+    }
+    // The table of requirements has said all that their failures say.
+    let is_listed =
+        |failure: &Failure| requirements.iter().any(|requirement| requirement.text == failure.what);
+    let other_failures =
+        Vec::from_iter(report.failures.iter().filter(|failure| !is_listed(failure)).cloned());
     let bugs: BTreeSet<&str> =
         report.scenarios.iter().flat_map(|scenario| &scenario.totals.bugs).map(String::as_str).collect();
     if !bugs.is_empty() {
@@ -73,12 +99,13 @@ pub(crate) fn report_page(
         header {
             h1 { (title) }
             (verdict_line(&report.exit.into(), &explanation))
+            @if !requirements.is_empty() { (requirements_table(requirements, report.scenarios.len() > 1)) }
             @match report.scenarios {
                 [] => {}
                 [scenario] => (headline::of_scenario(&scenario.totals)),
                 several => (headline::of_scenarios(several)),
             }
-            (failures(report.failures, timelines))
+            (failures(&other_failures, timelines))
             nav aria-label="Contents" {
                 @for (id, title, _) in &anchored_chapters { a href=(format!("#{id}")) { (title) } }
             }
@@ -88,6 +115,16 @@ pub(crate) fn report_page(
         }
     };
     page(&title, &body)
+}
+
+fn requirements_table(requirements: &[RequirementResult], names_scenarios: bool) -> Markup {
+    let row = |RequirementResult { scenario, text, observed, is_met, .. }: &RequirementResult| {
+        let name = if names_scenarios { format!("{text} in {scenario}") } else { text.clone() };
+        let result = if *is_met { Exit::Passed } else { Exit::Slow };
+        vec![name.into(), observed.clone().into(), result.into()]
+    };
+    let rows = Vec::from_iter(requirements.iter().map(row));
+    html! { div.requirements { (table(&["requirement", "measured", "result"], &rows)) } }
 }
 
 /// The chapters with the results of all scenarios. `taken_ids` holds the element ids that are in use.

@@ -6,6 +6,7 @@
 use super::elements::{facts, page, table};
 use crate::failure::Exit;
 use crate::plot::{self, Charts};
+use crate::sections::style::{StyledCell, Tone};
 use crate::sizing::{FLAT_PERCENT, Metric, Search, SearchReport, Trial};
 use maud::{Markup, html};
 
@@ -16,12 +17,14 @@ pub(crate) fn search_page(report: &SearchReport, charts: &mut Charts) -> String 
     let metrics: Vec<&Metric> = report.measured_metrics().collect();
     let flat_metrics = metrics.iter().filter(|metric| report.is_flat(metric));
     let flat_names: Vec<&str> = flat_metrics.map(|metric| metric.name.as_str()).collect();
+    let mut entries = Vec::from_iter(report.profile.iter().map(|profile| ("Machine", html! { (profile) })));
+    entries.push(("Repeat", html! { code { (report.repeat) } }));
     let body = html! {
         header {
             h1 { (report.title) }
             @for sentence in report.answer.lines() { p.verdict { (sentence) } }
             @for note in &report.notes { p { (note) } }
-            (facts(&[("Repeat", html! { code { (report.repeat) } })]))
+            (facts(&entries))
         }
         main {
             @if let Some(second_key) = &report.by {
@@ -63,12 +66,23 @@ fn answers_table(second_key: &str, report: &SearchReport) -> Markup {
 /// A row for each trial, sorted by the varied key, with a column for each of `metrics`.
 fn trials_table(varied_key: &str, search: &Search, metrics: &[&Metric]) -> Markup {
     let mut headings = vec![varied_key, "result"];
+    let shows_seeds = search.trials.iter().any(|trial| trial.seeds > 0);
+    if shows_seeds {
+        headings.push("seeds");
+    }
     headings.extend(metrics.iter().map(|metric| metric.name.as_str()));
     let row = |trial: &Trial| {
         let suffix = if trial.is_confirmation { " (confirmation)" } else { "" };
-        // A missed requirement has the same verdict as a slowdown.
-        let result = if trial.passed { Exit::Passed } else { Exit::Slow };
-        let mut cells = vec![format!("{}{suffix}", trial.label).into(), result.into()];
+        let result = match trial {
+            Trial { passed: true, .. } => Exit::Passed.into(),
+            Trial { is_unsure: true, .. } => StyledCell::coloured("unsure", Tone::Incomplete),
+            // A missed requirement has the same verdict as a slowdown.
+            _ => Exit::Slow.into(),
+        };
+        let mut cells = vec![format!("{}{suffix}", trial.label).into(), result];
+        if shows_seeds {
+            cells.push(trial.seeds.to_string().into());
+        }
         for metric in metrics {
             let text = trial.get(metric).map_or_else(|| "-".to_owned(), |value| metric.unit.format(value));
             cells.push(text.into());

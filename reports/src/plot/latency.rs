@@ -4,8 +4,10 @@
 //! p90 is at coordinate 1, p99 at 2, and the maximum of `n` samples at `log10(n)`.
 
 use super::axis::log10;
+use super::thresholds::Thresholds;
 use super::{Axis, Colour, Line, Plot, Tick};
 use crate::format::round_duration;
+use crate::requirement::{Charted, RequirementResult};
 use groundhog_sim::latency::{LADDER, SAMPLES_ABOVE};
 use hdrhistogram::Histogram;
 
@@ -28,10 +30,11 @@ pub(crate) struct LatencySeries<'a> {
 }
 
 /// A chart with a line for each series. No histogram may be empty.
-pub(crate) fn latency(title: &str, series: &[LatencySeries<'_>]) -> Plot {
+pub(crate) fn latency(title: &str, series: &[LatencySeries<'_>], requirements: &[RequirementResult]) -> Plot {
+    let thresholds = Thresholds::on(Charted::Latency, requirements);
     let histograms = || series.iter().map(|series| series.histogram);
-    let min_ns = histograms().map(|histogram| histogram.min()).min().unwrap_or(1);
-    let max_ns = histograms().map(|histogram| histogram.max()).max().unwrap_or(1);
+    let min_ns = histograms().map(|histogram| histogram.min()).chain(thresholds.values()).min().unwrap_or(1);
+    let max_ns = histograms().map(|histogram| histogram.max()).chain(thresholds.values()).max().unwrap_or(1);
     let samples = histograms().map(|histogram| histogram.len()).max().unwrap_or(0);
     // The coordinate at which the horizontal axis ends.
     let until = log10(samples.max(MIN_AXIS_SAMPLES)) * AXIS_PADDING_FACTOR;
@@ -46,7 +49,8 @@ pub(crate) fn latency(title: &str, series: &[LatencySeries<'_>]) -> Plot {
         Axis { from: 0.0, until, ticks }
     };
     let y_axis = Axis::logarithmic(min_ns, max_ns, round_duration);
-    Plot { lines: series.iter().map(line).collect(), ..Plot::new(title, "percentile", build_x_axis, y_axis) }
+    let lines = series.iter().map(line).chain(thresholds.lines(f64::log10)).collect();
+    Plot { lines, ..Plot::new(title, "percentile", build_x_axis, y_axis) }
 }
 
 /// `log10(1 / (1 - quantile))`, for a quantile in parts per 100,000.
@@ -94,7 +98,7 @@ mod tests {
         let mut histogram = Histogram::<u64>::new(3).unwrap();
         // 10,000 samples reach as far as p99.99.
         histogram.record_n(5, 10_000).unwrap();
-        let plot = latency("", &[LatencySeries { colour_index: 0, name: "e2e", histogram: &histogram }]);
+        let plot = latency("", &[LatencySeries { colour_index: 0, name: "e2e", histogram: &histogram }], &[]);
         let names = |max_ticks| {
             (plot.build_x_axis)(max_ticks).ticks.into_iter().map(|tick| tick.label).collect::<Vec<_>>()
         };

@@ -12,6 +12,7 @@ mod latency;
 mod render;
 mod search;
 mod theme;
+mod thresholds;
 mod time;
 
 pub(crate) use axis::to_f64;
@@ -23,6 +24,7 @@ pub(crate) use theme::style_sheet;
 pub(crate) use time::{TimeCharts, messages_over_time, metrics_over_time};
 
 use crate::format::{file_stem, reserve_unique_name};
+use crate::requirement::RequirementResult;
 use axis::{Axis, Tick};
 use fault_labels::FaultLabel;
 use maud::{Markup, html};
@@ -123,6 +125,8 @@ pub(crate) struct Charts {
     /// The prefix for the names of the next files. In a report of several scenarios, it is the name of the
     /// current one.
     pub prefix: String,
+    /// The requirements to draw.
+    pub requirements: Vec<RequirementResult>,
     /// File names and contents.
     pub files: Vec<(String, String)>,
     /// The file names that are taken, without their extension.

@@ -5,7 +5,7 @@
 
 use super::axis::Scale;
 use super::theme::{Colour, FAILED, PASSED, SERIES};
-use super::{Axis, Band, Line, Marker, Plot, Tick, to_f64};
+use super::{Axis, Band, Line, Marker, Plot, Tick, thresholds, to_f64};
 use crate::sizing::{Metric, Search, SearchReport, Trial, Unit};
 use std::ops::Range;
 
@@ -132,12 +132,9 @@ fn chart(report: &SearchReport, series: &[Series<'_>], extend: fn(Scale) -> Scal
     let (mut plot, x_scale) = against_varied_key(report, &title, y_axis);
 
     plot.lines = measured_lines(series, x_scale, y_scale);
-    // Axes clamp coordinates, so these lines run from edge to edge.
-    for (requirement, bound) in bounds() {
-        let y = y_scale.coordinate(*bound);
-        let name = format!("required: {requirement}");
-        plot.lines.push(Line::new(&name, FAILED, vec![(f64::MIN, y), (f64::MAX, y)]));
-    }
+    plot.lines.extend(
+        bounds().map(|(requirement, bound)| thresholds::line(requirement, y_scale.coordinate(*bound))),
+    );
     mark_boundary(&mut plot, report, x_scale);
     plot
 }

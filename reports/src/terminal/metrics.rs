@@ -9,10 +9,14 @@ use crate::sections::{Section, cases, sections};
 use crate::totals::Totals;
 use groundhog_sim::metrics::STEADY_LATENCY;
 use groundhog_sim::plan::Crypto;
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 /// Without `--verbose`, a limit is listed only if this share of it was used.
 const CLOSE_PERCENT: u8 = 75;
+
+/// The causes of loss are named if at least one message in this many was not delivered.
+const MANY_DIVISOR: u64 = 20;
 
 impl SummaryWriter {
     /// Writes the description, main results and tables of one scenario. `descriptions` maps the names of
@@ -92,6 +96,14 @@ pub(crate) fn describe_size(totals: &Totals) -> String {
     format!("{simulated} of {up_to}{}, {}", counted(totals.nodes, "node"), counted(totals.events, "event"))
 }
 
+/// The two most frequent causes of loss, with their counts.
+fn main_causes(totals: &Totals) -> String {
+    let mut causes = Vec::from_iter(overview::undelivered(totals));
+    causes.sort_by_key(|(_, messages)| Reverse(*messages));
+    Vec::from_iter(causes.iter().take(2).map(|(cause, messages)| format!("{cause} {}", count(*messages))))
+        .join(", ")
+}
+
 /// Describes how many messages were sent, delivered and lost.
 pub(crate) fn describe_messages(totals: &Totals) -> String {
     let unsent = overview::unsent(totals);
@@ -101,6 +113,9 @@ pub(crate) fn describe_messages(totals: &Totals) -> String {
     let mut text = format!("{sent} sent, {delivered} delivered");
     if undelivered > 0 {
         text.push_str(&format!(", {} not delivered, each for a known cause", count(undelivered)));
+        if undelivered >= totals.intended / MANY_DIVISOR {
+            text.push_str(&format!(" (most: {})", main_causes(totals)));
+        }
     }
     if totals.unexplained > 0 {
         let ran_to_end = totals.cuts.is_empty();

@@ -13,6 +13,7 @@ use crate::format::{count, counted, describe_swarm, hex, real};
 use crate::overview;
 use crate::report::{Report, Run};
 use crate::sections::{scenario_coverage_table, swarm_table};
+use crate::text::one_line;
 use crate::totals::{Totals, cut_id};
 use std::collections::BTreeMap;
 use writer::SummaryWriter;
@@ -58,7 +59,7 @@ fn single_run_summary(
 ) -> String {
     let mut writer = SummaryWriter::new(options);
     let verdict = report.exit.coloured(options.colour);
-    writer.text = format!("{verdict}   {}   seed {}\n", plan.scenario, plan.seed);
+    writer.text = format!("{verdict}   {}   seed {}\n", one_line(&plan.scenario), plan.seed);
     if let Some(cut) = &outcome.cut {
         writer.item("ended early", &format!("{}: the rest of the plan was not checked", cut_id(cut)));
     }

@@ -6,7 +6,7 @@ use crate::failure::Exit;
 use crate::format::count;
 use crate::report::Report;
 use crate::sections::{Section, counts_with_shares};
-use crate::text::{LABEL_WIDTH, labelled, table, wrapped};
+use crate::text::{LABEL_WIDTH, labelled, one_line, table, wrapped};
 use std::collections::BTreeMap;
 
 /// Column widths of the verdict table: the name with its indent, the verdict, and the minimum for the
@@ -73,6 +73,7 @@ impl SummaryWriter {
         const UNFINISHED: &str = "unfinished";
         const INDENT: usize = 2;
         const NARROW_VERDICT_COLUMN: usize = 4;
+        let name = one_line(name);
         // On a narrow terminal each name has a line of its own.
         let is_narrow = self.width < NAME_WIDTH + VERDICT_WIDTH + DESCRIPTION_WIDTH;
         let verdict_column = if is_narrow { NARROW_VERDICT_COLUMN } else { NAME_WIDTH };

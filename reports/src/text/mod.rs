@@ -75,6 +75,11 @@ pub(crate) fn replace_invalid_xml_characters(text: &str) -> String {
     text.replace(|letter| letter != '\n' && is_forbidden(letter), " ")
 }
 
+/// A name that must not start a line of its own, where it could pass for a verdict.
+pub fn one_line(name: &str) -> String {
+    name.replace('\n', "\\n")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

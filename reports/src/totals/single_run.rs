@@ -90,10 +90,13 @@ fn run_adjustments(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
     let effective_faults: BTreeSet<_> = outcome.fault_spans.iter().map(|span| span.fault).collect();
     let ran_to_end = outcome.cut.is_none();
     if ran_to_end && effective_faults.len() < plan.faults.len() {
-        let remedy = "the others found their node down, or met no trigger or disk operation";
+        let mut remedy = "the others found their node down, or met no trigger or disk operation".to_owned();
+        if traffic::receiver(plan).is_none() && 2 * effective_faults.len() <= plan.faults.len() {
+            remedy += "; set traffic.rate_per_s=100 to aim faults at steady traffic";
+        }
         let requested = plan.faults.len() as i64;
         let applied = effective_faults.len() as i64;
-        let mut adjustment = Adjustment::new("faults", requested, Some(applied), remedy);
+        let mut adjustment = Adjustment::new("faults", requested, Some(applied), &remedy);
         // Faults that coincide are part of the question. Under steady traffic, a metric records what they missed.
         adjustment.harmless = applied > 0 || traffic::receiver(plan).is_some();
         adjustments.push(adjustment);

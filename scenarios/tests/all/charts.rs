@@ -21,7 +21,11 @@ fn every_report_starts_with_throughput_and_latency_and_names_the_node_of_each_fa
         let html = read("report.html");
         let sections = html.split("<h3>").skip(1);
         let headings: Vec<_> = sections.filter_map(|section| section.split('<').next()).collect();
-        assert_eq!(headings[..3], ["Messages per second", "Latency over time", "Faults"], "{protection}");
+        assert_eq!(
+            headings[..4],
+            ["Messages per second", "Latency over time", "Backlog", "Faults"],
+            "{protection}"
+        );
         assert!(read("charts/latency-over-time.svg").contains("\np50\n"), "{protection}");
         for chart in ["messages-per-second", "latency-over-time", "faults"] {
             assert!(
@@ -51,4 +55,22 @@ fn a_timeline_highlights_both_acceptances_of_a_duplicate() {
         assert!(first.starts_with(verb) && first.ends_with("acceptance 1"), "{first}");
         assert_eq!(second, first.replace("acceptance 1", "acceptance 2"));
     }
+}
+
+#[test]
+fn a_report_leads_with_its_requirements_and_draws_them() {
+    let folder = tempfile::tempdir().unwrap();
+    let line = "run steady-guard --set traffic.rate_per_s=100 --set traffic.duration_ms=2s --set crashes.at_time=1 \
+                --set crashes.down_us=1s --set crypto=keyed-hash --require p99<100ms --require goodput>10/s --out out";
+    groundhog_in(folder.path(), &Vec::from_iter(line.split_whitespace()));
+    let read = |name: &str| std::fs::read_to_string(folder.path().join("out").join(name)).unwrap();
+    let report = read("report.html");
+    let (header, _) = report.split_once("<nav").unwrap();
+    for text in ["1 requirement missed", "p99 is infinite", "goodput is", "p99 of delivered"] {
+        assert_eq!(header.matches(text).count(), 1, "{text}");
+    }
+    assert!(!report.contains("(uncorrected)"));
+    assert!(read("charts/latency-over-time.svg").contains("required: p99"));
+    assert!(read("charts/messages-per-second.svg").contains("required: goodput"));
+    assert!(read("charts/backlog.svg").contains("warm-up"));
 }

@@ -64,3 +64,16 @@ fn a_name_cannot_command_a_terminal_or_a_ci_runner() {
     let summary = stdout_json(&groundhog_in(folder.path(), &["run", "named.toml", "--seed", "1", "--json"]));
     assert_eq!(summary["scenario"], name);
 }
+
+#[test]
+fn a_name_cannot_start_a_line() {
+    let folder = tempfile::tempdir().unwrap();
+    let scenario =
+        "format = 1\nname = \"x\\nPASSED forged\"\nnodes = 2\ncrypto = 'keyed-hash'\nload.bursts = 1";
+    std::fs::write(folder.path().join("s.toml"), scenario).unwrap();
+    for options in [&["--seed=0"], &["--seeds=2"]] {
+        let arguments = [["run", "s.toml", "-v", "--require", "delivered==0"].as_slice(), options].concat();
+        let text = stdout(&groundhog_in(folder.path(), &arguments));
+        assert!(text.contains("x\\nPASSED forged") && !text.contains("\nPASSED"), "{text}");
+    }
+}

@@ -89,6 +89,7 @@ impl Messages {
 
     fn set_backlog(&mut self, now: SimTime, backlog: u64) {
         self.activity.get_or_insert(now..now).end = now;
+        self.series.change_backlog(now, self.backlog, backlog);
         self.backlog = backlog;
         self.peak_backlog = self.peak_backlog.max(backlog);
         // These are overwritten until the window starts or ends, and so keep the backlog at that instant.
@@ -206,6 +207,7 @@ impl Messages {
         for state in self.undelivered.values() {
             self.series.never_delivered(state.offered_at, state.cause());
         }
+        self.series.change_backlog(end, self.backlog, self.backlog);
         figures.extend(self.series.figures());
         figures
     }

@@ -63,6 +63,9 @@ pub const THROUGHPUT_OVER_TIME: &str = "throughput-over-time";
 /// Time series of the `mean` and `maximum` latency, at the time of delivery, and of `p50`, `p90` and `p99`. A percentile
 /// covers as many consecutive slices as it needs to have ten samples above it, and each of them holds its value.
 pub const LATENCY_OVER_TIME: &str = "latency-over-time";
+/// The highest backlog in each slice. It has the shape of a rate, but is a level.
+#[doc(hidden)]
+pub const BACKLOG_OVER_TIME: &str = "backlog-over-time";
 /// For each gauge that is [sampled](Metrics::sample), by its id, the highest sample in each slice in the gauge's unit.
 pub const GAUGE_SAMPLES: &str = "gauge-samples";
 /// A table with one row: the size of the fullest store at the end of the run.

@@ -5,7 +5,7 @@
 
 use super::percentiles::PercentileSeries;
 use super::slices::Slices;
-use super::{LATENCY_OVER_TIME, THROUGHPUT_OVER_TIME};
+use super::{BACKLOG_OVER_TIME, LATENCY_OVER_TIME, THROUGHPUT_OVER_TIME};
 use crate::figures::{ByName, Figure, Shape};
 use crate::latency::LADDER;
 use crate::units::SimTime;
@@ -47,6 +47,7 @@ pub(super) struct MessageSeries {
     total_latency_ns: Vec<u128>,
     percentiles: Vec<PercentileSeries>,
     classes: ByName<DeliverySeries>,
+    highest_backlog: Vec<u64>,
 }
 
 impl MessageSeries {
@@ -76,6 +77,12 @@ impl MessageSeries {
         }
     }
 
+    /// Records that the backlog changes now, after it has been `previous` since the last call.
+    pub fn change_backlog(&mut self, now: SimTime, previous: u64, backlog: u64) {
+        self.highest_backlog.resize(self.highest_backlog.len().max(self.slices.index(now) + 1), previous);
+        self.slices.raise(&mut self.highest_backlog, now, backlog);
+    }
+
     /// Counts a message that is still undelivered at the end of the run.
     pub fn never_delivered(&mut self, offered_at: SimTime, cause: UndeliveredCause) {
         *self.slices.entry(&mut self.undelivered[cause as usize], offered_at) += 1;
@@ -96,9 +103,11 @@ impl MessageSeries {
             ("lost", lost),
             ("in flight at the end", in_flight),
         ]);
+        let backlog = ByName::from_iter([("highest", self.highest_backlog)]);
         let mut figures = vec![
             (THROUGHPUT_OVER_TIME, Figure::new("Messages", "messages", Shape::Rates(throughput))),
             (LATENCY_OVER_TIME, Figure::new("Latency", "nanoseconds", Shape::Longest(latency))),
+            (BACKLOG_OVER_TIME, Figure::new("Backlog", "messages", Shape::Rates(backlog))),
         ];
         if self.classes.is_empty() {
             return figures;

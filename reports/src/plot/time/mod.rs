@@ -8,13 +8,22 @@ mod limits;
 mod rates;
 
 use super::faults::Faults;
-use super::theme::{Colour, SERIES};
-use super::{Axis, Line, Marker, Plot, Point, Tick, to_f64};
-use crate::format::round_duration;
+use super::theme::{Colour, LABEL, SERIES};
+use super::thresholds::Thresholds;
+use super::{Axis, Band, Line, Marker, Plot, Point, Tick, Y_TICKS, to_f64};
+use crate::format::{count, round_duration};
 use crate::report::Run;
+use crate::requirement::{Charted, RequirementResult};
 use groundhog_sim::figures::{ByName, Figure, Shape};
-use groundhog_sim::metrics::{GAUGE_SAMPLES, LATENCY_OVER_TIME, MAX_SLICES, THROUGHPUT_OVER_TIME};
+use groundhog_sim::metrics::{
+    BACKLOG_OVER_TIME, GAUGE_SAMPLES, LATENCY_OVER_TIME, MAX_SLICES, THROUGHPUT_OVER_TIME,
+};
 use groundhog_sim::outcome::Outcome;
+use groundhog_sim::plan::traffic;
+use groundhog_sim::units::SimTime;
+use std::ops::Range;
+
+const WARMUP_OPACITY: f64 = 0.14;
 
 const NS_PER_S: u64 = 1_000_000_000;
 
@@ -32,14 +41,19 @@ pub(crate) struct TimeCharts {
     pub until_ns: u64,
 }
 
-/// Throughput, latency and faults, up to the last message or fault.
-pub(crate) fn messages_over_time(run: Run<'_>) -> TimeCharts {
+/// Throughput, latency, backlog and faults, up to the last message or fault.
+pub(crate) fn messages_over_time(run: Run<'_>, requirements: &[RequirementResult]) -> TimeCharts {
     let (_, outcome) = run;
     let throughput = outcome.figures.get(THROUGHPUT_OVER_TIME);
     let latency = outcome.figures.get(LATENCY_OVER_TIME);
     let window = TimeWindow::covering(run, throughput.into_iter().chain(latency));
-    let mut plots = throughput.map_or_else(Vec::new, |figure| window.charts(figure));
-    plots.extend(latency.into_iter().flat_map(|figure| window.latency_charts(figure)));
+    let on = |quantity| Thresholds::on(quantity, requirements);
+    let mut plots =
+        throughput.map_or_else(Vec::new, |figure| window.charts(figure, &on(Charted::MessageRate)));
+    plots.extend(latency.into_iter().flat_map(|figure| window.latency_charts(figure, &on(Charted::Latency))));
+    if let Some(backlog) = outcome.figures.get(BACKLOG_OVER_TIME) {
+        plots.extend(window.backlog_charts(backlog, &on(Charted::Backlog)));
+    }
     plots.extend(window.faults.chart(|y_axis| window.empty_chart("Faults", y_axis)));
     TimeCharts { plots, until_ns: window.until_ns }
 }
@@ -47,12 +61,14 @@ pub(crate) fn messages_over_time(run: Run<'_>) -> TimeCharts {
 /// All other time series and the use of limits, up to the last change of any of them.
 pub(crate) fn metrics_over_time(run: Run<'_>) -> TimeCharts {
     let (_, outcome) = run;
-    let window = TimeWindow::covering(run, outcome.figures.values());
+    // A backlog that remains would stretch the window to the end of the run.
+    let figures = || outcome.figures.iter().filter(|(id, _)| **id != BACKLOG_OVER_TIME);
+    let window = TimeWindow::covering(run, figures().map(|(_, figure)| figure));
     let mut plots = Vec::new();
-    for (id, figure) in &outcome.figures {
+    for (id, figure) in figures() {
         // `messages_over_time` draws throughput and latency, and `limit_charts` below draws `GAUGE_SAMPLES`.
         if ![THROUGHPUT_OVER_TIME, LATENCY_OVER_TIME, GAUGE_SAMPLES].contains(id) {
-            plots.extend(window.charts(figure));
+            plots.extend(window.charts(figure, &Thresholds::default()));
         }
     }
     plots.extend(window.limit_charts());
@@ -63,6 +79,8 @@ pub(crate) fn metrics_over_time(run: Run<'_>) -> TimeCharts {
 struct TimeWindow<'a> {
     outcome: &'a Outcome,
     faults: Faults<'a>,
+    /// The time in which steady traffic runs but is not measured.
+    warmup: Option<Range<SimTime>>,
     slice_ns: u64,
     until_ns: u64,
 }
@@ -86,7 +104,8 @@ impl<'a> TimeWindow<'a> {
         let margin_ns = active_ns / END_MARGIN_DIVISOR;
         // The window has at least one slice, even if nothing happened.
         let until_ns = active_ns.saturating_add(margin_ns).min(max_until_ns).max(slice_ns);
-        Self { outcome, faults: Faults::new(plan, outcome, until_ns), slice_ns, until_ns }
+        let faults = Faults::new(plan, outcome, until_ns);
+        Self { outcome, faults, warmup: traffic::warmup(plan), slice_ns, until_ns }
     }
 
     /// The number of slices in the window.
@@ -96,17 +115,43 @@ impl<'a> TimeWindow<'a> {
 
     /// The charts of a metric that is a time series of counts or of maximum durations. Other metrics have
     /// none.
-    fn charts(&self, figure: &Figure) -> Vec<Plot> {
+    fn charts(&self, figure: &Figure, thresholds: &Thresholds<'_>) -> Vec<Plot> {
         match &figure.shape {
-            Shape::Rates(counts) => self.rate_charts(figure.title, counts),
+            Shape::Rates(counts) => self.rate_charts(figure.title, counts, thresholds),
             Shape::Longest(durations) => self.duration_charts(figure.title, durations),
             _ => Vec::new(),
         }
     }
 
+    /// The highest backlog in each slice.
+    fn backlog_charts(&self, figure: &Figure, thresholds: &Thresholds<'_>) -> Vec<Plot> {
+        let Shape::Rates(series) = &figure.shape else { return Vec::new() };
+        let levels = || series.values().flatten().take(self.slices()).copied();
+        let y_axis = Axis::linear(levels().chain(thresholds.values()).max().unwrap_or(0), Y_TICKS, count);
+        let line = Line::new("messages in flight", Colour::series(0), staircase(levels(), self.slice_ns));
+        let mut plots = self.charts_with_lines(figure.title, &y_axis, vec![line]);
+        plots.iter_mut().for_each(|plot| plot.lines.extend(thresholds.lines(|messages| messages)));
+        plots
+    }
+
+    /// Marks the warm-up and the faults.
+    fn shade(&self, plot: &mut Plot) {
+        if let Some(Range { start, end }) = self.warmup {
+            plot.bands.push(Band {
+                name: "warm-up".to_owned(),
+                tooltip: "warm-up, which the measurements exclude".to_owned(),
+                colour: LABEL,
+                opacity: WARMUP_OPACITY,
+                x_range: (to_f64(start.0), to_f64(end.0)),
+                y_range: (plot.y_axis.from, plot.y_axis.until),
+            });
+        }
+        self.faults.shade(plot);
+    }
+
     /// A dot for each slice that has a value, on a logarithmic axis.
     fn duration_charts(&self, title: &str, series: &ByName<Vec<u64>>) -> Vec<Plot> {
-        let Some(y_axis) = self.duration_axis(series) else { return Vec::new() };
+        let Some(y_axis) = self.duration_axis(series, &Thresholds::default()) else { return Vec::new() };
         let dots = |(index, (name, values)): (usize, (&&str, &Vec<u64>))| {
             self.duration_dots(name, Colour::series(index), values)
         };
@@ -118,10 +163,12 @@ impl<'a> TimeWindow<'a> {
     }
 
     /// A logarithmic axis for the durations in the window, if there are any.
-    fn duration_axis(&self, series: &ByName<Vec<u64>>) -> Option<Axis> {
+    fn duration_axis(&self, series: &ByName<Vec<u64>>, thresholds: &Thresholds<'_>) -> Option<Axis> {
         let values =
             || series.values().flat_map(|values| values.iter().take(self.slices())).filter(|ns| **ns > 0);
-        Some(Axis::logarithmic(*values().min()?, *values().max()?, round_duration))
+        let min_ns = thresholds.values().fold(*values().min()?, u64::min);
+        let max_ns = thresholds.values().fold(*values().max()?, u64::max);
+        Some(Axis::logarithmic(min_ns, max_ns, round_duration))
     }
 
     fn duration_dots(&self, name: &str, colour: Colour, values_ns: &[u64]) -> Line {
@@ -145,7 +192,7 @@ impl<'a> TimeWindow<'a> {
             let mut plot = self.empty_chart(title, y_axis.clone());
             plot.lines = group.iter().filter(|line| has_data(line)).cloned().collect();
             if !plot.lines.is_empty() {
-                self.faults.shade(&mut plot);
+                self.shade(&mut plot);
                 plots.push(plot);
             }
         }

@@ -5,6 +5,7 @@
 use super::{NS_PER_S, TimeWindow, staircase};
 use crate::format::{decimal, round_duration};
 use crate::plot::theme::Colour;
+use crate::plot::thresholds::Thresholds;
 use crate::plot::{Axis, Line, Plot, Y_TICKS, to_f64};
 use groundhog_sim::figures::ByName;
 
@@ -18,7 +19,12 @@ const MAX_STEPS: usize = 320;
 impl TimeWindow<'_> {
     /// Charts of event counts as rates: per second, or per hour if no series reaches one event per second.
     /// There are several charts if there are more series than colours.
-    pub(super) fn rate_charts(&self, title: &str, series: &ByName<Vec<u64>>) -> Vec<Plot> {
+    pub(super) fn rate_charts(
+        &self,
+        title: &str,
+        series: &ByName<Vec<u64>>,
+        thresholds: &Thresholds<'_>,
+    ) -> Vec<Plot> {
         let step_slices = slices_per_step(series, self.slices());
         let step_ns = self.slice_ns.saturating_mul(step_slices as u64);
         let counts: Vec<_> =
@@ -36,10 +42,15 @@ impl TimeWindow<'_> {
         let lines = series.keys().zip(&counts).enumerate().map(|(index, (name, counts))| {
             Line::new(name, Colour::series(index), staircase(counts.iter().copied().map(rate), step_ns))
         });
-        let y_axis = Axis::linear(rate(max_count), Y_TICKS, |rate| decimal(to_f64(rate) / 1_000.0));
+        let rate_of_one_per_s = 1_000 * (unit_ns / NS_PER_S);
+        let required_rates = thresholds.values().map(|per_s| per_s.saturating_mul(rate_of_one_per_s));
+        let y_axis = Axis::linear(required_rates.fold(rate(max_count), u64::max), Y_TICKS, |rate| {
+            decimal(to_f64(rate) / 1_000.0)
+        });
         let mut plots = self.charts_with_lines(&format!("{title} per {unit}"), &y_axis, lines.collect());
         for plot in &mut plots {
             plot.x_title = format!("simulated time, in steps of {}", round_duration(step_ns));
+            plot.lines.extend(thresholds.lines(|per_s| per_s * to_f64(rate_of_one_per_s)));
         }
         plots
     }

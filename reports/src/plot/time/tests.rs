@@ -72,7 +72,8 @@ fn a_low_steady_rate_is_level_and_the_idle_end_of_the_run_is_left_out() {
     // Five events per second, during the first 50 of 100 seconds.
     let every_other_slice = (0..500).map(|slice| slice % 2).collect();
     let rates = Shape::Rates([("offered", every_other_slice)].into_iter().collect());
-    let TimeCharts { plots, until_ns } = charts(messages_over_time, vec![(THROUGHPUT_OVER_TIME, rates)]);
+    let TimeCharts { plots, until_ns } =
+        charts(|run| messages_over_time(run, &[]), vec![(THROUGHPUT_OVER_TIME, rates)]);
     // The chart ends 4 % after the last event.
     assert_eq!(until_ns, 52 * NS_PER_S);
     assert_eq!(plots[0].lines[0].points, [(0.0, 5_000.0), (50e9, 5_000.0), (50e9, 0.0), (52e9, 0.0)]);
@@ -88,7 +89,7 @@ fn any_use_of_a_limit_is_visible() {
 fn a_latency_percentile_is_a_line_that_stops_while_nothing_is_delivered() {
     let series = ["mean", "maximum", "p50"].map(|name| (name, vec![10, 0, 100]));
     let latency = Shape::Longest(series.into_iter().collect());
-    let plots = charts(messages_over_time, vec![(LATENCY_OVER_TIME, latency)]).plots;
+    let plots = charts(|run| messages_over_time(run, &[]), vec![(LATENCY_OVER_TIME, latency)]).plots;
     let [maximum, before, after] = &plots[0].lines[..] else { panic!("the mean is not drawn") };
     assert_eq!((maximum.name.as_str(), maximum.dots.len()), ("maximum", 2));
     // The vertical coordinate is the logarithm of the latency.

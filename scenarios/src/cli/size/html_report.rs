@@ -3,7 +3,7 @@
 use super::answer::Answer;
 use super::experiment::{Experiment, assignments};
 use super::output::Results;
-use super::trials::SearchTrials;
+use super::trials::{SearchTrials, Verdict};
 use crate::support::invocation::current_command_line;
 use crate::support::sizing::column::{Column, Unit};
 use crate::support::sizing::search::Phase;
@@ -20,6 +20,7 @@ impl Results<'_> {
             varied.path(),
             &current_command_line(),
         );
+        search_report.profile = Some(self.experiment.machine());
         search_report.by = self.by_keys();
         search_report.metrics = self.columns.iter().map(|column| self.chart_metric(column)).collect();
         for Failure { exit, what: subject, saw: message, .. } in &self.failures {
@@ -54,6 +55,8 @@ impl Results<'_> {
             if trial.phase == Phase::Long {
                 point.label += " (long run)";
             }
+            point.is_unsure = trial.verdict() == Verdict::Unsure;
+            point.seeds = trial.seeds;
             point.is_confirmation = trial.phase == Phase::Confirm;
             point.measured = self.columns.iter().filter_map(measured).collect();
             chart.trials.push(point);

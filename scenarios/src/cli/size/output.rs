@@ -32,9 +32,13 @@ pub struct Results<'a> {
 impl<'a> Results<'a> {
     pub fn new(experiment: &'a Experiment<'a>, measurements: Measurements) -> Self {
         let Measurements { checks, columns, searches: all_trials, mut failures } = measurements;
-        let mut searches = Vec::new();
+        let mut searches: Vec<(SearchTrials, Answer)> = Vec::new();
         for search in all_trials {
-            let answer = Answer::new(experiment, &checks, &search);
+            let mut answer = Answer::new(experiment, &checks, &search);
+            // The error of the model is the same in every search.
+            if searches.iter().any(|(_, earlier)| earlier.model.is_some()) {
+                answer.model = None;
+            }
             match answer.status {
                 Status::NonePass => failures.push(Failure::new(Exit::Slow, "requirements", &answer.sentence)),
                 Status::Inconclusive => {

@@ -51,6 +51,7 @@ fn search_json(results: &Results<'_>, search: &SearchTrials, answer: &Answer) ->
         })),
         "assumes": answer.assumptions,
         "binding_limit": answer.binding_limit,
+        "model": answer.model,
         "notes": answer.notes,
         "warnings": answer.warnings,
         "proved": answer.proof,

@@ -41,6 +41,7 @@ use crate::support::target::{Source, Target};
 use causes::Cause;
 use failures::ShrinkResult;
 use groundhog_engine::bugs::Bug;
+use groundhog_reports::requirement::RequirementResult;
 use groundhog_reports::timeline::Timeline;
 use groundhog_reports::{Failure, Measured, Part, RunFolder};
 use groundhog_sim::plan::Plan;
@@ -112,6 +113,8 @@ pub struct OtherResults {
     parts: Vec<Part>,
     /// The failures of those parts.
     failures: Vec<Failure>,
+    /// The results of `--require`.
+    requirements: Vec<RequirementResult>,
     /// The result of shrinking each cause.
     minimal: MinimalCases,
     /// What an external program lost in the crashes before each violation.

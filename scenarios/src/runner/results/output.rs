@@ -12,7 +12,7 @@ use crate::support::Result;
 use crate::support::file_names::stem_among;
 use crate::support::print::github;
 use crate::support::target::Target;
-use groundhog_reports::{Exit, PLAN, Report, RunFolder, exit, write_files, write_with_history};
+use groundhog_reports::{Additions, Exit, PLAN, Report, RunFolder, exit, write_files, write_with};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use std::path::{Path, PathBuf};
@@ -107,8 +107,12 @@ impl Results<'_> {
         self.write_random_settings_tally(folder.path())?;
         let timelines = self.other_results().timelines();
         let nights = self.nights_for_report(&contents);
-        let path =
-            write_with_history(folder.path(), &Report { exit, ..report }, &timelines, &nights, is_running)?;
+        let requirements = self.other_results().requirements.clone();
+        let mut additions = Additions::default();
+        additions.timelines = &timelines;
+        additions.nights = &nights;
+        additions.requirements = &requirements;
+        let path = write_with(folder.path(), &Report { exit, ..report }, &additions, is_running)?;
         // Save the checkpoint, from which a nightly run can be resumed or merged.
         self.save(folder.path(), state)?;
         Ok(Some(path))
@@ -121,12 +125,12 @@ impl Results<'_> {
         let mut write_errors = std::mem::take(&mut self.other_results().write_errors);
         // A command with a single run writes the report of that run. Any other writes a report of all runs.
         let single_run = self.tally().single_run.take();
-        let mut report_path = None;
-        if let Some((plan, outcome)) = &single_run {
+        let report_path = if let Some((plan, outcome)) = &single_run {
             write_errors.record(self.write_single_run(plan, outcome, state));
+            self.other_results().report_paths.get(&(ONLY_TARGET, plan.seed)).cloned()
         } else {
-            report_path = write_errors.record(self.write(state)).flatten();
-        }
+            write_errors.record(self.write(state)).flatten()
+        };
         if let Some(history) = &self.history {
             self.append_to_history(history, state, &mut write_errors);
         }

@@ -3,11 +3,13 @@
 
 use super::Results;
 use crate::support::print::text;
+use crate::support::sizing::column::Unit;
 use crate::support::sizing::metrics::Metrics;
 use crate::support::sizing::requirement::{Check, Requirement};
 use crate::support::sizing::steady_state;
 use crate::support::target::Target;
-use groundhog_reports::{Exit, Failure, Part, exit};
+use groundhog_reports::requirement::{Charted, RequirementResult};
+use groundhog_reports::{Exit, Failure, LADDER, Part, exit, one_line};
 
 impl Results<'_> {
     /// Adds a failure for each requirement that a scenario misses, and returns a description of each one that
@@ -39,12 +41,23 @@ impl Results<'_> {
                 }
             };
             for (scenario, metrics, target) in &measured {
-                let mut observed = format!("{} in {scenario}", check.describe_observed(metrics));
-                if check.column.is_sparse(metrics) {
-                    observed += " (fewer than ten samples are above it)";
+                let remark = if check.column.is_sparse(metrics) {
+                    " (fewer than ten samples are above it)"
                 } else if metrics.get(&check.column.name).is_none() {
-                    observed += " (never counted)";
-                }
+                    " (never counted)"
+                } else {
+                    ""
+                };
+                let value = check.describe_observed(metrics);
+                let mut result = RequirementResult::new(
+                    scenario,
+                    &requirement.text,
+                    &format!("{value}{remark}"),
+                    check.holds(metrics),
+                );
+                result.line = charted_quantity(&check).map(|quantity| (quantity, requirement.threshold));
+                self.other_results().requirements.push(result);
+                let observed = format!("{value} in {}{remark}", one_line(scenario));
                 if check.holds(metrics) {
                     met.push(format!("{}: {observed}", requirement.text));
                     warn_if_unsteady(target, &check, metrics);
@@ -63,12 +76,26 @@ impl Results<'_> {
     }
 }
 
+/// The quantity of the charts that show a requirement's metric.
+fn charted_quantity(check: &Check) -> Option<Charted> {
+    let is_latency = |name: &str| name == "max" || LADDER.iter().any(|percentile| percentile.label == name);
+    match (check.column.name.as_str(), check.column.unit) {
+        (name, Unit::Nanoseconds) if is_latency(name) || name.starts_with("latency.") => {
+            Some(Charted::Latency)
+        }
+        ("goodput" | "offered" | "delivered", Unit::PerSecond) => Some(Charted::MessageRate),
+        ("backlog", Unit::Number) => Some(Charted::Backlog),
+        _ => None,
+    }
+}
+
 fn warn_if_unsteady(target: &Target, check: &Check, metrics: &Metrics) {
     let Some(scenario) = target.as_scenario() else { return };
     if let Some(doubt) = steady_state::doubt(scenario, std::slice::from_ref(check), metrics) {
         let warning = format!(
             "warning: {} may not hold in the steady state of {}: {doubt}",
-            check.requirement.text, scenario.name
+            check.requirement.text,
+            one_line(&scenario.name)
         );
         text::err(text::wrapped(&warning, text::width(), 0) + "\n");
     }

@@ -15,7 +15,7 @@ use crate::support::Result;
 use crate::support::print::text;
 use crate::support::simulate::{RunSettings, gather};
 use crate::support::target;
-use groundhog_reports::{Failure, Report, Run, ScenarioFacts, Totals, Trace, write_with_timelines};
+use groundhog_reports::{Additions, Failure, Report, Run, ScenarioFacts, Totals, Trace, write_with};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::RunError;
@@ -168,8 +168,14 @@ impl Results<'_> {
         let repeat = (self.repeat)(target, plan.seed);
         let report = Report { command: &repeat, run: Some(run), trace, ..self.report(&contents) };
         let timelines = self.other_results().timelines();
+        // Requirements are judged over all seeds.
+        let requirements =
+            if self.is_single_run { self.other_results().requirements.clone() } else { Vec::new() };
+        let mut additions = Additions::default();
+        additions.timelines = &timelines;
+        additions.requirements = &requirements;
         // An interim report would omit the chart and histogram files.
-        let report_path = write_with_timelines(&self.folder(plan)?, &report, &timelines, false)?;
+        let report_path = write_with(&self.folder(plan)?, &report, &additions, false)?;
         self.other_results().report_paths.insert((target, plan.seed), report_path);
         Ok(())
     }

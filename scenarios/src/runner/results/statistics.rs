@@ -5,7 +5,7 @@ use crate::support::print::text;
 use crate::support::simulate::Invariants;
 use crate::support::target::Target;
 use groundhog_reports::{
-    Exit, Report, TerminalOptions, hex, not_tested, summary, terminal_about, terminal_nightly,
+    Exit, Report, TerminalOptions, hex, not_tested, one_line, summary, terminal_about, terminal_nightly,
 };
 use sha2::{Digest, Sha256};
 use std::path::Path;
@@ -51,7 +51,7 @@ impl Results<'_> {
         text::out(&terminal_about(report, options, &descriptions));
     }
 
-    /// Prints the fingerprint, the path of a nightly report, and what was and was not checked.
+    /// Prints the fingerprint, where the report is, and what was and was not checked.
     fn print_closing_notes(&self, report: &Report<'_>, report_path: Option<&Path>) {
         // A single run has printed its own fingerprint. A nightly run has no stable one, because its
         // seeds depend on timing.
@@ -59,10 +59,16 @@ impl Results<'_> {
         if !is_single_run && !self.is_nightly() {
             text::out(&self.fingerprints());
         }
-        if let Some(path) = report_path
-            && self.is_nightly()
-        {
-            text::out(&format!("report   {}\n", path.display()));
+        // A violation names its own report.
+        let is_unnamed = self.is_nightly() || report.failures.iter().all(|failure| failure.see.is_none());
+        match report_path {
+            Some(path) if is_unnamed => {
+                text::out(&format!("report   {}\n", one_line(&path.display().to_string())))
+            }
+            None if report.exit == Exit::Passed => {
+                text::out("report   add --out DIR for charts in DIR/report.html\n")
+            }
+            _ => {}
         }
         if self.summary_options.invariants != Invariants::All {
             text::out(&format!("checked only {} invariants\n", text::id(&self.summary_options.invariants)));
@@ -86,7 +92,7 @@ impl Results<'_> {
             if self.summary_options.verbose {
                 text += &format!(
                     "  {:<24}{}\n",
-                    target_results.totals.scenario,
+                    one_line(&target_results.totals.scenario),
                     hex(&target_results.fingerprint())
                 );
             }

@@ -19,7 +19,8 @@ pub use generate::{Sender, Traffic, is_used};
 
 use crate::plan::keys::{TRAFFIC, TrafficKeys};
 use crate::plan::{Plan, Section};
-use crate::units::NodeId;
+use crate::units::{NodeId, SimTime};
+use std::ops::Range;
 
 /// The keys of `[traffic]`.
 pub const SECTION: Section = TrafficKeys::SECTION;
@@ -52,4 +53,13 @@ pub fn receiver(plan: &Plan) -> Option<NodeId> {
     let send = plan.actions.iter().find(|action| schedule_of(action).is_some())?;
     let node = send.act.fields().get("to")?.as_u64()?;
     u16::try_from(node).ok().map(NodeId)
+}
+
+/// The time in which a plan's steady traffic runs before it is measured, if there is any.
+#[doc(hidden)]
+pub fn warmup(plan: &Plan) -> Option<Range<SimTime>> {
+    let (start_us, schedule) =
+        plan.actions.iter().find_map(|action| Some((action.at_us, schedule_of(action)?)))?;
+    let end_us = start_us.saturating_add(schedule.warmup_us);
+    (start_us < end_us).then(|| SimTime::from_us(start_us)..SimTime::from_us(end_us))
 }

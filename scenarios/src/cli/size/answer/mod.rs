@@ -78,6 +78,8 @@ pub struct Answer {
     confirmation: Option<String>,
     /// How long the answer was proved for.
     pub proof: Option<String>,
+    /// The profile and the error of its model, if the disk or the CPU limits the answer.
+    pub model: Option<String>,
     /// Changes to the trials that cast no doubt on the answer.
     pub notes: Vec<String>,
     pub warnings: Vec<Warning>,
@@ -127,6 +129,7 @@ impl Answer {
             binding_limit: analysis.binding_limit(status, boundary),
             confirmation: None,
             proof: None,
+            model: analysis.model_error(boundary),
             notes: Vec::new(),
             warnings: Vec::new(),
         };
@@ -157,6 +160,7 @@ impl Answer {
             ("binding limit", &self.binding_limit),
             ("confirmed", &self.confirmation),
             ("long run", &self.proof),
+            ("model", &self.model),
         ];
         let texts = texts.into_iter().filter_map(|(label, text)| Some((label, text.as_deref()?)));
         let notes = self.notes.iter().map(|note| ("note", note.as_str()));

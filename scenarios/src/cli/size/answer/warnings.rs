@@ -3,11 +3,15 @@
 use super::{Analysis, Warning};
 use crate::cli::size::experiment::assignments;
 use crate::cli::size::objections::fault_name;
+use crate::cli::size::relief::{Resource, busy_resources};
 use crate::cli::size::trials::Trial;
 use crate::support::sizing::search::{Boundary, Finding, Phase};
 use crate::support::sizing::steady_state::Lengthening;
 use groundhog_reports::adjustment_lines;
 use groundhog_sim::plan::Adjustment;
+
+/// The range of the errors in the table of the manual.
+const MEASURED_ERROR: &str = "from 44 % too low to 40 % too high";
 
 impl Analysis<'_> {
     /// Every warning that applies to the search.
@@ -35,6 +39,20 @@ impl Analysis<'_> {
             ));
         }
         notes
+    }
+
+    /// States the error of the machine model, if the answer depends on it. The confidence does not cover that error.
+    pub(super) fn model_error(&self, boundary: Option<Boundary>) -> Option<String> {
+        let failing = self.search.failing_trial(boundary?.bad);
+        let is_modelled = |(resource, _): &(Resource, u64)| *resource != Resource::Link;
+        if !failing.waits_for_lane && !busy_resources(failing).iter().any(is_modelled) {
+            return None;
+        }
+        Some(format!(
+            "The disk or the CPU limits the answer, so it holds for {}. With a calibrated profile, simulated throughput \
+             was {MEASURED_ERROR} (docs/reference/calibration.md).",
+            self.experiment.machine()
+        ))
     }
 
     /// The last trial with a property, at the answer if there is one.

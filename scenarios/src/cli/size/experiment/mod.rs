@@ -13,7 +13,7 @@ use super::sampling::Sampling;
 use crate::runner::options::{PlanOptions, check_seed_range};
 use crate::support::Result;
 use crate::support::catalogue::CATALOGUE;
-use crate::support::scenario_file::Setting;
+use crate::support::scenario_file::{Setting, profile};
 use crate::support::sizing::axis::Axis;
 use crate::support::sizing::requirement::Requirement;
 use crate::support::sizing::search::{Options, PRECISION_PERCENT, Phase};
@@ -140,6 +140,15 @@ impl<'a> Experiment<'a> {
         key == self.varied.path()
             || self.by.iter().any(|by| by.key == key)
             || self.plan_options.set.iter().any(|setting| setting.key == key)
+    }
+
+    /// Names the source of the speeds of the simulated disk and processor.
+    pub fn machine(&self) -> String {
+        let setting = self.plan_options.set.iter().rfind(|setting| setting.key == profile::KEY);
+        match setting.map(|setting| &setting.value).or(self.plan_options.profile.as_ref()) {
+            Some(name) => format!("the profile {name}"),
+            None => format!("the machine that {} describes", self.name),
+        }
     }
 
     /// Whether the scenario is a general one from the catalogue, whose values the user has not chosen.
