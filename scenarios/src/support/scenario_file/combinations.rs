@@ -2,7 +2,7 @@
 
 use super::reader::{Reader, ScenarioError, Setting};
 use groundhog_sim::plan::keys::program::LOAD;
-use groundhog_sim::plan::keys::{LINKS, sends_messages};
+use groundhog_sim::plan::keys::{LINKS, sends_messages, too_many_bursts};
 use groundhog_sim::plan::{Key, Scenario};
 use groundhog_sim::traffic;
 
@@ -42,7 +42,9 @@ pub(super) fn check_combinations(
 
 /// Finds keys that are valid separately but not together. Returns the key at fault and an explanation.
 pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
-    traffic::conflict(scenario).or_else(|| scenario.protection.conflict(scenario))
+    traffic::conflict(scenario)
+        .or_else(|| scenario.protection.conflict(scenario))
+        .or_else(|| too_many_bursts(scenario))
 }
 
 /// The amount of traffic can be a total rate, a rate per sender, or a number in flight. If a setting gives it

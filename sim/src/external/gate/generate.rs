@@ -190,7 +190,7 @@ fn has_group_scope(draft: &Draft) -> bool {
 fn pick_targets(draft: &Draft, key: &Key) -> Vec<(Target, Dice)> {
     let bursts = bursts(draft, |at_us| at_us < draft.chaos_us);
     if bursts.is_empty() {
-        draft.report_unused(&[key.path], "set load.bursts");
+        draft.report_unused(&[key.path], "set load.bursts=20");
     }
     let pick = |mut dice: Dice| {
         let target = pick_message(&bursts, &mut dice)?;

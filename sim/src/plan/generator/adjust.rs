@@ -4,8 +4,8 @@
 //! value applies. Generators call these methods of [`Draft`] wherever they limit a value.
 
 use super::{Draft, Span};
-use crate::plan::keys::Properties;
 use crate::plan::keys::properties::Topology;
+use crate::plan::keys::{Properties, example_value};
 use crate::plan::series::Series;
 use crate::plan::{Adjustment, Dice, Draw, Key, Scenario};
 use std::sync::PoisonError;
@@ -148,11 +148,14 @@ impl Draft {
         };
         // The remedy suggests one key to set. `any_of` lists the most direct choice first, but may include
         // keys of other protections, so take the first one that this protection has.
-        let first_enabler = any_of.iter().find(|path| enablers.iter().any(|key| key.path == **path));
+        let first_enabler = any_of.iter().find_map(|path| enablers.iter().find(|key| key.path == *path));
         if let Some(first_enabler) = first_enabler
             && enablers.iter().all(is_off)
         {
-            self.report_unused(paths, &format!("set {first_enabler}"));
+            self.report_unused(
+                paths,
+                &format!("set {}={}", first_enabler.path, example_value(first_enabler)),
+            );
         }
     }
 
@@ -180,7 +183,7 @@ impl Draft {
     /// Reports the keys of these sections that need hubs, if there are none.
     pub(crate) fn check_hubs(&self, sections: &[&[Properties]]) {
         if self.hubs.is_empty() {
-            self.report_unused_for(Topology::Hubs, sections, "set links.hubs, and use no ring");
+            self.report_unused_for(Topology::Hubs, sections, "set links.hubs=1, and use no ring");
         }
     }
 

@@ -130,7 +130,7 @@ impl Draft {
                 // certain to fit.
                 let settle_us = self.end_us - self.chaos_us;
                 let limit_us = (self.chaos_us / FAULT_PERIOD_DIVISOR).min(settle_us / SETTLE_TIME_DIVISOR);
-                (limit_us, "set time.fit_faults to 1")
+                (limit_us, "set time.fit_faults=1")
             }
         };
         let requested_us = self.roll(&keys::CRASHES.down_us, dice);

@@ -132,7 +132,7 @@ declare! {
     /// A steady load from additional sender nodes to the first hub.
     TRAFFIC TrafficKeys traffic {
         /// Messages per second from all senders together. Fractions are allowed.
-        rate_per_s = 0, 0..=1_000_000_000_000, notation: Decimal, sends: true;
+        rate_per_s = 0, 0..=1_000_000_000_000, notation: Decimal, example: Some("100"), sends: true;
         /// Messages per second from each sender, instead of a total rate. Fractions are allowed.
         sender_rate_per_s = 0, 0..=1_000_000_000_000, notation: Decimal, sends: true;
         /// Messages kept in flight by all senders together (a closed loop), instead of a rate.

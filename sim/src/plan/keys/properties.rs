@@ -24,6 +24,8 @@ pub(crate) struct Properties {
     pub needs: &'static [&'static Key],
     /// A second list, of which one key must be on as well.
     pub also_needs: &'static [&'static Key],
+    /// A value that turns it on, if [`example_value`](super::example_value) would not find a useful one.
+    pub example: Option<&'static str>,
     /// It is reported as unused in any other network.
     pub topology: Topology,
     /// What the faults or bursts that it counts are aimed at under steady traffic.
@@ -48,6 +50,7 @@ impl Properties {
             notation: Notation::Integer,
             needs: &[],
             also_needs: &[],
+            example: None,
             topology: Topology::Any,
             aim: Subject::Unplaced,
             lasts: &[],

@@ -11,6 +11,7 @@
 use super::keys::Target;
 use super::timing::{Offset, Timing};
 use super::{Series, section_target};
+use crate::plan::generator::adjust::Effect;
 use crate::plan::keys::properties::Subject;
 use crate::plan::{Dice, Draft, Key};
 use crate::sorted::{SortedMap, SortedSet};
@@ -206,7 +207,17 @@ impl Draft {
         let Some(steady) = &self.steady else { return by_chance };
         let sender_index = steady.senders.binary_search(&node).ok().map(|index| index as u64);
         let target = match section_target(&self.scenario, key.path) {
-            Target::Auto => auto_target,
+            Target::Auto => {
+                // A scenario needs two nodes, so only further ones show that its author expects more.
+                let is_bystander =
+                    node != steady.receiver && sender_index.is_none() && self.scenario.nodes > 2;
+                if is_bystander && by_chance {
+                    let remedy =
+                        "for the nodes without steady traffic; set clocks.target=any to include them";
+                    self.report_effect(key.path, per_mille, 0, remedy, Effect::Harmless);
+                }
+                auto_target
+            }
             explicit => explicit,
         };
         match target {

@@ -27,7 +27,7 @@ impl Draft {
         // The other two keys need steady traffic as well as a series that uses them.
         let report_if_unused = |key: &Key, has_user: bool| {
             if self.steady.is_none() {
-                self.report_unused(&[key.path], "set traffic.rate_per_s");
+                self.report_unused(&[key.path], "set traffic.rate_per_s=100");
             } else if !has_user {
                 self.report_unused(&[key.path], &set_a_count);
             }

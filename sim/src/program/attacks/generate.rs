@@ -141,7 +141,7 @@ fn arm_at_packets(
     let attack_count = draft.count(key, key.path);
     for mut dice in draft.random_streams(attack_count, key.path) {
         let Some(&RouteBursts { from, to, ref bursts }) = dice.pick(routes) else {
-            return draft.report_unused(&[key.path], "set load.bursts");
+            return draft.report_unused(&[key.path], "set load.bursts=20");
         };
         let sent_us = sample_packet(bursts, &mut dice).sent_us;
         let at_us = sent_us.min(draft.chaos_us);

@@ -18,7 +18,7 @@ pub(in crate::program) fn generate_replays(draft: &mut Draft, routes: &[RouteBur
     let replay_count = draft.fault_count(&LOAD.replays, "replays");
     for mut dice in draft.occurrence_streams(&LOAD.replays, replay_count, "replay") {
         let Some(&RouteBursts { from, to, ref bursts }) = dice.pick(routes) else {
-            return draft.report_unused(&[LOAD.replays.path], "set load.bursts");
+            return draft.report_unused(&[LOAD.replays.path], "set load.bursts=20");
         };
         let mut attacker = dice.pick(&draft.neighbours(to)).copied().unwrap_or(from);
         let TimedReplay { number, at_us } = choose_packet_and_time(draft, bursts, &mut dice);

@@ -179,7 +179,7 @@ impl Program for Guard {
             unused.push((keys::GUARD.again_ms.path, "raise guard.copies"));
         }
         if !has_replays(scenario) {
-            unused.push((keys::GUARD.tampered_every.path, "set load.replays"));
+            unused.push((keys::GUARD.tampered_every.path, "set load.replays=20"));
         }
         unused
     }

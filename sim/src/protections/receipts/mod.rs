@@ -140,7 +140,7 @@ impl Program for Receipts {
         if fewest_handlers == 0 {
             return Vec::new();
         }
-        vec![(keys::RECEIPTS.hanging_per_mille.path, "set receipts.handlers to 0")]
+        vec![(keys::RECEIPTS.hanging_per_mille.path, "set receipts.handlers=0")]
     }
 
     fn cycles(&self, load: &Load<'_>) -> Vec<Cycle> {

@@ -133,7 +133,7 @@ impl Program for Registry {
             unused.push((keys::REGISTRY.again_ms.path, "raise registry.tries"));
         }
         if scenario.distribution(&keys::REGISTRY.rejected_per_mille).bounds() == (0, 0) {
-            unused.push((keys::REGISTRY.panics_per_mille.path, "set registry.rejected_per_mille"));
+            unused.push((keys::REGISTRY.panics_per_mille.path, "set registry.rejected_per_mille=100"));
         }
         unused
     }

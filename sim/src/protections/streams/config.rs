@@ -131,7 +131,7 @@ fn sample_slot_limits(draft: &Draft) -> Option<SlotLimits> {
     let slots = draft.roll(&CONFIG.slots, &mut dice);
     // An explicit number of slots overrides the derived one, so report `successors` as ignored.
     if slots > 0 {
-        draft.report_unused(&[CONFIG.successors.path], "set config.slots to 0");
+        draft.report_unused(&[CONFIG.successors.path], "set config.slots=0");
     }
     let limits = SlotLimits {
         slots: if slots == 0 { derived_limits.slots } else { slots },

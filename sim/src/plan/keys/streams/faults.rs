@@ -125,7 +125,7 @@ declare! {
     /// Mail that carriers hold for offline nodes.
     MAIL MailKeys mail {
         /// How long a carrier keeps mail, in milliseconds; with 0 no mail is held.
-        lifetime_ms = 0, TIME_MS, no_swarm: DETAIL;
+        lifetime_ms = 0, TIME_MS, example: Some("7d"), no_swarm: DETAIL;
         /// Maximum total size of the mail at one carrier, in bytes.
         carrier_bytes = 1_048_576, 1..=1_099_511_627_776, needs: &[lifetime_ms], no_swarm: DETAIL;
         /// How often a node fetches its mail, in milliseconds.

@@ -39,6 +39,23 @@ pub(crate) struct Draft<'d> {
     pub hub_streams: Vec<Vec<PlannedStream>>,
     /// The actions generated so far. [`generate`] serializes them into the shared draft at the end.
     pub typed_actions: Vec<Action>,
+    /// What has not fitted into the fault period since the last report of that.
+    pub overrun: Overrun,
+}
+
+/// The steps that were due after the fault period.
+#[derive(Default)]
+pub(crate) struct Overrun {
+    pub steps: u64,
+    latest_us: u64,
+}
+
+impl Overrun {
+    /// Advice on how to make the steps fit. The time is a power of two, so that most seeds give the same.
+    pub fn remedy(&self) -> String {
+        let seconds = (self.latest_us / 1_000_000 + 1).next_power_of_two();
+        format!("the others do not fit into the time with faults; set time.chaos_ms={seconds}s")
+    }
 }
 
 impl Deref for Draft<'_> {
@@ -100,10 +117,17 @@ impl Draft<'_> {
 
     /// Adds an action, moving it earlier if necessary so that it starts within the fault period.
     pub fn add_action_in_fault_period(&mut self, at_us: u64, node: NodeId, act: Act) {
-        let applied_us = at_us.min(self.chaos_us - 1);
-        // Warns the user if the time has changed.
-        self.report_change("actions.at_us", at_us, applied_us, LONGER_CHAOS);
+        let applied_us = self.within_fault_period(at_us);
         self.add_action(applied_us, node, act);
+    }
+
+    /// `at_us`, or the last instant of the fault period if that is earlier, which counts as an overrun.
+    pub fn within_fault_period(&mut self, at_us: u64) -> u64 {
+        if at_us >= self.chaos_us {
+            self.overrun.steps += 1;
+            self.overrun.latest_us = self.overrun.latest_us.max(at_us);
+        }
+        at_us.min(self.chaos_us - 1)
     }
 
     /// Adds a rotation of a node's delegated key.
@@ -150,7 +174,8 @@ pub(crate) fn generate(shared: &mut plan::Draft) {
     let hub_streams = load::sample_hub_streams_and_waves(shared);
     let config = config::sample(shared);
     shared.config = config::to_plan_entry(shared, &config);
-    let mut draft = Draft { shared, config, ring, hub_streams, typed_actions: Vec::new() };
+    let mut draft =
+        Draft { shared, config, ring, hub_streams, typed_actions: Vec::new(), overrun: Overrun::default() };
     let draft = &mut draft;
 
     // Traffic. Steady traffic comes first, because bursts are aimed at its senders.
@@ -174,6 +199,8 @@ pub(crate) fn generate(shared: &mut plan::Draft) {
     link_features::generate_dropped_connections(draft);
     let hostile_actions = hostile::generate(draft);
     report_unused_keys(draft);
+    let actions = draft.typed_actions.len() as u64;
+    draft.report_change("actions", actions, actions - draft.overrun.steps, &draft.overrun.remedy());
 
     let ring = draft.ring.take();
     draft.own = Entry::of(&Own { ring });
@@ -192,7 +219,7 @@ fn report_unused_keys(draft: &Draft<'_>) {
     draft.check_hubs(PROPERTIES);
     if draft.ring.is_some() {
         for sections in [keys::SHARED, PROPERTIES] {
-            draft.report_unused_for(Topology::NoRing, sections, "set ring.successors to 0");
+            draft.report_unused_for(Topology::NoRing, sections, "set ring.successors=0");
         }
     }
 }

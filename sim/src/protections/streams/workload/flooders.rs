@@ -64,7 +64,7 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
 fn pick_parties(draft: &mut Draft<'_>) -> Vec<Party> {
     let on_ring = draft.ring.is_some();
     let mut dice = draft.dice("parties", 0);
-    let count = draft.roll(&ADVERSARIES.parties, &mut dice);
+    let count: u32 = draft.roll(&ADVERSARIES.parties, &mut dice);
     let honest_nodes: SortedSet<&NodeId> =
         draft.hubs.iter().flat_map(|hub| hub.spokes.iter().chain([&hub.node])).collect();
     let mut free_nodes: Vec<NodeId> =
@@ -95,9 +95,14 @@ fn pick_parties(draft: &mut Draft<'_>) -> Vec<Party> {
             parties.push(Party { number, victim, nodes, relays });
         }
     }
-    let remedy = "each party needs its own victim and nodes; raise links.hubs and nodes";
+    // Attackers get the nodes that are neither hubs nor spokes, so leave them half of all nodes.
+    let spokes = (u64::from(draft.scenario.nodes) / 2 / u64::from(count.max(1))).saturating_sub(1).max(1);
+    let remedy = format!(
+        "each party needs a hub as its victim, and nodes that are no spokes; set links.hubs={count} and links.spokes={spokes}, \
+         or raise nodes"
+    );
     // Warn if there are fewer parties than requested.
-    draft.report_adjustment(&ADVERSARIES.parties, count as usize, parties.len(), remedy);
+    draft.report_adjustment(&ADVERSARIES.parties, count as usize, parties.len(), &remedy);
     parties
 }
 

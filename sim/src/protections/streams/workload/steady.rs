@@ -55,7 +55,7 @@ pub(crate) fn generate(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> 
 /// is closed early, which frees its slot, and reopened later.
 fn connect_late(draft: &mut Draft<'_>, senders: &[Sender], relays: &[NodeId]) {
     if draft.ring.is_some() {
-        return draft.report_unused(&[RELAYS.newcomers.path], "set ring.successors to 0");
+        return draft.report_unused(&[RELAYS.newcomers.path], "set ring.successors=0");
     }
     let Some(earliest) = senders.iter().min_by_key(|sender| sender.at_us) else { return };
     // Close after 5% of the time until the first send, and reopen after 95% of it.

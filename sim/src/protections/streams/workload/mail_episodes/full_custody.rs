@@ -49,6 +49,11 @@ impl MailEpisode<'_, '_> {
         self.resume_taking(crash_us + STEP_GAP_US);
         let second_absence_us = crash_us + 2 * drain_every_us;
         self.send_while_offline(second_absence_us, size.away_us, &origins, |_| size.mails_per_origin);
+        // The stall shows only when the hub fetches that mail, so the run must last until then.
+        let fetch_us = second_absence_us + size.away_us + OPEN_US + drain_every_us;
+        if fetch_us >= self.draft.end_us {
+            self.draft.within_fault_period(fetch_us);
+        }
     }
 
     /// Fills custody, sends more mail, and then removes the hub's store.
@@ -108,7 +113,7 @@ impl MailEpisode<'_, '_> {
     /// Briefly stops the hub and removes its store, at `at_us` or just before all faults end if that is
     /// earlier.
     fn remove_store(&mut self, at_us: u64) {
-        let when = When::Time { us: at_us.min(self.draft.chaos_us - 1) };
+        let when = When::Time { us: self.draft.within_fault_period(at_us) };
         let removal = OwnFault::Store { node: self.hub, act: StoreAct::RemoveStore, stopped_us: OPEN_US };
         self.draft.fault(when, None, removal.into());
     }

@@ -57,7 +57,10 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
     ] {
         // The number of episodes, after swarm scaling.
         let count = draft.fault_count(count_key, count_purpose);
+        let overrun_of_actions = std::mem::take(&mut draft.overrun);
+        let mut fitting_count = 0;
         for index in 0..count {
+            let earlier_overruns = draft.overrun.steps;
             // All floods target one hub, so that together they fill its inbox share.
             let hub_index =
                 if kind == EpisodeKind::Flood { 0 } else { index as usize % hubs_with_neighbours.len() };
@@ -70,7 +73,10 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
                 EpisodeKind::StoreReset => episode.add_store_reset(),
                 EpisodeKind::Flood => episode.add_flood(count),
             }
+            fitting_count += u64::from(draft.overrun.steps == earlier_overruns);
         }
+        let overrun = std::mem::replace(&mut draft.overrun, overrun_of_actions);
+        draft.report_change(count_key.path, count, fitting_count, &overrun.remedy());
     }
 }
 
@@ -104,7 +110,9 @@ impl MailEpisode<'_, '_> {
     ) {
         let remaining_ms = self.draft.chaos_us.saturating_sub(at_us) / 1_000;
         // The hub boots at the end of the fault period anyway. This only warns if that shortens the absence.
-        self.draft.limit_and_report(&MAIL.away_ms, away_us / 1_000, remaining_ms, LONGER_CHAOS);
+        if remaining_ms > 0 {
+            self.draft.limit_and_report(&MAIL.away_ms, away_us / 1_000, remaining_ms, LONGER_CHAOS);
+        }
         self.crash_hub(at_us, away_us);
         for (origin, index) in origins.iter().zip(0..) {
             let count = mails_of_origin(index);
@@ -150,7 +158,7 @@ impl MailEpisode<'_, '_> {
     }
 
     fn crash_hub(&mut self, at_us: u64, down_us: u64) {
-        let when = When::Time { us: at_us.min(self.draft.chaos_us - 1) };
+        let when = When::Time { us: self.draft.within_fault_period(at_us) };
         let crash = FaultKind::Crash { node: self.hub, death: Death::Process, down_us, survivors: None };
         self.draft.fault(when, None, crash);
     }
