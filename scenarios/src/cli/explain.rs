@@ -7,6 +7,7 @@ use crate::runner::exit::print_answer;
 use crate::runner::incidents::{self, Comparison, Incident};
 use crate::support::Result;
 use crate::support::behaviours;
+use crate::support::catalogue::{self, CATALOGUE, plans, questions};
 use crate::support::names::{self, Term};
 use crate::support::print::text::{self, wrapped};
 use crate::support::registration::REGISTERED;
@@ -22,17 +23,27 @@ pub struct Arguments {
     /// A name from `groundhog list`, or a label, verdict, loss cause, refusal or fault from any output.
     #[arg(required = true)]
     word: Vec<String>,
+    /// Print the file of a built-in scenario, plan or sizing question, such as `starter`.
+    #[arg(long)]
+    file: bool,
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let query = arguments.word.join(" ");
+    if arguments.file {
+        return print_file(&query);
+    }
     let terms = names::all_terms();
-    let look_up = |query: &str| -> Vec<&Term> {
+    let look_up_exactly = |query: &str| -> Vec<&Term> {
         let matches = |name: &str| normalised(name) == normalised(query);
         // Some terms were released under another id, which is still accepted.
         let is_match =
             |term: &&Term| matches(term.name) || behaviours::released_id(term.name).is_some_and(matches);
         terms.iter().filter(is_match).collect()
+    };
+    let look_up = |query: &str| {
+        let mut definitions = spellings(query).into_iter().map(|word| look_up_exactly(&word));
+        definitions.find(|found| !found.is_empty()).unwrap_or_default()
     };
     // The key `deviations.NAME` bounds the tolerated deviation NAME, and shares its definition.
     let name = query.strip_prefix("deviations.").unwrap_or(&query);
@@ -50,6 +61,19 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         sections.push(describe_incident(incident)?);
     }
     print_answer(&sections.join("\n"))
+}
+
+fn print_file(name: &str) -> Result<Exit> {
+    let names = || CATALOGUE.iter().chain(plans()).chain(questions()).map(|entry| entry.name);
+    let entry = catalogue::find(name).ok_or_else(|| unknown_name_error("scenario", name, names()))?;
+    print_answer(entry.text)
+}
+
+/// A word, followed by its possible singular and plural forms.
+fn spellings(word: &str) -> Vec<String> {
+    let endings = [("", ""), ("s", ""), ("es", ""), ("ies", "y"), ("", "s"), ("", "es")];
+    let word = word.to_lowercase();
+    endings.iter().filter_map(|(old, new)| Some(format!("{}{new}", word.strip_suffix(old)?))).collect()
 }
 
 /// Normalises case and hyphens.

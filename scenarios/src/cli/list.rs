@@ -3,10 +3,12 @@
 use crate::runner::exit::print_answer;
 use crate::support::Result;
 use crate::support::behaviours;
+use crate::support::catalogue::STARTER;
 use crate::support::invocation::command;
 use crate::support::keys;
 use crate::support::names::{self, Kind, Term};
 use crate::support::print::text::{self, wrapped};
+use crate::support::target::unknown_name_error_in;
 use clap::Args;
 use groundhog_reports::Exit;
 use groundhog_sim::protection;
@@ -15,7 +17,9 @@ use groundhog_sim::protection;
 pub struct Arguments {
     /// The topic to list [default: scenario names and an index of topics]
     kind: Option<Kind>,
-    /// With `keys`, also list those that only set up a case for the checkers of a built-in protection.
+    /// With `keys`, the section to list, such as mail [default: the keys of the scenario `starter`]
+    section: Option<String>,
+    /// With `keys`, list all of them.
     #[arg(long, short)]
     verbose: bool,
     /// Print JSON.
@@ -23,7 +27,18 @@ pub struct Arguments {
     json: bool,
 }
 
+/// The keys that a listing shows.
+#[derive(Clone, Copy)]
+enum KeySelection<'a> {
+    Starter,
+    Section(&'a str),
+    All,
+}
+
 pub fn main(arguments: &Arguments) -> Result<Exit> {
+    if let Some(section) = &arguments.section {
+        check_section(section, arguments)?;
+    }
     let mut kinds = match arguments.kind {
         None => Kind::visible(),
         // Behaviours are listed together with the injected bugs.
@@ -38,11 +53,27 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let output = if arguments.json {
         topics_json(&kinds)
     } else if arguments.kind.is_some() {
-        full_listing(&kinds, arguments.verbose, width)
+        let keys = match &arguments.section {
+            Some(section) => KeySelection::Section(section),
+            None if arguments.verbose => KeySelection::All,
+            None => KeySelection::Starter,
+        };
+        full_listing(&kinds, keys, width)
     } else {
         overview(&kinds, width)
     };
     print_answer(&output)
+}
+
+fn check_section(section: &str, arguments: &Arguments) -> Result<()> {
+    if arguments.kind != Some(Kind::Keys) || arguments.json {
+        return Err(format!("unexpected `{section}`: only `list keys` without --json takes a section").into());
+    }
+    let sections = keys::sections();
+    if !sections.contains(&section) {
+        return Err(unknown_name_error_in("list keys", "section", section, sections.into_iter()).into());
+    }
+    Ok(())
 }
 
 /// The names of the scenarios, and the number of entries in every other topic.
@@ -71,11 +102,11 @@ fn plural(kind: Kind) -> String {
 }
 
 /// Every entry of each topic, with its definition.
-fn full_listing(kinds: &[Kind], verbose: bool, width: usize) -> String {
-    kinds.iter().map(|kind| topic_listing(*kind, verbose, width)).collect::<Vec<_>>().join("\n")
+fn full_listing(kinds: &[Kind], keys: KeySelection<'_>, width: usize) -> String {
+    kinds.iter().map(|kind| topic_listing(*kind, keys, width)).collect::<Vec<_>>().join("\n")
 }
 
-fn topic_listing(kind: Kind, verbose: bool, width: usize) -> String {
+fn topic_listing(kind: Kind, selection: KeySelection<'_>, width: usize) -> String {
     let (note, shown_labels) = note_and_details(kind);
     let mut listing = format!("{}\n", plural(kind));
     if !note.is_empty() {
@@ -83,14 +114,21 @@ fn topic_listing(kind: Kind, verbose: bool, width: usize) -> String {
     }
     let indented = |line: &str| format!("      {}\n", wrapped(line, width - 6, 6));
     let mut terms = names::all(kind);
-    let mut fixtures = Vec::new();
+    let mut others = 0;
     if kind == Kind::Keys {
-        let paths = keys::fixtures();
-        fixtures = terms.extract_if(.., |term| paths.contains(&term.name)).collect();
-        terms.sort_by_key(|term| keys::section_rank(term.name));
-    }
-    if verbose {
-        terms.append(&mut fixtures);
+        let starter = keys::of_starter();
+        let position = |term: &Term| starter.iter().position(|path| path == term.name);
+        terms.sort_by_key(|term| (position(term).unwrap_or(usize::MAX), keys::section_rank(term.name)));
+        match selection {
+            KeySelection::Section(section) => {
+                terms.retain(|term| keys::section_of(term.name) == Some(section))
+            }
+            // A third-party command has no starter.
+            KeySelection::Starter if !starter.is_empty() => {
+                others = terms.extract_if(.., |term| position(term).is_none()).count();
+            }
+            _ => {}
+        }
     }
     for Term { name, about: definition, details, .. } in terms {
         listing += &format!("  {name}\n");
@@ -101,8 +139,12 @@ fn topic_listing(kind: Kind, verbose: bool, width: usize) -> String {
             }
         }
     }
-    if !fixtures.is_empty() {
-        let note = format!("-v adds {} keys that only set up cases for the checkers.", fixtures.len());
+    if others > 0 {
+        let note = format!(
+            "These are the keys of the scenario {STARTER}. -v lists the other {others} too, and `{}` lists one section: {}.",
+            command(["list", "keys", "SECTION"]),
+            keys::sections().join(", ")
+        );
         listing += &format!("\n{}\n", wrapped(&note, width, 0));
     }
     listing
@@ -164,17 +206,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_of_a_users_system_come_first_and_fixtures_only_on_request() {
-        let listed = topic_listing(Kind::Keys, false, 80);
-        let position = |key: &str| listed.find(&format!("\n  {key}\n"));
-        let positions = ["nodes", "traffic.rate_per_s", "machines.flush_us", "crashes.at_time"].map(position);
-        assert!(positions[0].is_some() && positions.is_sorted(), "{listed}");
-        assert_eq!(position("guard.probes"), None);
+    fn the_keys_of_the_starter_come_first_and_others_only_on_request() {
+        let position =
+            |selection, key: &str| topic_listing(Kind::Keys, selection, 80).find(&format!("\n  {key}\n"));
+        let positions =
+            ["nodes", "mail.stalls", "traffic.rate_per_s"].map(|key| position(KeySelection::All, key));
+        assert!(positions[0].is_some() && positions.is_sorted(), "{positions:?}");
+        assert!(position(KeySelection::Starter, "mail.stalls").is_some());
+        assert_eq!(position(KeySelection::Starter, "guard.probes"), None);
+        assert!(position(KeySelection::Section("guard"), "guard.probes").is_some());
+        assert_eq!(position(KeySelection::Section("guard"), "mail.stalls"), None);
     }
 
     #[test]
     fn lists_fit_80_columns_and_include_every_name() {
-        let listed = full_listing(&Kind::visible(), true, 80);
+        let listed = full_listing(&Kind::visible(), KeySelection::All, 80);
         let overview = overview(&Kind::visible(), 80);
         assert!(overview.lines().count() <= 60, "{overview}");
         assert!((listed.lines().chain(overview.lines())).all(|line| line.chars().count() <= 80), "{listed}");

@@ -10,6 +10,9 @@ use std::sync::LazyLock;
 /// Default number of seeds within which a scenario must detect its injected bugs.
 pub const SEEDS: u64 = 200;
 
+/// The name of the scenario from which users start their own.
+pub const STARTER: &str = "starter";
+
 /// A scenario or a plan.
 #[derive(Clone, Copy, Debug)]
 pub struct Entry {
@@ -72,7 +75,7 @@ pub static CATALOGUE: LazyLock<Vec<Entry>> = LazyLock::new(|| match REGISTERED.g
 });
 
 const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
-    "crash-mid-batch", "lane-interleaving", "skewed-clocks",
+    "starter", "crash-mid-batch", "lane-interleaving", "skewed-clocks",
     "origin-flood", "connection-rotation", "newcomer-after-rotation", "quota-burst", "replay-storm", "two-allocators",
     "sender-table-full", "spent-backlog", "tight-tables", "tight-custody", "malformed-records",
     "retirement", "bad-records", "operator-clear", "hard-cutover",
@@ -92,6 +95,11 @@ const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
     "receipts-edges", "receipts-defaults",
     "steady-streams", "steady-guard", "steady-registry", "steady-receipts", "all-faults",
 };
+
+/// The built-in scenario, plan or sizing question with this name.
+pub fn find(name: &str) -> Option<&'static Entry> {
+    CATALOGUE.iter().chain(plans()).chain(questions()).find(|entry| entry.name == name)
+}
 
 /// The scenario that lists `bug` under `detects`.
 pub fn scenario_of(bug: Bug) -> Result<&'static str, String> {

@@ -1,7 +1,10 @@
 //! The scenario keys of all protections, for `groundhog list keys` and the manual.
 
+use crate::support::catalogue::{self, STARTER};
 use crate::support::registration::documented_protections;
 use groundhog_sim::plan::{Key, Notation};
+use std::collections::BTreeSet;
+use toml::de::DeTable;
 
 /// A key and the protections that define it identically.
 pub struct SharedKey {
@@ -46,49 +49,37 @@ const SECTION_ORDER: [&str; 17] = [
     "network",
 ];
 
-/// The *fixtures*: keys that only steer a built-in protection into a state that one of its checkers needs. Each is
-/// a protection and the start of a path.
-const FIXTURES: [(&str, &str); 24] = [
-    ("streams", "scenes."),
-    ("streams", "store."),
-    ("streams", "load.cancel_"),
-    ("streams", "mail.overtaking"),
-    ("streams", "mail.refusing_"),
-    ("streams", "mail.resets"),
-    ("streams", "mail.stalls"),
-    ("streams", "peers.envelopes"),
-    ("streams", "peers.hostile_"),
-    ("streams", "peers.long_"),
-    ("streams", "peers.message_limit_"),
-    ("streams", "peers.namespace_"),
-    ("guard", "guard.inherited_peers"),
-    ("guard", "guard.misconfigured_boot"),
-    ("guard", "guard.probe"),
-    ("guard", "guard.reopens"),
-    ("guard", "guard.tampered_every"),
-    ("registry", "registry.cancelled_"),
-    ("registry", "registry.late_copies"),
-    ("registry", "registry.probe"),
-    ("receipts", "receipts.cancelled_"),
-    ("receipts", "receipts.malformed_"),
-    ("receipts", "receipts.probe"),
-    ("receipts", "receipts.repeated_"),
-];
-
-/// A sort key that puts top-level keys first, and the sections of a user's own system before the others.
-pub fn section_rank(path: &str) -> Option<usize> {
-    let (section, _) = path.split_once('.')?;
-    Some(SECTION_ORDER.iter().position(|listed| *listed == section).unwrap_or(SECTION_ORDER.len()))
+/// The section of a key, unless it is a top-level key.
+pub fn section_of(path: &str) -> Option<&str> {
+    path.split_once('.').map(|(section, _)| section)
 }
 
-/// The paths of all fixtures.
-pub fn fixtures() -> Vec<&'static str> {
-    let is_fixture = |shared: &SharedKey| {
-        FIXTURES.iter().any(|(protection, start)| {
-            shared.protections == [*protection] && shared.key.path.starts_with(start)
-        })
-    };
-    all().into_iter().filter(is_fixture).map(|shared| shared.key.path).collect()
+/// A sort key that puts top-level keys first, and the sections of a user's own system before the others.
+pub fn section_rank(path: &str) -> Option<(usize, &str)> {
+    let section = section_of(path)?;
+    Some((SECTION_ORDER.iter().position(|listed| *listed == section).unwrap_or(SECTION_ORDER.len()), section))
+}
+
+/// The names of all sections, in that order.
+pub fn sections() -> Vec<&'static str> {
+    let ranks: BTreeSet<_> = all().iter().filter_map(|shared| section_rank(shared.key.path)).collect();
+    ranks.into_iter().map(|(_, section)| section).collect()
+}
+
+/// The paths of the keys that the starter scenario sets, in the order of its file.
+pub fn of_starter() -> Vec<String> {
+    let Some(starter) = catalogue::find(STARTER) else { return Vec::new() };
+    // A third-party scenario of that name may be invalid, which is reported when it is run.
+    let Ok(document) = DeTable::parse(starter.text) else { return Vec::new() };
+    let mut keys = Vec::new();
+    for (name, value) in document.get_ref() {
+        match value.get_ref().as_table() {
+            Some(table) => keys.extend(table.keys().map(|key| (key.span().start, format!("{name}.{key}")))),
+            None => keys.push((name.span().start, name.to_string())),
+        }
+    }
+    keys.sort();
+    keys.into_iter().map(|(_, path)| path).collect()
 }
 
 /// Describes the legal values of a key.
@@ -98,18 +89,5 @@ pub fn describe_range(key: &Key) -> String {
         Notation::Words(words) => words.join(" or "),
         _ if *key.range.end() == i64::MAX => format!("{min} or more"),
         _ => format!("{min} to {}", key.format(*key.range.end())),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_listed_fixture_exists() {
-        let fixtures = fixtures();
-        for (_, start) in FIXTURES {
-            assert!(fixtures.iter().any(|path| path.starts_with(start)), "{start}");
-        }
     }
 }

@@ -21,7 +21,7 @@ Sections of faults and bursts also have [`period_ms`, `arrivals` and `target`](f
 const PLACEMENT_KEYS: [&str; 3] = ["period_ms", "arrivals", "target"];
 
 /// Sections that stage situations for the checkers of streams. The page only names their keys.
-const STAGING_SECTIONS: [&str; 6] = ["adversaries", "peers", "ring", "scenes", "store", "stores"];
+const STAGING_SECTIONS: [&str; 5] = ["peers", "ring", "scenes", "store", "stores"];
 
 const INVARIANTS_INTRODUCTION: &str = "\
 # Invariants and tolerated deviations
@@ -78,7 +78,7 @@ fn keys_page() -> String {
             page += &format!("\nFor {applies_to}:\n{}{rows}", header(&["Key", "Default", "Meaning"]));
         }
     }
-    page += "\n## Attacks and rare situations of streams\n";
+    page += "\n## Rare situations of streams\n";
     page += &header(&["Section", "Keys"]);
     for (section, names) in staging_keys {
         page += &row(&[&format!("`[{section}]`"), &code_list(&names)]);

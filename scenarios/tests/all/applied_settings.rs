@@ -1,6 +1,6 @@
 //! Settings are applied in full, or every report shows how they were adjusted.
 
-use crate::common::{exit, groundhog_in, single_spaced, stdout, stdout_json};
+use crate::common::{assert_exit, exit, groundhog, groundhog_in, single_spaced, stdout, stdout_json};
 use serde_json::Value;
 
 /// One lane whose receiver commits about 450 messages a second.
@@ -71,4 +71,10 @@ fn a_run_that_refuses_every_message_has_checked_nothing() {
     let seeds = ["run", "registry-full", "--set", "registry.valid_for_s=3600", "--seeds", "1"];
     let text = stdout(&groundhog_in(folder.path(), &seeds));
     assert!(text.contains("NOTHING CHECKED  1 seed delivered nothing") && !text.contains("1 of 1"), "{text}");
+}
+
+#[test]
+fn bursts_that_no_plan_can_hold_are_refused_before_they_are_generated() {
+    let arguments = ["run", "starter", "--set=load.bursts=700k", "--set=load.after_quiesce_bursts=500k"];
+    assert_exit(&groundhog(&arguments), exit::ERROR, "1200000 bursts in all");
 }

@@ -16,6 +16,7 @@ pub use combinations::conflict;
 pub use reader::{ScenarioError, Setting, nearest};
 
 use super::quantity::Unit;
+use crate::support::registration::documented_protections;
 use combinations::{check_combinations, replace_traffic_amount};
 use groundhog_reports::threshold_names;
 use groundhog_sim::plan::{Crypto, DiskProfile, Key, MAX_NODES, Scenario, series};
@@ -46,7 +47,7 @@ const DISK: [(&str, DiskProfile); 2] = [("strict", DiskProfile::Strict), ("order
 pub fn top_level_keys() -> [(&'static str, &'static str, String); 10] {
     let range = |range: RangeInclusive<i64>| format!("{} to {}", range.start(), range.end());
     let one_of = |ids: &[&str]| format!("{}; default {}", ids.join(", "), ids.first().unwrap_or(&"none"));
-    let protections: Vec<&str> = protection::all().iter().map(|protection| protection.id()).collect();
+    let protections: Vec<&str> = documented_protections().iter().map(|protection| protection.id()).collect();
     [
         ("format", "The version of the file format.", FORMAT.to_string()),
         ("name", "The scenario's name in results.", "text".to_owned()),
@@ -70,7 +71,7 @@ pub fn top_level_keys() -> [(&'static str, &'static str, String); 10] {
         (
             "disk",
             "Which unflushed changes can survive a power failure: any subset (strict), or those that ext4 with data=ordered permits.",
-            one_of(&DISK.map(|(id, _)| id)),
+            one_of(&DISK.map(|(id, _)| id)) + ", or ordered for an external program",
         ),
         (
             profile::KEY,
