@@ -106,8 +106,8 @@ pub use {
     sequence_diagram::{Mark, Place, SequenceDiagram, Step},
     terminal::{terminal_about, terminal_nightly},
     text::{labelled, one_line, table, wrapped},
-    totals::cut_id,
-    untested::{not_tested, tested},
+    totals::{cut_id, tested},
+    untested::not_tested,
     write::{PLAN, write_nights, write_sizing, write_with, write_with_timelines},
 };
 

@@ -6,8 +6,7 @@
 use crate::format::{count, counted, duration};
 use crate::report::ScenarioFacts;
 use crate::sizing::Unit;
-use crate::totals::Totals;
-use crate::untested::tested;
+use crate::totals::{Totals, tested};
 use groundhog_sim::figures::{Cell, Figure, LimitUse, Shape};
 use groundhog_sim::ledger::loss::LossCause;
 use groundhog_sim::metrics::{BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT};

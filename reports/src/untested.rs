@@ -4,13 +4,8 @@
 use crate::failure::Exit;
 use crate::report::Report;
 use crate::sections::Section;
-use crate::totals::Totals;
+use crate::totals::{Totals, tested};
 use groundhog_sim::tested::{Caller, Tested, Untested};
-
-/// The attacks and faults that reached the program in these runs.
-pub fn tested(totals: &Totals) -> Tested {
-    Tested::from_figures(|id| totals.figures.get(id).map(|total| &total.figure))
-}
 
 /// The attacks and faults that no seed of a scenario tried.
 pub(crate) fn not_tested_in_scenario(totals: &Totals) -> Vec<Untested> {

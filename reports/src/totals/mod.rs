@@ -12,6 +12,7 @@ use groundhog_sim::figures::{ByName, Figure, LimitUse, Shape};
 use groundhog_sim::outcome::{Cut, Violation};
 use groundhog_sim::plan::Crypto;
 use groundhog_sim::plan::swarm::{Level, PerKind};
+use groundhog_sim::tested::Tested;
 use serde::{Deserialize, Serialize, Serializer};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -212,4 +213,9 @@ impl Totals {
             Exit::Passed
         }
     }
+}
+
+/// The attacks and faults that reached the program in these runs.
+pub fn tested(totals: &Totals) -> Tested {
+    Tested::from_figures(|id| totals.figures.get(id).map(|total| &total.figure))
 }
