@@ -103,7 +103,7 @@ fn the_laptop_profile_predicts_one_commit_every_17_5_ms() {
 fn a_guard_under_an_open_load_is_predicted_to_keep_up() {
     let folder = tempfile::tempdir().unwrap();
     // No real disk is as fast as this one, so the simulated guard delivers whatever is offered.
-    let profile = "format = 1\n[machines]\nflush_us = 1\nflush_directory_us = 1\nmetadata_us = 1\nsignature_ns = 1\nverify_ns = 1";
+    let profile = "format = 1\n[machines]\nflush_us = 1\nflush_directory_us = 1\nmetadata_us = 1\nsignature_ns = 1\nverification_ns = 1";
     fs::write(folder.path().join("fast.toml"), profile).unwrap();
     let line = "bench admissions --dir . --predict --profile fast.toml --guard --load 50 --in-flight 8 --threads 1 \
                 --repeats 1 --seconds 0.2 --json";
