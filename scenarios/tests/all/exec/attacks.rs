@@ -74,15 +74,15 @@ fn only_what_never_reached_the_program_is_listed_as_not_tested() {
         "crashes",
         "overlaps",
         "later-replays",
+        "disk-errors",
+        "strict-disk",
         "longer-runs",
         "deeper-reordering",
-        "crash-after-skip",
         "other-receivers",
-        "strict-disk",
         "sweep",
         "corruption",
         "backups",
-        "disk-errors",
+        "crash-after-skip",
         "cpu-time",
     ];
     assert_eq!(

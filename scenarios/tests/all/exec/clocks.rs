@@ -41,7 +41,7 @@ fn a_ttl_on_either_clock_must_cover_the_horizon() {
             "within the horizon of 300 s",
         );
         project.assert_run(
-            &format!("{RUN} -- python3 expiring.py {clock} 310"),
+            &format!("{RUN} -v -- python3 expiring.py {clock} 310"),
             exit::SUCCESS,
             "expiry that uses file timestamps",
         );

@@ -14,7 +14,7 @@ const BY_LOG: &str = "acted = { log = 'charged {id}' }";
 const BY_FILE: &str = "acted = { command = 'cat charges' }\nacknowledged = [200]";
 
 fn project(request_file: &str) -> Project {
-    let request = if request_file.starts_with("request") { "" } else { "request = 'POST //{id}'\n" };
+    let request = if request_file.starts_with("request") { "" } else { "request = 'POST /unsigned/{id}'\n" };
     Project::new()
         .with_file("few.toml", SCENARIO)
         .with_file("hook.toml", &format!("{request}{request_file}"))

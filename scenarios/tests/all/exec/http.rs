@@ -39,7 +39,8 @@ fn a_race_within_one_process_is_found_and_seeds_repeat() {
 #[ignore = "needs strace and node"]
 fn only_the_log_tells_a_cached_answer_from_an_act() {
     let run = format!("{RUN} --no-shrink {SERVICE} caches");
-    project(BY_LOG).assert_run(&run, exit::SUCCESS, "(not supported with --http)");
+    let verbose = format!("{RUN} -v --no-shrink {SERVICE} caches");
+    project(BY_LOG).assert_run(&verbose, exit::SUCCESS, "(not supported with --http)");
     project(&BY_LOG.replace("{id}", "{uuid}")).assert_run(&run, exit::SUCCESS, "PASSED");
     let by_status = BY_LOG.replace(r#"log = "charged {id}""#, "status = [200]");
     project(&by_status).assert_run(&run, exit::FAILED, "cannot tell an act from a cached answer");

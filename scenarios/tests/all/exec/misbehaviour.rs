@@ -95,11 +95,9 @@ fn variations_of_a_journal_get_their_verdicts() {
         ("reuse", exit::FAILED, "exec/number-once"),
         ("exit", exit::FAILED, "out of cheese"),
     ] {
-        project.assert_run(
-            &format!("exec --seeds 3 --no-shrink -- python3 journal.py {mode}"),
-            code,
-            expected,
-        );
+        // By default, the seeds stop at the first failure.
+        let seeds = if code == exit::SUCCESS { "--seeds 3" } else { "" };
+        project.assert_run(&format!("exec {seeds} --no-shrink -- python3 journal.py {mode}"), code, expected);
     }
     project.assert_run(
         "exec --seed 0 --check -- python3 journal.py random",

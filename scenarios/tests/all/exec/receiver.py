@@ -7,6 +7,7 @@ optional      accepts a request without a signature
 any-caller    stores an idempotency key without its caller
 latest-only   compares an event only with the latest one about its object
 never-spent   does not check whether a link has been used
+takes-25s     answers after 25 seconds, which is no bug
 hangs-once    never answers the first attempt, which is no bug
 """
 
@@ -22,6 +23,7 @@ from typing import NamedTuple
 
 PORT, RECIPE, BUG = [*sys.argv[1:], ""][:3]
 FORGET_AFTER_S = 600
+MAX_AGE_S = 300
 
 
 class Request(NamedTuple):
@@ -96,6 +98,10 @@ def remembered(request: Request) -> list[Effect]:
 def status_for(request: Request) -> int:
     if not is_authentic(request):
         return 401
+    if RECIPE == "stripe" and time.time() - int(request.headers["stripe-signature"].split(",")[0][2:]) > MAX_AGE_S:
+        return 400
+    if BUG == "takes-25s":
+        time.sleep(25)
     if BUG == "slow":
         time.sleep(5)
     if BUG == "hangs-once" and request.headers["x-slack-retry-num"] == "0":

@@ -31,9 +31,11 @@ fn assert_recipe(word: &str, options: &str, bug: &str, code: i32, expected: &str
         .with_file("few.toml", SCENARIO)
         .with_file("hook.toml", &format!("acted = {{ command = 'cat charges' }}{recipe}"))
         .with_file("receiver.py", include_str!("receiver.py"));
+    // By default, the seeds stop at the first failure.
+    let seeds = if code == exit::SUCCESS { "--seed 0" } else { "--jobs 1" };
     let service = format!("--http hook.toml -- python3 receiver.py {{listen}} {} {bug}", word.to_lowercase());
     project.assert_run(
-        &format!("exec --scenario few.toml --seed 0 --no-shrink {options} {service}"),
+        &format!("exec --scenario few.toml {seeds} --no-shrink {options} {service}"),
         code,
         expected,
     )
@@ -60,4 +62,13 @@ fn a_request_that_hangs_is_retried_after_the_timeout() {
 fn events_that_are_never_retried_are_counted() {
     let crashes = "--set crashes.at_time=4 --set crashes.down_us=20ms";
     assert_recipe("GitHub", crashes, "", exit::SUCCESS, "redeliveries");
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_request_does_not_age_while_it_waits_for_its_turn() {
+    let options =
+        "--set load.bursts=1 --set load.messages=60 --set attacks.forgeries=0 --set attacks.retries=0";
+    let text = assert_recipe("Stripe", options, "takes-25s", exit::SUCCESS, "PASSED");
+    assert!(!text.contains("status-400"), "{text}");
 }

@@ -212,7 +212,7 @@ fn two_servers_have_their_own_ports_faults_and_names() {
     let servers = with_second_server(second, "retries gives-up");
     // Seed 1 stalls the first server, and seed 3 the second.
     project.assert_run(
-        &format!("{STALL} --seed 1 --check {servers}"),
+        &format!("{STALL} --seed 1 --check -v {servers}"),
         exit::SUCCESS,
         "a crash of one server alone",
     );

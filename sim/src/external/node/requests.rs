@@ -228,6 +228,7 @@ impl ProgramNode {
         header.http.signature_defect = packet.signature_defect();
         let text = match &self.service {
             Some(service) => {
+                header.stamp_ms += self.queue_time_ms(&packet);
                 packet = self.record_request(&header, packet);
                 service.request_for(&header)
             }

@@ -37,6 +37,21 @@ impl ProgramNode {
         });
     }
 
+    /// How long a sender's attempt has waited for its turn, if that is longer than its timeout. A real sender has
+    /// no such queue, so the attempt must be stamped as if it were made now.
+    pub(super) fn queue_time_ms(&self, packet: &Packet) -> u64 {
+        let timeout = ExternalProgram::http().and_then(RequestFile::timeout);
+        let Some(timeout) = timeout.filter(|_| packet.is_authentic()) else { return 0 };
+        let waited_ms = self.peer.node.alive(|world| {
+            deliveries::with(|deliveries| {
+                // A replay is no attempt, and keeps its stamp.
+                let attempt = deliveries.of(packet.id()).history.attempts.get(packet.copy as usize)?;
+                Some((world.now().0 - attempt.began_at.0) / 1_000_000)
+            })
+        });
+        waited_ms.flatten().filter(|waited_ms| u128::from(*waited_ms) > timeout.as_millis()).unwrap_or(0)
+    }
+
     /// Records that the service gets a request for this packet, and returns the packet to decide.
     pub(super) fn record_request(&self, header: &Header, packet: Packet) -> Packet {
         let node = self.peer.id();

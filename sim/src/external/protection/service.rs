@@ -21,6 +21,9 @@ const LATE_RETRY_SEEDS: u64 = 4;
 /// A late retry comes before the end of its period by the period divided by this, which leaves time to repeat it.
 const LATE_RETRY_MARGIN_DIVISOR: u64 = 32;
 
+/// The limit on that margin, because an id that is forgotten within it goes unnoticed.
+const MAX_LATE_RETRY_MARGIN_US: u64 = 600_000_000;
+
 /// Whether the request file has statuses that acknowledge an event.
 pub fn is_acknowledged() -> bool {
     ExternalProgram::http().is_some_and(|file| file.acknowledged.is_some())
@@ -86,7 +89,11 @@ pub fn delay_retries(draft: &mut Draft) {
     if !draft.seed.is_multiple_of(LATE_RETRY_SEEDS) || draft.steady.is_some() {
         return;
     }
-    let after_us = period_us - period_us / LATE_RETRY_MARGIN_DIVISOR;
+    if let Some(retries_for_us) = retries_for_us {
+        let remedy = "in milliseconds; late retries end with the horizon, so raise guarantee.horizon_ms";
+        draft.report_change("retries_for", retries_for_us / 1_000, period_us / 1_000, remedy);
+    }
+    let after_us = period_us - (period_us / LATE_RETRY_MARGIN_DIVISOR).min(MAX_LATE_RETRY_MARGIN_US);
     for action in &mut draft.actions {
         if let Ok(Attack::Retry { to, .. }) = action.act.read() {
             action.act = Entry::of(&Attack::Retry { to, after_us });
