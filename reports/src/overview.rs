@@ -33,7 +33,13 @@ pub(crate) fn period_lines(totals: &Totals) -> Vec<(String, String)> {
     let mut lines = Vec::new();
     for (id, total) in totals.metrics() {
         let Shape::Spans(spans) = &total.figure.shape else { continue };
-        let Some(longest) = spans.iter().max_by_key(|span| span.length_ns()) else { continue };
+        let Some(longest) = spans.iter().max_by_key(|span| span.length_ns()) else {
+            // The note of a metric without periods says why there are none.
+            if !total.figure.note.is_empty() {
+                lines.push((id.replace('-', " "), total.figure.note.to_owned()));
+            }
+            continue;
+        };
         let label = &longest.label;
         let length = format_period(longest.length_ns());
         let text = match total.seed {
@@ -190,22 +196,18 @@ fn refusals(totals: &Totals) -> Option<String> {
     comma_separated(reasons.collect())
 }
 
-/// Says so if attackers opened streams and none was refused, which leaves the limits on streams untested.
+/// Says so if no stream of an attacker was refused, which leaves the limits on streams untested.
 fn harmless_flood(totals: &Totals) -> Option<String> {
     let Shape::Table { rows, .. } = &totals.figures.get("attackers")?.figure.shape else { return None };
-    let mut opened = 0;
-    for row in rows.values() {
-        let [Cell::Count(streams_opened), Cell::Count(0), ..] = row[..] else { return None };
-        opened += streams_opened;
+    let has_no_refusal = |row: &Vec<Cell>| matches!(row[..], [_, Cell::Count(0), ..]);
+    if !rows.values().all(has_no_refusal) {
+        return None;
     }
     let Shape::Limit { used, .. } = totals.figures.get("busiest-connection")?.figure.shape else {
         return None;
     };
-    if opened == 0 {
-        return None;
-    }
     Some(format!(
-        "reached no limit: one connection had up to {} of {} streams (set adversaries.flood_keys={})",
+        "reached no limit: one connection had up to {} of {} streams (it takes an adversaries.flood_keys of about {}, and a victim that stays up)",
         count(used.most),
         count(used.limit),
         used.limit.saturating_mul(2),

@@ -3,11 +3,12 @@
 //! A term can have a definition in several categories. For an injected bug that reproduces a published
 //! incident, the published and the simulated metrics are printed too.
 
+use super::exec::scenarios::{SERVER_SCENARIOS, TRACED_SCENARIOS, UNTRACED_SCENARIOS};
 use crate::runner::exit::print_answer;
 use crate::runner::incidents::{self, Comparison, Incident};
 use crate::support::Result;
 use crate::support::behaviours;
-use crate::support::catalogue::{self, CATALOGUE, plans, questions};
+use crate::support::catalogue::{CATALOGUE, plans, questions};
 use crate::support::names::{self, Term};
 use crate::support::print::text::{self, wrapped};
 use crate::support::registration::REGISTERED;
@@ -64,9 +65,13 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 }
 
 fn print_file(name: &str) -> Result<Exit> {
-    let names = || CATALOGUE.iter().chain(plans()).chain(questions()).map(|entry| entry.name);
-    let entry = catalogue::find(name).ok_or_else(|| unknown_name_error("scenario", name, names()))?;
-    print_answer(entry.text)
+    let built_in = CATALOGUE.iter().chain(plans()).chain(questions()).map(|entry| (entry.name, entry.text));
+    let of_exec = [TRACED_SCENARIOS, UNTRACED_SCENARIOS, SERVER_SCENARIOS].concat();
+    let files = Vec::from_iter(built_in.chain(of_exec));
+    match files.iter().find(|(known, _)| *known == name) {
+        Some((_, text)) => print_answer(text),
+        None => Err(unknown_name_error("scenario", name, files.iter().map(|(known, _)| *known)).into()),
+    }
 }
 
 /// A word, followed by its possible singular and plural forms.

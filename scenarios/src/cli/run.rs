@@ -242,11 +242,13 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let run_settings = RunSettings { stop: Arc::clone(&monitor.stop), ..campaign.run_settings.clone() };
     monitor.enforce_limits(&on_forced_exit, || results.write_failure_reports(&run_settings, &monitor));
     let exit = results.finish(stop_reason.as_ref());
-    if !summary_options.json && exit == Exit::Passed {
+    if !summary_options.json && matches!(exit, Exit::Passed | Exit::Slow) {
         for requirement in met_requirements {
             let indent = "met ".len();
             text::out(&format!("met {}\n", text::wrapped(&requirement, text::width() - indent, indent)));
         }
+    }
+    if !summary_options.json && exit == Exit::Passed {
         text::out(&detection_hints(&campaign));
     }
     Ok(exit)

@@ -118,7 +118,7 @@ impl Evidence {
         let unplanned = self.link_faults.clone().into_iter().chain(self.stops.clone()).collect();
         // Faults at a server or on its calls are not recorded as effects, so they may have struck the subject.
         let are_effects_complete = self.investigation.is_none();
-        let faults = faults_until(violation.at, plan, outcome, &unplanned);
+        let faults = faults_until(violation, plan, outcome, &unplanned);
         let mut cause = cause(on_subject, are_effects_complete, faults);
         let mut small_cases = SmallCases::default();
         let mut is_plain_repetition = false;
@@ -410,16 +410,27 @@ fn unlisted_faults(at: SimTime, outcome: &Outcome, link_faults: &UnplannedFaults
 }
 
 /// The distinct labels of the faults that had taken effect by `at`.
-fn faults_until(at: SimTime, plan: &Plan, outcome: &Outcome, unplanned: &UnplannedFaults) -> Vec<String> {
+fn faults_until(
+    violation: &Violation,
+    plan: &Plan,
+    outcome: &Outcome,
+    unplanned: &UnplannedFaults,
+) -> Vec<String> {
+    let at = violation.at;
     let initial_clock_faults = plan.initial_clock_faults().into_iter().map(|fault| fault.label());
-    let planned = outcome.fault_spans.iter().filter(|span| span.from <= at).map(|span| span.label.clone());
+    let spans = || outcome.fault_spans.iter().filter(|span| span.from <= at);
     let unplanned = unplanned.iter().filter(|(_, first)| **first <= at).map(|(label, _)| label.clone());
+    let mut labels =
+        Vec::from_iter(initial_clock_faults.chain(spans().map(|span| span.label.clone())).chain(unplanned));
+    // If the cause cannot name them all, it starts with those at the violation's node.
+    if let Some(node) = violation.node.filter(|_| labels.len() > MAX_FAULTS) {
+        let at_node = plan.faults.iter().filter(|fault| fault.kind.nodes().contains(&node));
+        let ids: BTreeSet<_> = at_node.map(|fault| fault.id).collect();
+        labels.splice(..0, spans().filter(|span| ids.contains(&span.fault)).map(|span| span.label.clone()));
+    }
     let mut listed = BTreeSet::new();
-    initial_clock_faults
-        .chain(planned)
-        .chain(unplanned)
-        .filter(|label| listed.insert(label.clone()))
-        .collect()
+    labels.retain(|label| listed.insert(label.clone()));
+    labels
 }
 
 #[cfg(test)]

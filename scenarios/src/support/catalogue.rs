@@ -96,11 +96,6 @@ const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
     "steady-streams", "steady-guard", "steady-registry", "steady-receipts", "all-faults",
 };
 
-/// The built-in scenario, plan or sizing question with this name.
-pub fn find(name: &str) -> Option<&'static Entry> {
-    CATALOGUE.iter().chain(plans()).chain(questions()).find(|entry| entry.name == name)
-}
-
 /// The scenario that lists `bug` under `detects`.
 pub fn scenario_of(bug: Bug) -> Result<&'static str, String> {
     let scenario = scenarios_detecting(bug).next();

@@ -1,6 +1,6 @@
 //! The scenario keys of all protections, for `groundhog list keys` and the manual.
 
-use crate::support::catalogue::{self, STARTER};
+use crate::support::catalogue::{CATALOGUE, STARTER};
 use crate::support::registration::documented_protections;
 use groundhog_sim::plan::{Key, Notation};
 use std::collections::BTreeSet;
@@ -68,7 +68,7 @@ pub fn sections() -> Vec<&'static str> {
 
 /// The paths of the keys that the starter scenario sets, in the order of its file.
 pub fn of_starter() -> Vec<String> {
-    let Some(starter) = catalogue::find(STARTER) else { return Vec::new() };
+    let Some(starter) = CATALOGUE.iter().find(|entry| entry.name == STARTER) else { return Vec::new() };
     // A third-party scenario of that name may be invalid, which is reported when it is run.
     let Ok(document) = DeTable::parse(starter.text) else { return Vec::new() };
     let mut keys = Vec::new();

@@ -107,7 +107,7 @@ fn a_guard_under_an_open_load_is_predicted_to_keep_up() {
     fs::write(folder.path().join("fast.toml"), profile).unwrap();
     let line = "bench admissions --dir . --predict --profile fast.toml --guard --load 50 --in-flight 8 --threads 1 \
                 --repeats 1 --seconds 0.2 --json";
-    let row = &stdout_json(&run_expecting(folder.path(), line, exit::SUCCESS))["rows"][0];
+    let row = &stdout_json(&run_expecting(folder.path(), line, exit::SUCCESS))["rows"][1];
     let offered = row["offered_per_s"].as_u64().unwrap();
     let simulated = row["admissions_per_s"]["simulated"]["median"].as_u64().unwrap();
     assert!(simulated.abs_diff(offered) <= offered / 2 + 30, "{row}");

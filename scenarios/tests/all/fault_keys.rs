@@ -79,10 +79,12 @@ fn the_hints_for_a_custody_stall_lead_to_one() {
 }
 
 #[test]
-fn a_flood_without_a_limit_and_skew_that_spares_most_nodes_are_reported() {
-    for (setting, hint) in
-        [("adversaries.flood_keys=5", "reached no limit"), ("traffic.rate_per_s=10", "set clocks.target=any")]
-    {
+fn a_fault_that_has_less_effect_than_expected_is_reported() {
+    for (setting, hint) in [
+        ("adversaries.flood_keys=5", "reached no limit"),
+        ("traffic.rate_per_s=10", "set clocks.target=any"),
+        ("traffic.rate_per_s=100", "custody stalls none, because"),
+    ] {
         let text = single_spaced(&stdout(&groundhog(&["run", "starter", "--set", setting])));
         assert!(text.contains(hint), "{text}");
     }

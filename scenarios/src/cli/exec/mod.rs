@@ -6,7 +6,7 @@
 //! from the parsed options.
 
 mod options;
-mod scenarios;
+pub(super) mod scenarios;
 
 use super::run;
 use crate::support::print::text;

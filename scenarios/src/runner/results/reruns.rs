@@ -166,11 +166,14 @@ impl Results<'_> {
         let scenario = ScenarioFacts { totals, coverage: BTreeMap::new(), not_judged: None };
         let contents = ReportContents { scenarios: vec![scenario], parts: Vec::new(), failures };
         let repeat = (self.repeat)(target, plan.seed);
-        let report = Report { command: &repeat, run: Some(run), trace, ..self.report(&contents) };
+        // The command of one seed leaves out the requirements.
+        let has_requirements = self.is_single_run && !self.other_results().requirements.is_empty();
+        let command = if has_requirements { &self.repeat_all_command } else { &repeat };
+        let report = Report { command, run: Some(run), trace, ..self.report(&contents) };
         let timelines = self.other_results().timelines();
         // Requirements are judged over all seeds.
         let requirements =
-            if self.is_single_run { self.other_results().requirements.clone() } else { Vec::new() };
+            if has_requirements { self.other_results().requirements.clone() } else { Vec::new() };
         let mut additions = Additions::default();
         additions.timelines = &timelines;
         additions.requirements = &requirements;

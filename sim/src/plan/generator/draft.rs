@@ -234,7 +234,7 @@ impl Draft {
     /// Makes the fault period last until at least `until_us`, and keeps the settling time after it.
     pub(crate) fn extend_chaos(&mut self, until_us: u64) {
         let added_us = until_us.saturating_sub(self.chaos_us);
-        let remedy = "it must cover the traffic and the mail loss; shorten those";
+        let remedy = "it was lengthened to cover traffic.duration_ms or mail.lost_for_days";
         if self.scenario.draws.contains_key(TIME.chaos_ms.path) {
             // Faults that are counted per run, and not aimed at steady traffic, spread over the added time.
             let is_aimed = |series: &Series<'_>| series.is_placed() && traffic::is_used(&self.scenario);

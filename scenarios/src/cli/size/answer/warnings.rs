@@ -11,7 +11,7 @@ use groundhog_reports::adjustment_lines;
 use groundhog_sim::plan::Adjustment;
 
 /// The range of the errors in the table of the manual.
-const MEASURED_ERROR: &str = "from 32 % too low to 21 % too high";
+const MEASURED_ERROR: &str = "from 32 % too low to 21 % too high, and p99 up to four times too low";
 
 impl Analysis<'_> {
     /// Every warning that applies to the search.

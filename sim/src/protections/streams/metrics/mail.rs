@@ -5,9 +5,13 @@
 
 use super::*;
 use crate::figures::Span;
+use crate::protections::streams::MailAct;
 use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 use crate::sorted::SortedMap;
 use std::collections::BTreeMap;
+
+const NO_STALL: &str =
+    "none, because custody refused no mail; crashes or steady traffic at the hub can keep it from filling";
 
 struct OngoingStall {
     from: SimTime,
@@ -21,13 +25,16 @@ pub struct Mail {
     counts: BTreeMap<&'static str, u64>,
     stalled: SortedMap<NodeId, OngoingStall>,
     stalls: Vec<Span>,
+    /// Whether the plan has a node leave its mail untaken while the carriers lose it, as a stall requires.
+    expects_stall: bool,
 }
 
 impl Mail {
     /// Ends the node's stall, if it has one. `suffix` is appended to its label in the report.
     fn end_stall(&mut self, until: SimTime, node: NodeId, suffix: &str) {
         if let Some(OngoingStall { from, refused }) = self.stalled.remove(&node) {
-            let label = format!("{node} refused {refused} deliveries{suffix}");
+            let noun = if refused == 1 { "delivery" } else { "deliveries" };
+            let label = format!("{node} refused {refused} {noun}{suffix}");
             self.stalls.push(Span { label, from, until });
         }
     }
@@ -37,6 +44,16 @@ impl Monitor for Mail {
     // It receives two kinds of observed event: a step in the handling of a mail, and the result of an
     // admission.
     reads!(Seen { Mail Answered });
+
+    fn begin(&mut self, plan: &Plan) -> bool {
+        let has_act = |is_wanted: fn(&MailAct) -> bool| {
+            let is_match = |action| matches!(plan.parsed_act(action), ParsedAct::Plain(Act::Mail(act)) if is_wanted(act));
+            plan.actions.iter().any(is_match)
+        };
+        self.expects_stall = has_act(|act| matches!(act, MailAct::Taking { after_us: None }))
+            && has_act(|act| matches!(act, MailAct::Lose {}));
+        true
+    }
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
         match *event {
@@ -83,6 +100,8 @@ impl Monitor for Mail {
         let note = "Counted at the carriers, so mail that was delivered can also count as lost.";
         let mail = Figure::new("Mail, by outcome", "mails", Shape::Counts(counts));
         let stalls = Figure::new("Custody refuses mail", "stalls", Shape::Spans(stalls));
-        vec![("mail", Figure { note, ..mail }), ("custody-stalls", stalls)]
+        // Reports show this note only if there is no stall.
+        let why_none = if self.expects_stall { NO_STALL } else { "" };
+        vec![("mail", Figure { note, ..mail }), ("custody-stalls", Figure { note: why_none, ..stalls })]
     }
 }

@@ -31,6 +31,9 @@ const SECOND_ROUND_DELAY_US: u64 = 50_000;
 /// The size of the data in each transaction of a flood.
 const FLOOD_BYTES: u32 = 32;
 
+const LARGER_PARTIES: &str =
+    "each party is larger than the previous one; lower adversaries.party_factor, or raise nodes";
+
 /// One attacker, with its nodes and its victim.
 struct Party {
     /// The party's index, which is also the series of accounts for its floods.
@@ -89,7 +92,8 @@ fn pick_parties(draft: &mut Draft<'_>) -> Vec<Party> {
         }
         let nodes = free_nodes.split_off(free_nodes.len().saturating_sub(party_size));
         // Warn if the party got fewer nodes than requested.
-        draft.report_change(ADVERSARIES.party_slots.path, party_size, nodes.len(), MORE_NODES);
+        let remedy = if number == 0 { MORE_NODES } else { LARGER_PARTIES };
+        draft.report_change(ADVERSARIES.party_slots.path, party_size, nodes.len(), remedy);
         party_size = party_size.saturating_mul(growth_factor);
         if on_ring || !nodes.is_empty() {
             parties.push(Party { number, victim, nodes, relays });
@@ -97,8 +101,9 @@ fn pick_parties(draft: &mut Draft<'_>) -> Vec<Party> {
     }
     // Attackers get the nodes that are neither hubs nor spokes, so leave them half of all nodes.
     let spokes = (u64::from(draft.scenario.nodes) / 2 / u64::from(count.max(1))).saturating_sub(1).max(1);
+    let equal_sizes = if count > 1 && growth_factor > 1 { " and adversaries.party_factor=1" } else { "" };
     let remedy = format!(
-        "each party needs a hub as its victim, and nodes that are no spokes; set links.hubs={count} and links.spokes={spokes}, \
+        "each party needs a hub as its victim, and nodes that are no spokes; set links.hubs={count} and links.spokes={spokes}{equal_sizes}, \
          or raise nodes"
     );
     // Warn if there are fewer parties than requested.

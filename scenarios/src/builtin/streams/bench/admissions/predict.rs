@@ -42,7 +42,7 @@ const HEADINGS: [&str; 8] =
 
 const LEGEND: &str = "Simulated and measured values are medians over the runs; min and max are the spread of the real runs. \
                       Error is simulated / measured - 1. limit/s: the admissions that the threads could verify if they did \
-                      nothing else. -: a run had too few samples; increase --seconds.";
+                      nothing else. Poisson: the open load of --load. -: a run had too few samples; increase --seconds.";
 
 /// Measures, simulates, and prints the comparison. The returned list of failures is always empty, because the
 /// comparison has no verdict.
