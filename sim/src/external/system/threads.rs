@@ -1,17 +1,20 @@
 //! Finds out from `/proc` whether all threads of a program are blocked, so that it does nothing more until it
 //! gets input.
 
-use crate::sorted::SortedSet;
+use crate::sorted::{SortedMap, SortedSet};
 use std::fs::{self, File};
 use std::io::Read;
 use std::path::PathBuf;
+
+/// With more threads than this, most are idle, as in a service whose handlers hang.
+const MANY_THREADS: usize = 64;
 
 pub fn proc_path(thread: u32, name: &str) -> PathBuf {
     format!("/proc/{thread}/{name}").into()
 }
 
 /// The fields of a thread's `status` file that matter here.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Status {
     /// The id of the process that the thread belongs to.
     process: u32,
@@ -51,13 +54,22 @@ pub struct Threads {
     is_traced: bool,
     /// The threads of the program and of its descendants.
     known: SortedSet<u32>,
+    /// If there are many threads, the status of each in the latest complete scan, and whether the scan before had
+    /// found the same. Such a status can stand in for a first scan, because it only has to be the earlier one.
+    latest: SortedMap<u32, (Status, bool)>,
     /// The processes that were alive when all threads were last found blocked.
     pub sleeping_processes: SortedSet<u32>,
 }
 
 impl Threads {
     pub const fn new(leader: u32, is_traced: bool) -> Self {
-        Self { leader, is_traced, known: SortedSet::new(), sleeping_processes: SortedSet::new() }
+        Self {
+            leader,
+            is_traced,
+            known: SortedSet::new(),
+            latest: SortedMap::new(),
+            sleeping_processes: SortedSet::new(),
+        }
     }
 
     /// Adds threads that appeared in the trace.
@@ -69,27 +81,47 @@ impl Threads {
     /// thread that wakes another and then blocks, so two must agree. If a thread ran between them, its count
     /// of context switches differs.
     pub fn are_asleep(&mut self) -> bool {
-        let Some(first_scan) = self.scan() else { return false };
+        let Some(first_scan) = self.scan(Self::status_unless_idle) else { return false };
         // The first status is that of the leader, which may be strace. Without tracing, the leader is the
         // program itself, and is listed again among the threads.
-        let are_asleep = first_scan.len() > 1
-            && first_scan.iter().all(|(thread, _)| !is_runnable(*thread))
-            && self.scan().is_some_and(|second_scan| second_scan == first_scan);
+        if first_scan.len() <= 1 || first_scan.iter().rev().any(|(thread, _)| is_runnable(*thread)) {
+            return false;
+        }
+        let Some(second_scan) = self.scan(|_, thread| Status::read(thread)) else { return false };
+        self.remember(&second_scan);
+        let are_asleep = second_scan == first_scan;
         if are_asleep {
             self.sleeping_processes = first_scan[1..].iter().map(|(_, status)| status.process).collect();
         }
         are_asleep
     }
 
+    fn status_unless_idle(&self, thread: u32) -> Option<Status> {
+        match self.latest.get(&thread) {
+            Some(&(status, true)) => Some(status),
+            _ => Status::read(thread),
+        }
+    }
+
+    fn remember(&mut self, scan: &[(u32, Status)]) {
+        let earlier = std::mem::take(&mut self.latest);
+        if scan.len() > MANY_THREADS {
+            for &(thread, status) in scan {
+                let is_idle = earlier.get(&thread).is_some_and(|(previous, _)| *previous == status);
+                self.latest.insert(thread, (status, is_idle));
+            }
+        }
+    }
+
     /// The status of the leader and of each thread, or `None` if one of them can run.
-    fn scan(&mut self) -> Option<Vec<(u32, Status)>> {
+    fn scan(&mut self, status_of: fn(&Self, u32) -> Option<Status>) -> Option<Vec<(u32, Status)>> {
         let leader = Status::read(self.leader)?;
         if leader.state != Status::SLEEPING {
             return None;
         }
         let mut statuses = vec![(self.leader, leader)];
         for thread in self.thread_ids() {
-            match Status::read(thread) {
+            match status_of(self, thread) {
                 None => _ = self.known.remove(&thread),
                 Some(Status { state: Status::ZOMBIE, .. }) => {}
                 Some(status @ Status { state: Status::SLEEPING, .. }) => statuses.push((thread, status)),

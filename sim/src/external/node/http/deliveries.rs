@@ -29,6 +29,9 @@ pub struct Delivery {
     pub is_retried: bool,
     /// Whether the plan has lost the answer to its latest attempt. That is no reason to give up on the service.
     pub has_lost_acknowledgement: bool,
+    /// For how long it was held back for an older message. Its sender makes no attempt then, so this time does not
+    /// count towards its patience.
+    pub held_ns: u64,
     /// When its late retry began, if it has.
     pub resumed_at: Option<SimTime>,
     /// The nodes that invariants take to have acted on it, if only a command shows its effects.
@@ -99,6 +102,7 @@ impl Deliveries {
             history,
             is_retried,
             has_lost_acknowledgement: false,
+            held_ns: 0,
             resumed_at: None,
             presumed_actors: Vec::new(),
             announced: None,

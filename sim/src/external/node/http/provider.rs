@@ -79,13 +79,14 @@ fn advance(
     // If a service fails every request, one message shows that as well as thousands of retries would.
     let is_down = now >= rules.calm_since && !deliveries.matching.has_success;
     if is_down && deliveries.all[..index].iter().any(|earlier| earlier.is_retried) {
+        deliveries.all[index].held_ns += later.0 - now.0;
         return Some(later);
     }
     let delivery = &mut deliveries.all[index];
     let sent_at = delivery.resumed_at.unwrap_or(delivery.history.attempts[0].began_at);
     // A late retry is near the end of its sender's patience, so it gets only the time to recover.
     let limit_ms = rules.retry_ms.filter(|_| delivery.resumed_at.is_none()).unwrap_or(rules.recovery_ms);
-    let deadline = sent_at.max(rules.calm_since).plus_ns(limit_ms * NS_PER_MS);
+    let deadline = sent_at.max(rules.calm_since).plus_ns(limit_ms * NS_PER_MS + delivery.held_ns);
     let was_acknowledged = std::mem::take(&mut delivery.has_lost_acknowledgement);
     if began_at >= deadline && !was_acknowledged {
         delivery.is_retried = false;
