@@ -24,7 +24,7 @@ while True:
         continue
     if "waits" not in sys.argv:
         respond(client)
-    event = words[1].strip("/")
+    event = words[1].split("/")[-1]
     while event not in seen:
         try:
             link = link or socket.create_connection(address)

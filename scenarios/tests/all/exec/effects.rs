@@ -180,7 +180,7 @@ fn crashes_and_replays_wait_for_a_slow_service() {
 #[test]
 #[ignore = "needs strace and python3"]
 fn senders_share_one_counter_if_only_the_number_identifies_a_message() {
-    let project = project("request = 'POST //0-{number}'\nacted = { status = [200] }");
+    let project = project("request = 'POST /unsigned/0-{number}'\nacted = { status = [200] }");
     let run = exec(
         "--seed 0 --set nodes=3 --set links.spokes=2 --set load.bursts=6 --set attacks.final_replays=0",
         "refuses",
