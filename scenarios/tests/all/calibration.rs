@@ -1,7 +1,9 @@
 //! Machine profiles, `calibrate` and `bench admissions --predict`. No assertion depends on this machine's
 //! speed.
 
-use crate::common::{exit, fingerprint, groundhog_in, repeat_command, stderr, stdout, stdout_json};
+use crate::common::{
+    exit, fingerprint, groundhog_in, repeat_command, single_spaced, stderr, stdout, stdout_json,
+};
 use std::fs;
 use std::path::Path;
 use std::process::Output;
@@ -153,4 +155,15 @@ fn a_predicted_latency_includes_the_wait_for_a_lane() {
     // By Little's law, throughput times latency is the number in flight.
     let in_flight = simulated("admissions_per_s") * simulated("p50_ns") / 1_000_000_000;
     assert!((115..=140).contains(&in_flight), "{row}");
+}
+
+#[test]
+fn an_answer_that_the_disk_limits_names_its_profile_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let line = "size steady-guard --profile nfs --vary traffic.rate_per_s=10,400 --by traffic.senders=2,4 --long-run 0 \
+                --require disk-utilisation<=50% --set traffic.duration_ms=1s --set crypto=keyed-hash --out out";
+    let text = single_spaced(&stdout(&run_expecting(folder.path(), line, exit::SUCCESS)));
+    assert_eq!(text.matches("holds for the profile nfs").count(), 1, "{text}");
+    let report = fs::read_to_string(folder.path().join("out/report.html")).unwrap();
+    assert!(report.contains("<dd>the profile nfs</dd>") && report.contains("<th>seeds</th>"));
 }
