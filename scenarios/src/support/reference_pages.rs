@@ -21,7 +21,7 @@ Sections of faults and bursts also have [`period_ms`, `arrivals` and `target`](f
 const PLACEMENT_KEYS: [&str; 3] = ["period_ms", "arrivals", "target"];
 
 /// Sections that stage situations for the checkers of streams. The page only names their keys.
-const STAGING_SECTIONS: [&str; 5] = ["peers", "ring", "scenes", "store", "stores"];
+const STAGING_SECTIONS: [&str; 4] = ["peers", "ring", "scenes", "store"];
 
 const INVARIANTS_INTRODUCTION: &str = "\
 # Invariants and tolerated deviations

@@ -60,7 +60,7 @@ pub fn top_level_keys() -> [(&'static str, &'static str, String); 10] {
         ("protection", "The replay protection that the nodes run.", one_of(&protections)),
         (
             "nodes",
-            "Number of nodes. Changing it with --set scales all counts in proportion, also those given with --set.",
+            "Number of nodes. If you change it with --set, the numbers of bursts, faults and replays are scaled in proportion, even those that you also give with --set.",
             range(NODES),
         ),
         (
@@ -80,7 +80,7 @@ pub fn top_level_keys() -> [(&'static str, &'static str, String); 10] {
         ),
         (
             "seeds_per_thousand",
-            "The scenario's share of the seeds, per 1,000, if several scenarios run together.",
+            "How many of every 1,000 seeds this scenario runs if several scenarios run together.",
             range(SEEDS_PER_THOUSAND) + ", default 1000",
         ),
     ]

@@ -64,8 +64,9 @@ pub struct NotLost;
 
 impl Judge for NotLost {
     const ID: &'static str = "exec/not-lost";
-    const STATES: &'static str = "A message that an HTTP service has acknowledged has an effect, at the latest \
-        two hours after server.recovery_ms has passed without faults.";
+    const STATES: &'static str = "Every message that an HTTP service has acknowledged has an effect. After \
+        the acknowledgement and the last fault, Groundhog waits for server.recovery_ms plus two hours before \
+        it reports the effect as lost.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Some(Finding { message, node, fact: Fact::Lost { status, waited_ms } }) = event.seen() {
@@ -98,8 +99,9 @@ pub struct InTime {
 
 impl Judge for InTime {
     const ID: &'static str = "exec/in-time";
-    const STATES: &'static str = "If server.recovery_ms is set, a message that an HTTP service has acknowledged has \
-        its effect within that time of the last fault.";
+    const STATES: &'static str = "If server.recovery_ms is set, a message that an HTTP service has \
+        acknowledged has its effect within that time. The time counts from the acknowledgement or the last \
+        fault, whichever is later.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some(Finding { message, node, fact }) = event.seen() else { return };
@@ -139,8 +141,9 @@ pub struct Acknowledged {
 
 impl Judge for Acknowledged {
     const ID: &'static str = "exec/acknowledged";
-    const STATES: &'static str = "An HTTP service acknowledges each message before its sender gives up: within \
-        `retries_for` of the last fault, or else within server.recovery_ms.";
+    const STATES: &'static str = "An HTTP service acknowledges each message before its sender gives up. \
+        After the last fault, a sender retries for the request file's `retries_for`, or for \
+        server.recovery_ms if the file has none. If you set both, the shorter applies.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some(Finding { message, node, fact }) = event.seen() else { return };

@@ -13,7 +13,7 @@ declare! {
         chaos_ms = 2_000, 1..=604_800_000;
         /// Length of the fault-free period at the end of the run, in milliseconds. An HTTP service gets this long for background work before its effects are counted.
         settle_ms = 5_000, 100..=604_800_000;
-        /// If 1, the run is lengthened for faults that would otherwise be cut short. A --set of a fault's duration implies it.
+        /// If 1, the run is lengthened so that no fault is cut short. It defaults to 1 if you give the duration of a fault with --set, unless you also give time.chaos_ms that way.
         fit_faults = 0, 0..=1;
     }
 }
@@ -49,11 +49,11 @@ declare! {
         handler_ns = 20_000, 0..=1_000_000_000;
         /// Processor time of one admission apart from cryptography and decoding, in nanoseconds.
         admission_ns = 0, 0..=1_000_000_000;
-        /// Processor time of a disk operation other than a flush, in nanoseconds. It delays other work, not the operation.
+        /// Processor time of a disk operation other than a flush, in nanoseconds. It occupies a core, which can delay tasks, but the operation itself takes no longer.
         file_cpu_ns = 0, 0..=1_000_000_000;
-        /// Processor time of a flush, in nanoseconds. If it is set, the result of a flush also waits up to 0.5 ms for a busy core.
+        /// Processor time of a flush, in nanoseconds. If it is above 0 and all cores are busy, the task that waits for the flush resumes up to 0.5 ms later.
         flush_cpu_ns = 0, 0..=1_000_000_000;
-        /// Further cores that run disk operations but no tasks, for a node with fewer threads than cores.
+        /// Additional cores that only do the processor work of disk operations. Use them to model a node whose runtime has fewer threads than the machine has cores.
         spare_cores = 0, 0..=64;
         /// The unit in which a disk allocates space to a file, in bytes.
         block_bytes = 512, 512..=16_777_216;
@@ -75,7 +75,7 @@ declare! {
         replace_us = 0, 0..=1_000_000;
         /// Time that each file created, renamed or removed on a node adds to its next directory flush, in microseconds.
         flush_name_us = 0, 0..=1_000_000;
-        /// Median time to flush a file, in microseconds; 0 is unset. Percentiles replace jitter, and machines.flush_us is their minimum.
+        /// Median time to flush a file, in microseconds; 0 is unset. If percentiles are set, flush times follow them and ignore machines.disk_jitter_per_mille, and machines.flush_us is the shortest time.
         flush_p50_us = 0, 0..=10_000_000;
         /// 95th percentile of the time to flush a file, in microseconds; 0 is unset.
         flush_p95_us = 0, 0..=10_000_000;
@@ -83,7 +83,7 @@ declare! {
         flush_p99_us = 0, 0..=10_000_000;
         /// Longest time to flush a file, in microseconds; 0 is unset.
         flush_max_us = 0, 0..=10_000_000;
-        /// Median time to flush a directory, in microseconds; 0 is unset. Percentiles replace jitter, and machines.flush_directory_us is their minimum.
+        /// Median time to flush a directory, in microseconds; 0 is unset. If percentiles are set, flush times follow them and ignore machines.disk_jitter_per_mille, and machines.flush_directory_us is the shortest time.
         flush_directory_p50_us = 0, 0..=10_000_000;
         /// 95th percentile of the time to flush a directory, in microseconds; 0 is unset.
         flush_directory_p95_us = 0, 0..=10_000_000;

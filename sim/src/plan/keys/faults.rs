@@ -7,13 +7,13 @@ use crate::plan::generator::clocks::MAX_ERROR_MS;
 declare! {
     /// Crashes and power failures of nodes.
     CRASHES CrashKeys crashes {
-        /// Crashes and power failures while a batch is committed, spread evenly over its phases and roles.
+        /// Crashes and power failures while a batch is committed. They are spread evenly over the steps of a commit, and over commits of sender and receiver records.
         in_commit = 0, COUNT
             => "deaths-in-commit" x 2 "Crashes and power failures while a batch is committed.",
             aim: Node, lasts: &[Us(down_us)],
             topology: Hubs,
             exec: Never("an external program reports no commit steps; use crashes.at_operation");
-        /// Share of crashes in a commit that are followed by another while the store reopens, per 1,000; at least 700 after a rename.
+        /// Share of the in_commit crashes after which the node crashes again while it opens its store, per 1,000. If the first is a process crash just after a record was renamed, the share is at least 700.
         in_open_per_mille = 0, PER_MILLE
             => "deaths-in-open" x 3 "Crashes and power failures while a store is opened, after another one during a commit."
             with in_commit;
@@ -42,18 +42,18 @@ declare! {
 declare! {
     /// Disk faults.
     DISKS DiskKeys disks {
-        /// Batches that fail on a slow disk while transitions are queued for the next batch.
+        /// Batches that fail on a slow disk while further changes are waiting for the next batch.
         failing_batches = 0, COUNT
             => "failing-batches" x 3 "Batches that fail on a slow disk while transitions are queued for the next batch.",
             aim: Node, lasts: &[Ms(lasts_ms)], topology: Hubs, exec: Never(NO_DISK_ERRORS);
-        /// Share of failing batches that are followed by a power failure a few batches later, per 1,000.
+        /// Share of failing batches whose node also loses power at some time while its disk is slow, per 1,000.
         power_after_failure_per_mille = 0, PER_MILLE
             => "power-after-failing-batches" x 3 "Power failures soon after a batch failed." with failing_batches;
-        /// Failed directory flushes just after markers were created, then good batches, then a power failure.
+        /// Directory flushes that fail just after marker files were created. Later batches succeed, and then the power fails, which loses any marker that is still not durable.
         lost_markers = 0, COUNT
             => "lost-markers" x 3 "A failed directory flush just after markers were created, then good batches, then a power failure.",
             topology: Hubs, exec: Never(NO_DISK_ERRORS);
-        /// Failed directory flushes whose repair fails too, until a process crash ends the incarnation.
+        /// Directory flushes that fail, after which the store's attempts to repair the directory fail too. The process then crashes, so the next boot finds files that are visible but not durable.
         failed_repairs = 0, COUNT
             => "failed-repairs" x 3 "A failed directory flush whose repair fails too, then a process crash.",
             topology: Hubs, exec: Never(NO_DISK_ERRORS);
@@ -132,7 +132,7 @@ declare! {
         /// Periods in which one channel of a connection delivers nothing.
         stalled_channels = 0, COUNT => "stalled-channels" x 3 "Channels that deliver nothing for a while.",
             aim: Link, lasts: &[Ms(lasts_ms)], topology: Hubs;
-        /// Duration of a network fault, in milliseconds. A delay ends with it.
+        /// Duration of a network fault, in milliseconds. When a delay period ends, the frames that it was delaying catch up, even if network.delay_us has not passed.
         lasts_ms = 200, TIME_MS, needs: &[partitions], no_swarm: DETAIL;
     }
 }
@@ -152,7 +152,7 @@ declare! {
         wrong_at_boot_per_mille = 0, PER_MILLE
             => "clocks-wrong-at-boot" x 3 "Wall clocks that are wrong after each boot until they are corrected.",
             needs: &[wrong_at_boot_ms];
-        /// Error of a clock that is wrong at boot, in milliseconds. The minimum sets the clock to 1970.
+        /// Error of a clock that is wrong at boot, in milliseconds; negative is behind. The lowest allowed value sets the clock to 1970.
         wrong_at_boot_ms = 0, -MAX_ERROR_MS..=MAX_ERROR_MS,
             needs: &[wrong_at_boot_per_mille], no_swarm: DETAIL;
         /// Time from a boot until a wrong clock is corrected, in microseconds.

@@ -20,7 +20,7 @@ declare! {
         // A plan omits the keys from here on if they have their defaults.
         /// Maximum number of peers that a guard tracks, excluding dormant ones. It refuses further ones.
         max_peers = 4_096, 1..=1_000_000;
-        /// Maximum number of idle peers whose counter regime a guard keeps. It evicts further ones.
+        /// Maximum number of dormant peers: idle peers of which a guard remembers only that their counter is durable. Beyond this number, it evicts dormant peers.
         max_dormant_peers = 16_384, 0..=1_000_000;
         /// Age of the oldest message that a guard accepts, in milliseconds.
         max_age_ms = 300_000, 1..=86_400_000;
@@ -32,23 +32,23 @@ declare! {
         lease_length = 1_000, 1..=1_000_000;
         /// 1 commits each received message separately. With 0, concurrent messages share a commit.
         serial_flush = 0, 0..=1;
-        /// Attackers tamper with their replays of every Nth message of a burst; 0 disables this. They change a signed field or the sender, or use a loopback connection.
+        /// Attackers tamper with their replays of every Nth message of a burst; 0 disables this. They change a signed field or the sender, or make the replay arrive on a connection from the receiver to itself.
         tampered_every = 0, 0..=1_000;
-        /// Each store starts with random records of the first N nodes, in several spellings and versions.
+        /// Before the first boot, each store is filled with random records of the first N nodes, as other releases could have left them. Some are truncated, have an unknown version, or spell the id of the same peer in different ways.
         inherited_peers = 0, 0..=16;
         /// If 1, each node first boots with too short a max_peer_age_ms, which its guard must reject.
         misconfigured_boot = 0, 0..=1;
         /// Calls with edge-case input that node 1 makes to its guard after each boot.
         probes = 0, 0..=10_000;
-        /// If 1, node 1 fills a filter, a peer table and a reputation table of the default sizes after each boot.
+        /// If 1, node 1 overfills a guard's filter of accepted sequences, its peer table and its reputation table after each boot. All three have their default sizes.
         probe_floods = 0, 0..=1;
-        /// `files` keeps one file per peer, `journal` one for all, and `import` files in the first boot and a journal from then on. `rollback` alternates: every second boot runs a release that knows only files, and exits if that refuses the store.
+        /// How a guard stores its records. With `files`, each peer has its own file. With `journal`, all peers share one file. With `import`, a node uses files in its first boot and imports them into a journal in the next. `rollback` is like `import`, but every second boot after that runs an older release without journals, and the node exits if that release refuses the store.
         store = 0, 0..=3, notation: Words(&["files", "journal", "import", "rollback"]);
-        /// Least room for commits that a compaction of the journal leaves, in bytes.
+        /// Minimum free space that a journal has for new commits after a compaction, in bytes. More space makes compactions rarer and the file larger.
         journal_spare_bytes = 262_144, 0..=1_048_576, needs: &[store];
         /// Times that a node retries a failed open of its store in the same process, before it exits and restarts.
         open_retries = 0, 0..=100;
-        /// If 1, the store's directory also holds a foreign file, some inherited records are damaged or lost, and each boot closes the store and opens it again. In between, it inspects copies of a journal that are damaged or have files beside them, and tries to open it as files.
+        /// If 1, each boot opens the store, closes it and opens it again. The store's directory also holds an unrelated file, and some records of guard.inherited_peers are damaged or missing. If the store is a journal, the node also tests damaged copies of it, and checks that it cannot be opened as a `files` store.
         reopens = 0, 0..=1;
     }
 }

@@ -61,13 +61,13 @@ declare! {
 declare! {
     /// What the protection guarantees. By default, no node ever acts on a message twice or refuses a new one that is in order.
     GUARANTEE GuaranteeKeys guarantee {
-        /// Whether each node acts on a message at most once, or all nodes together. With group, packets are also replayed to other nodes.
+        /// With `node`, each node may act on a message once. With `group`, only one of all nodes may act on it, and packets are also replayed to nodes other than their receiver.
         scope = 0, 0..=1, notation: Words(&["node", "group"]), needs: &[&LOAD.replays];
         /// How long replays must be refused, in milliseconds; 0 is forever. Packets are also replayed shortly before this time is up.
         horizon_ms = 0, TIME_MS, needs: &[&LOAD.replays];
-        /// Whether the horizon starts when a message is accepted, or restarts with each refused duplicate.
+        /// When guarantee.horizon_ms starts to count. With `accept`, it counts from the acceptance of a message. With `last-seen`, it starts again whenever a duplicate is refused.
         horizon_from = 0, 0..=1, notation: Words(&["accept", "last-seen"]), needs: &[horizon_ms];
-        /// Whether a new packet that arrives in order must be accepted, may be challenged after a boot, may be refused, or may always be challenged.
+        /// What a node may do with a new packet that arrives in order. With `accept`, it must accept it. With `challenge`, it may ask the sender to retry with a fresh token after a boot, and with `always-challenge` at any time. With `may-refuse`, it may refuse it.
         new_packets = 0, 0..=3, notation: Words(&["accept", "challenge", "may-refuse", "always-challenge"]);
         /// Maximum percentage of new messages that may be refused in one run, including reordered ones. Fractions are allowed.
         max_refused_percent = 100_000_000, 0..=HUNDRED_PERCENT, notation: Decimal;
@@ -79,15 +79,15 @@ declare! {
     ATTACKS AttackKeys attacks {
         /// Number of each sender's latest accepted packets that are replayed when the faults have ended, together with some older ones.
         final_replays = 0, 0..=4_000;
-        /// Every Nth seed has a long run of messages on one link, which extends the period with faults; 0 is never.
+        /// In every Nth seed, one node sends a burst of attacks.long_run_messages messages to another; 0 disables this. The period with faults is extended by the length of the burst.
         long_run_every = 0, COUNT;
-        /// Number of messages in a long run.
+        /// Number of messages in the burst that attacks.long_run_every adds.
         long_run_messages = 1_100, 1..=MAX_LONG_RUN_MESSAGES as i64;
         /// Forged packets, if the program declares that it authenticates packets.
         forgeries = 4, COUNT;
-        /// Accepted messages that their sender retries, if the program declares retries. For an HTTP service with `acknowledged`: acknowledgements that are lost.
+        /// Messages that their sender sends again although they were accepted, if the program declares retries. If the request file of an HTTP service sets `acknowledged`, this many acknowledgements are lost, which causes the retries.
         retries = 4, COUNT;
-        /// In every Nth seed, a sender that declares the width of its numbers skips to each power of two, which extends the period with faults; 0 is never.
+        /// In every Nth seed, one sender's packet numbers jump from one power of two to the next, to expose truncation and overflow; 0 disables this. The program must declare `number_bits`. The period with faults is extended to fit these packets.
         number_gaps_every = 4, COUNT;
     }
 }
@@ -95,7 +95,7 @@ declare! {
 declare! {
     /// The external program.
     EXEC ExecKeys exec {
-        /// Number of each sender's latest accepted packets that are replayed to a node after it restarts from a timed crash, and again when the faults end.
+        /// Number of each sender's latest accepted packets that are replayed to a node when it restarts from a crash at a planned time, such as those of crashes.at_time. They are also replayed when the faults end. For other crashes, see crashes.recent_replays.
         recent_replays = 4, 0..=1_000;
         /// Largest difference between two clocks that the program must tolerate, in milliseconds.
         clock_tolerance_ms = 5_000, TOLERANCE_MS;
@@ -105,7 +105,7 @@ declare! {
         // A plan omits the keys from here on if they have their defaults.
         /// The program's own CPU time for each send and packet request, in microseconds. Its real CPU time is not measured.
         cpu_us = 0, WAIT_US;
-        /// With 1, the file operations of a boot take simulated time. With 0, the load and the faults wait until the node is ready.
+        /// If 1, the file operations and server calls of a starting program take simulated time. If 0, they take none, so no message or fault reaches a node while it starts.
         timed_boots = 0, 0..=1;
         /// Packets that a concurrent program or an HTTP service gets twice at the same time.
         overlaps = 0, COUNT;
@@ -119,7 +119,7 @@ declare! {
     SERVER ServerKeys server {
         /// Longest time that a call or a reply takes between a replica and the server, in microseconds. The shortest is a fifth of it.
         latency_us = 500, WAIT_US;
-        /// Packets of which a second replica gets a copy: at the same time, or after each call for the original.
+        /// Packets that are also sent to a second replica while the first is deciding them. Either one copy arrives together with the original, or copies arrive after the first replica's calls to the server.
         races = 0, COUNT;
         /// Periods in which one replica or all of them lose their connections to the server and cannot make new ones.
         outages = 0, COUNT;
@@ -131,9 +131,9 @@ declare! {
         delay_us = 3_000, TIME_US;
         /// Length of an outage or of a period with slow calls, in milliseconds.
         lasts_ms = 20, TIME_MS;
-        /// Longest time for which one replica is cut off from the server while it decides a packet, in milliseconds. The stall ends when it answers. With 0, there is none.
+        /// After the other faults, one replica is cut off from the server while it decides a packet. This is the longest time for which that lasts, in milliseconds; 0 disables it. It ends earlier if the replica answers the packet.
         stall_ms = 0, 0..=MAX_DRILL_MS;
-        /// Time within which every replica must accept a new packet after the faults have ended, in milliseconds. With 0, it may refuse only the packets whose calls fail. An HTTP service has this long, or else the default, to acknowledge each message and commit its effect. Unless the key is set, an effect that comes within two more hours passes as late.
+        /// Time within which every replica must accept a new packet after the faults have ended, in milliseconds. With 0, a replica gets no time to recover: it may refuse a new packet only if a server call for that packet failed. An HTTP service has this long to acknowledge each message, and this long to commit its effect; for a service, 0 means 60 s. If you do not set this key, an effect that is up to two hours later is reported as late, but does not fail the run.
         recovery_ms = 60_000, TIME_MS;
     }
 }

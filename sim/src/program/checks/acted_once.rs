@@ -159,8 +159,9 @@ impl ActedOnce {
 impl Judge for ActedOnce {
     const ID: &'static str = "program/acted-once";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "A node acts on each message at most once, across crashes and restarts. A scenario's \
-        guarantee can extend this to all nodes together, or limit it to a time horizon.";
+    const STATES: &'static str = "A node acts on each message at most once, across crashes and restarts. If \
+        guarantee.scope is `group`, only one of all nodes may act on it. If guarantee.horizon_ms is set, a \
+        node may act on it again after that time.";
 
     fn begin(&mut self, plan: &Plan) {
         self.guarantee = Guarantee::of(plan);

@@ -73,8 +73,9 @@ impl RefusalBound {
 
 impl Judge for RefusalBound {
     const ID: &'static str = "program/refusal-bound";
-    const STATES: &'static str = "At most guarantee.max_refused_percent of the messages that receivers decide in one run \
-        are refused and never acted on.";
+    const STATES: &'static str = "Of the messages that reach their receiver and get a verdict in one run, at \
+        most guarantee.max_refused_percent are refused. A message that is acted on at any time does not \
+        count as refused.";
 
     fn begin(&mut self, plan: &Plan) {
         self.max_micropercent = Guarantee::of(plan).max_refused_micropercent;

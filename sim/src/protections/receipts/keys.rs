@@ -9,15 +9,15 @@ crate::section! {
         handler_ms = 0, TIME_MS;
         /// Maximum number of concurrent handlers per node; 0 is unlimited.
         handlers = 0, 0..=1_000_000;
-        /// Share of handlers that fail, per 1,000. The same share of audit writes fails.
+        /// Share of handlers that fail, per 1,000. Writes of the audit record for an abandoned message fail at the same rate.
         failing_per_mille = 0, PER_MILLE;
         /// Share of handlers that never finish, per 1,000. Applies only if receipts.handlers is 0.
         hanging_per_mille = 0, PER_MILLE;
         /// Share of messages that open an introduction, per 1,000.
         openings_per_mille = 0, PER_MILLE;
-        /// Share of ordinary messages, per 1,000. Messages that are neither openings nor ordinary are introduction replies.
+        /// Share of messages that are ordinary, which means not part of an introduction, per 1,000. Messages that are neither openings nor ordinary are replies to an opening.
         ordinary_per_mille = 0, PER_MILLE;
-        /// Number of nodes, starting at node 0, that cannot read receipts.
+        /// Number of nodes, starting at node 0, that cannot read receipts. They send each message once and do not wait for its receipt.
         mobile_nodes = 0, 0..=65_536;
         /// Maximum number of sends per node that are waiting for a receipt.
         waits = 256, 1..=1_000_000;
@@ -53,7 +53,7 @@ crate::section! {
         malformed_per_mille = 0, PER_MILLE;
         /// Edge-case frames and sends that node 1 passes to an extra engine after each boot.
         probes = 0, 0..=10_000;
-        /// If 1, node 1 then pushes that engine past each of the default limits.
+        /// If 1, node 1 exceeds each default limit of the extra engine after it has run receipts.probes.
         probe_floods = 0, 0..=1;
     }
 }

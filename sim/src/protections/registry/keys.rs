@@ -9,7 +9,7 @@ crate::section! {
         max_entries = 0, -1..=100_000_000;
         /// Maximum remaining lifetime of an accepted message, in seconds. 0 means 1,800.
         max_lifetime_s = 0, 0..=1_000_000;
-        /// Policy for the ids of rejected messages: 0 keeps them, 1 releases them, 2 runs both policies side by side.
+        /// What a registry does with the id of a message that its handler rejects. With 0, it keeps the id and refuses a retry. With 1, it releases the id, so a retry is handled. With 2, each server runs one registry of each kind, to compare them.
         when_rejected = 0, 0..=2;
         /// How long messages are valid, in seconds.
         valid_for_s = 60, 0..=1_000_000;
@@ -41,7 +41,7 @@ crate::section! {
         cancelled_per_mille = 0, 0..=1_000;
         /// Edge-case submissions that node 1 makes to extra registries after each boot.
         probes = 0, 0..=10_000;
-        /// If 1, node 1 then fills an extra registry of the default size.
+        /// If 1, node 1 fills an extra registry of the default size after it has run registry.probes.
         probe_floods = 0, 0..=1;
     }
 }

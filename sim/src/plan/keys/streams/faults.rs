@@ -64,13 +64,13 @@ declare! {
             aim: Attack;
         /// Share of replays that use another lane, per 1,000.
         other_lane_per_mille = 200, PER_MILLE, needs: &[replays], no_swarm: DETAIL;
-        /// Share of replays that are readdressed to another node in the unsigned header, per 1,000.
+        /// Chance, per 1,000 for each other neighbour of the attacker, that a replay goes to that neighbour instead. The attacker changes only the frame's routing header, which is not signed.
         readdressed_per_mille = 0, PER_MILLE, needs: &[replays], topology: NoRing, no_swarm: DETAIL;
         /// Attackers that each flood one node with transactions from new accounts.
         parties = 0, 0..=64, no_swarm: DETAIL;
         /// Nodes of the first attacker, each with a connection to its victim.
         party_slots = 1, 1..=1_000, needs: &[parties], no_swarm: DETAIL;
-        /// Factor by which each further attacker has more nodes than the previous one.
+        /// Each attacker after the first has this many times as many nodes as the previous one.
         party_factor = 8, 1..=64, needs: &[parties], no_swarm: DETAIL;
         /// New accounts per attacker node.
         flood_keys = 100, 0..=100_000
@@ -95,7 +95,7 @@ declare! {
         forged_per_mille = 0, PER_MILLE
             => "forged-floods" x 3 "Floods with a forged signature or delegation." with flood_keys,
             needs: &[parties];
-        /// Number of times that an attacker's connections, and some others of its victim, are closed and reopened.
+        /// Number of times that an attacker closes all connections to its victim and reopens them, so that it can get other slots.
         rotations = 0, COUNT
             => "rotations" x 3 "Times at which an attacker closes its connections and opens them again." with parties,
             topology: NoRing;
@@ -104,7 +104,7 @@ declare! {
             aim: Link, lasts: &[Us(away_us)], topology: NoRing;
         /// How long a connection stays closed, in microseconds.
         away_us = 20_000, TIME_US, needs: &[reconnects, rotations], no_swarm: DETAIL;
-        /// Out-of-band signals to each attacker's victim.
+        /// Control messages that each attacker sends to its victim from new accounts, outside any connection. Their streams count against config.self_share.
         signals = 0, COUNT
             => "signals" x 3 "Out-of-band signals that an attacker sends to its victim." with parties;
         /// Sending nodes whose disk is restored from an earlier backup.
@@ -113,7 +113,7 @@ declare! {
         /// Sending nodes of which a second copy is started, with a copy of its disk and the same account.
         second_runtimes = 0, COUNT
             => "second-runtimes" x 2 "Nodes of which a second copy runs under the same account.";
-        /// Episodes at the victim of each flood wave, one after another. Each has honest traffic in all classes, a stalled handler or channel, and a crash.
+        /// Periods into which each flood wave is divided. In each, honest nodes send to the victim in all classes, one of its handlers or channels stalls, and it crashes.
         flood_episodes = 0, 0..=64,
             needs: &[parties],
             topology: NoRing,
@@ -147,7 +147,7 @@ declare! {
         /// Share of absences followed by a crash after the mail is admitted and before it is taken, per 1,000.
         dies_per_mille = 0, PER_MILLE
             => "mail-deaths" x 3 "Nodes that crash again after mail was admitted and before it is taken." with absences;
-        /// Later messages of the same streams that arrive before the mail is delivered again.
+        /// Number of new messages that one origin sends to the hub after a crash from mail.dies_per_mille. They advance the stream's replay window before the mail is delivered again.
         overtaking = 0, 0..=1_000, needs: &[dies_per_mille], no_swarm: DETAIL;
         /// Share of absences in which one carrier loses the mail, per 1,000.
         carrier_lost_per_mille = 0, PER_MILLE
@@ -161,7 +161,7 @@ declare! {
         /// Share of absences in which every carrier loses the mail, per 1,000.
         lost_per_mille = 0, PER_MILLE
             => "lost-mail" x 3 "Absences in which every carrier loses the mail." with absences resets;
-        /// Periods in which 64 mails fill custody and are lost at every carrier, and more mail arrives.
+        /// Periods in which a hub's custody fills with 64 mails that can never be taken, because the hub crashes and every carrier loses them. More mail is then sent to the hub.
         stalls = 0, COUNT
             => "custody-stalls" x 2 "Periods in which custody fills up, its mail is lost at every carrier, and more mail arrives."
             with lifetime_ms,

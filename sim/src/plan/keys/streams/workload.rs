@@ -28,9 +28,9 @@ declare! {
         quota_byte_burst = 67_108_864, 1..=1_099_511_627_776, needs: &[quota_messages_per_s];
         /// Maximum number of origins per class whose quotas are tracked.
         quota_records = 1_024, 1..=1_000_000, needs: &[quota_messages_per_s];
-        /// Connection slots of a node; 0 to compute them from its successors.
+        /// Number of connection slots of a node. With 0, it is 2 * (161 + config.successors).
         slots = 0, 0..=10_000;
-        /// Successor list length from which the default number of slots is computed.
+        /// Number of successors that a node has in a Chord ring. It determines the number of slots if config.slots is 0.
         successors = 3, 0..=255;
         /// The floor: the number of streams guaranteed to each slot.
         slot_floor = 32, 0..=16_384;
@@ -46,7 +46,7 @@ declare! {
         custody_entries = 64, 1..=4_096, needs: &[&super::MAIL.lifetime_ms];
         /// Nodes that run without a store, and therefore refuse to send or admit anything.
         nodes_without_store = 0, COUNT;
-        /// Transfers in flight per lane. A lane's receive credit is twice as many frames.
+        /// Maximum number of messages in flight on one lane. A sender also waits if the receiver has not yet handled twice this number of the lane's frames.
         lane_window = 8, 1..=groundhog_engine::streams::lanes::MAX_LANE_WINDOW as i64;
     }
 }
@@ -60,7 +60,7 @@ declare! {
         hub_per_mille = 800, PER_MILLE, needs: &[bursts, after_quiesce_bursts], topology: Hubs;
         /// Share of bursts that go through a relay, per 1,000.
         relayed_per_mille = 0, PER_MILLE, needs: &[bursts, after_quiesce_bursts], topology: Hubs;
-        /// Streams of a hub. Its bursts use the same few streams, and new ones are opened over time.
+        /// Number of streams between each hub and its spokes. Bursts use about half of them at first, and all of them by the last wave.
         streams = 16, 1..=10_000, needs: &[bursts, after_quiesce_bursts], topology: Hubs;
         /// Number of waves per hub. The bursts of a wave start together.
         waves = 6, 1..=10_000, topology: Hubs;
@@ -98,9 +98,9 @@ declare! {
 declare! {
     /// How steady traffic reaches its receiver.
     RELAYS RelayKeys traffic {
-        /// Relays that the senders share, each with one connection to the receiver. 0 uses relays only if slots run out.
+        /// Number of relays that the senders share. Each has one connection to the receiver. With 0, relays are added only if the receiver has too few slots for all senders.
         relays = 0, 0..=10_000, topology: NoRing;
-        /// 1 if the connections to the receiver open only just before the traffic starts, and get the slots that are left.
+        /// If 1, the senders or their relays connect to the receiver just before the traffic starts instead of at boot. They may then get slots that an earlier flood has filled with streams.
         newcomers = 0, 0..=1;
     }
 }

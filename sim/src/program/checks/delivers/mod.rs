@@ -176,9 +176,10 @@ impl Delivers {
 impl Judge for Delivers {
     const ID: &'static str = "recovery/delivers";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "Once all faults have ended, each sender gets new messages through to each of its \
-         receivers, unless the link loses them or the program refuses them for a reason that it declares. \
-         A replica of a shared server accepts a new message within server.recovery_ms, whatever it declares.";
+    const STATES: &'static str = "Once all faults have ended, each sender gets new messages through to each \
+         of its receivers, unless the link loses them or the program refuses them for a reason that it has \
+         declared as expected. A replica of a shared server must accept a new message within \
+         server.recovery_ms, even if it has declared such a reason.";
 
     fn begin(&mut self, plan: &Plan) {
         self.recovery = Recovery::new(plan);

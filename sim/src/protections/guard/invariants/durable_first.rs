@@ -61,7 +61,7 @@ impl Judge for DurableFirst {
     const ID: &'static str = "guard/durable-first";
     const EVENT_KINDS: EventMask = event_kinds![Seen];
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "A sequence is sent or accepted only after a durable record covers it.";
+    const STATES: &'static str = "A node sends a sequence number only after the lease that contains it is durable. It accepts one only after its record of the sender durably holds that number or a higher one.";
 
     fn begin(&mut self, plan: &Plan) {
         self.record_names = peer_record_names(plan);

@@ -103,7 +103,7 @@ pub(super) fn all() -> Vec<Box<dyn Invariant>> {
 pub(super) const DEVIATIONS: &[Deviation] = &[
     Deviation {
         id: "acted-again-after-rollback",
-        means: "A lying flush or a restored backup lost the record that covered a message, so it was accepted again while fresh.",
+        means: "A lying flush or a restored backup lost the record of an accepted message, so a replay that was not yet stale was accepted.",
         invariants: &[ActedOnce::ID],
     },
     Deviation {
@@ -128,7 +128,7 @@ pub(super) const DEVIATIONS: &[Deviation] = &[
     },
     Deviation {
         id: "taken-for-copy",
-        means: "A message was overtaken in flight, and the filter of accepted sequences gave a false positive or no longer covered it.",
+        means: "A new message arrived after later ones and was refused as a replay. The Bloom filter of accepted sequence numbers gave a false positive, or the number was too old for the filter.",
         invariants: &[TrueRefusal::ID],
     },
     Deviation {

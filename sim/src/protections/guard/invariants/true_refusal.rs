@@ -104,7 +104,7 @@ impl Judge for TrueRefusal {
     const ID: &'static str = "guard/true-refusal";
     const EVENT_KINDS: EventMask = History::EVENT_KINDS;
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "Every refusal is justified: a replay was accepted before, a stale message is too old, and the floor after a restart does not exceed the highest sequence received.";
+    const STATES: &'static str = "Every refusal has a true reason. For example, a message is refused as a replay only if it was accepted before, and as stale only if it is too old. After a restart, a sender's floor is not above the highest sequence number that was received from it.";
 
     fn begin(&mut self, plan: &Plan) {
         self.history.begin(plan);

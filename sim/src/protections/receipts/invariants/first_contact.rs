@@ -11,7 +11,7 @@ pub struct FirstContact;
 impl Judge for FirstContact {
     const ID: &'static str = "receipts/first-contact";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "A node never drops a message as unauthenticated if it came from its own sender, even on first contact.";
+    const STATES: &'static str = "A node never drops a message as unauthenticated if it comes from its real sender, even if the two nodes have not been introduced yet. It may drop an attacker's replay.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some(node_event) = event.seen::<NodeEvent>() else { return };

@@ -47,7 +47,8 @@ impl Proven {
 impl Judge for Proven {
     const ID: &'static str = "receipts/proven";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "An attempt is reported as acknowledged only if it arrived, and only within its receipt window, 10 s by default.";
+    const STATES: &'static str = "An attempt is reported as acknowledged only if it arrived, and never after the \
+        longest receipt window, 10 s by default.";
     const POINTS: &'static [&'static str] = &[SLOW_AND_ACKNOWLEDGED];
 
     fn begin(&mut self, plan: &Plan) {

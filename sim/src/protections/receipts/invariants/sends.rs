@@ -47,8 +47,9 @@ impl SendsEnd {
 impl Judge for SendsEnd {
     const ID: &'static str = "receipts/sends-end";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "Each send completes within three receipt windows plus the retry delays, 37.4 s by default. \
-         It is refused only if the wait table is full.";
+    const STATES: &'static str = "Each send completes within the receipt windows of all its attempts plus \
+         the retry delays, at most 37.4 s by default. It is refused only if receipts.waits sends are already \
+         waiting for a receipt, or if the same message is.";
     const POINTS: &'static [&'static str] = &[FULL_AND_RECOVERED];
 
     fn begin(&mut self, plan: &Plan) {

@@ -68,7 +68,7 @@ pub(super) const DEVIATIONS: &[Deviation] = &[
     },
     Deviation {
         id: "handled-again-after-clock-step",
-        means: "A clock that ran ahead and was set back made the registry forget a message that is valid again.",
+        means: "A clock ran ahead, so the registry dropped a message's id as expired. The clock was then set back, which made the message valid again, and a duplicate was handled.",
         invariants: &[HandledOnce::ID],
     },
     Deviation {

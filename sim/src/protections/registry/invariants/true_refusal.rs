@@ -13,7 +13,7 @@ pub(super) struct TrueRefusal {
 impl Judge for TrueRefusal {
     const ID: &'static str = "registry/true-refusal";
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "Every refusal is justified: a duplicate was handled before, and a full registry is at its limit. Forged and refused messages never cause the refusal of another.";
+    const STATES: &'static str = "Every refusal has a true reason. For example, a message is refused as a duplicate only if its id was reserved before, and for lack of room only if the registry is at its limit. A forged or refused message never causes the refusal of another message.";
 
     fn begin(&mut self, plan: &Plan) {
         self.history.begin(plan);

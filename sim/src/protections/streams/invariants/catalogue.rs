@@ -67,8 +67,8 @@ invariants! {
         "After a crash, each record is complete and holds its old or its new value, never one older than a result that was already returned.",
         detects NoFlushBeforeRename NoDirectoryFlush AncestorsNotFlushed FailedFlushRetried EarlyRelease CustodyNotUndone;
     verdict::Verdict, Outcome, "streams/verdict",
-        "A verdict depends only on the sequence number, the digest and the window of the stream, never on timestamps. What failed has \
-         no effect on later verdicts.",
+        "A verdict depends only on the sequence number, the digest and the window of the stream, never on \
+         timestamps. An admission that failed has no effect on later verdicts.",
         detects PartialUndo CancelledCallerBreaksOrder NeverRetired RetiredTooEarly ListingErrorSkipped;
     refusal_true::RefusalTrue, Outcome, "streams/refusal-true",
         "A transaction is refused as replay, fork or stale only after the record behind that verdict is durable, so that no power \
@@ -77,44 +77,50 @@ invariants! {
     refusals_change_nothing::RefusalsChangeNothing, Outcome, "streams/refusals-change-nothing",
         "A refused transaction leaves no trace in the record of its stream.";
     available::Available, Outcome, "streams/available",
-        "A stream is refused as unavailable only if its record is damaged or missing, a new stream for lack of room only if a limit is \
-         reached, and a transaction as expired only if it has expired.";
+        "A stream is refused as unavailable only if its record is damaged or missing. A new stream is \
+         refused for lack of room only if a limit is reached. A transaction is refused as spent only if no \
+         copy of it can still be valid.";
     conservation::Conservation, Outcome, "streams/conservation",
         "Every message is dispatched, held as mail, or lost for exactly one known cause.";
     delivered::Delivered, Outcome, "streams/delivered",
         "A message that is sent after all faults have ended is dispatched before the run ends, unless a permitted cause, such as a \
          refusal, prevents it.";
     stalled_class::StalledClass, Outcome, "streams/stalled-class",
-        "A stalled handler or channel delays only the classes of that channel.";
+        "A stalled channel delays only the classes that use it. A stalled handler delays only the classes that share a channel with its own class.";
     origin_rate::OriginRate, Outcome, "streams/origin-rate",
         "No origin gets more messages through than its quota allows, and a message is refused for its quota only when the quota is used \
          up.",
         detects QuotaNotUndone QuotaClockBeforeLock RelayedLimitDelegated RejectionChargesQuota;
     slots::Slots, Outcome, "streams/slots",
-        "Each connection has a slot, and a flood of new streams fills only the slots that it comes through. Above its guaranteed floor \
-         a slot gets its fair share of the common pool and no more, no limit of the table is exceeded, and a new connection gets the \
-         free slot with the fewest streams.",
+        "Each connection has a slot, and a flood of new streams fills only the slots that it comes through. \
+         Above its floor, a slot may use only its fair share: the pool divided by the number of slots that \
+         are above their floors. No limit of the table is exceeded. A new connection gets the free slot with \
+         the fewest streams.",
         detects LimitPerTableOnly AnyFreeSlot InboxAndSelfMerged PoolTotalNotEnforced FairClaimNotEnforced ChargesNotRebuilt
             ExistingStreamRecharged;
     refusal_ends::RefusalEnds, Outcome, "streams/refusal-ends",
-        "New streams are no longer refused for lack of room once enough old ones have expired: when fewer are left than the floor of \
-         the slot, or the share of the inbox or of the node itself.";
+        "Refusals for lack of room end once enough old streams are spent. A new stream is not refused for \
+         lack of room if its slot has fewer unspent streams than its floor. The same holds for the relay \
+         inbox below config.inbox_share, and for signalling below config.self_share.";
     relay_unchanged::RelayUnchanged, Outcome, "streams/relay-unchanged",
         "A node that only relays a stream keeps no record of it and runs none of its messages.",
         detects RelayHeaderTrusted HopAdmits;
     mail::Mail, Outcome, "streams/mail",
-        "Mail is held only by a node that has admitted it, and an application takes each mail at most once. Mail that is not taken is \
-         still stored, in custody, expired, or lost for one known cause.",
+        "A node stores mail on carriers only after it has admitted that mail. An application takes each mail \
+         at most once. Mail that has not been taken is still at a carrier or in custody, has expired, or was \
+         lost for one known cause.",
         detects CustodyNeedsReplay NoCustody CustodyDroppedOnAbsentCarrier RelayInboxEvicts MailHeldUnadmitted SingleCopyRelayInbox;
     stall_ends::StallEnds, Outcome, "streams/stall-ends",
-        "Custody holds at most 64 mails that the application has not taken yet. When it is full, new mail is refused only until the \
-         earliest of them expires, which takes at most its lifetime plus 7 days and 12 seconds.";
+        "Custody holds at most config.custody_entries mails, 64 by default. When it is full, new mail is \
+         refused only until one of them is taken or expires. A mail expires from custody after at most \
+         config.transaction_lifetime_ms plus 7 days and 12 seconds.";
     store_limits::StoreLimits, Outcome, "streams/store-bounds",
         "A store holds at most 32,768 records and no more bytes than its budget. A record that is still needed is never removed to make \
          room.";
     markers::Markers, Outcome, "store/markers",
-        "Each record has a marker file, so that a lost record is noticed. The marker is created only after the record is durable, and \
-         is durable itself with the next batch or open.",
+        "Each record has a marker file, so that a lost record is noticed. The marker is created only after \
+         the record is durable. It becomes durable itself when the next batch commits or the store is next \
+         opened.",
         detects OneFlushForMarkerAndRecord MarkBeforeFlushAtOpen MarkerTrustedAfterFailedFlush RecordRemovedBeforeMarker
             UnmarkedRecordTrusted DurableBatchMarkersTrusted;
     bad_records::BadRecords, Outcome, "streams/bad-records",
@@ -128,16 +134,17 @@ invariants! {
     universal::UniversalMonitor<NoPanic>;
     universal::UniversalMonitor<NoThread>;
     link_local::LinkLocal, Outcome, "streams/link-local",
-        "A window that one connection keeps in memory judges only what came over that connection, and lets each transaction through at \
-         most once.",
+        "For link-local traffic, each connection keeps its own replay window in memory. Its verdicts depend \
+         only on the traffic of that connection, and it lets each transaction through at most once.",
         detects VolatileWindowOutlivesLink;
     namespace_once::NamespaceOnce, Outcome, "streams/namespace-once",
         "A namespace that does its own replay protection acts on each payload at most once, however often it arrives and across \
          restarts.",
         detects NamespaceForgetsAtRestart;
     reference_resolves::ReferenceResolves, Outcome, "links/reference-resolves",
-        "A frame may refer to a delegation that was sent before. The receiver still knows it if the frame was in transit for less than \
-         two delivery timeouts, however long it then waits in its lane.",
+        "Instead of repeating a delegation that was sent before, a frame may carry a reference to it. The \
+         receiver can resolve that reference if the frame was in flight for less than 50 s, however long it \
+         then waits in its lane.",
         detects ReferenceTableLru ReferencesResolvedAtDequeue;
     arrival_order::ArrivalOrder, Outcome, "links/arrival-order",
         "The frames of one lane are admitted in the order in which they arrived: none is held back and admitted later.",
@@ -146,8 +153,8 @@ invariants! {
         "A message that is sent in chunks is dispatched exactly as it was sent, and only once. Messages with missing chunks use limited \
          memory.";
     counters::Counters, Outcome, "streams/counters",
-        "A node's counters agree with the results that it returned to its callers. What fails with its batch is counted as one \
-         persistence failure, and as nothing else.",
+        "A node's counters agree with the results that it returned to its callers. A call whose batch fails \
+         is counted once, as a persistence failure, and in no other counter.",
         detects FailedBatchStaysCounted;
     release::Release, Mechanism, "commit/release",
         "A result is returned only after everything that it depends on is durable. This includes refusals, reservations that write \

@@ -72,10 +72,10 @@ deviations! {
         "A stream whose record could not be read when the store was opened is refused until the node restarts.",
         from "streams/available";
     TWO_ALLOCATORS, under PutBack,
-        "Two running copies of a node, or a restored backup, sign the same sequence numbers twice. The honest node then looks as if it had forked its stream. A restored receiver dispatches again what the backup lacks.",
+        "If two copies of a node run at once, or a sender is restored from a backup, the same sequence numbers are signed twice, so an honest stream looks forked. A receiver that is restored from a backup may dispatch again the transactions that it admitted after the backup.",
         from "streams/at-most-once" "streams/one-digest" "streams/honest" "streams/delivered" "streams/namespace-once";
     super::slots::NEWCOMER,
-        "A new connection may get a slot that is still full of other parties' streams. Until these expire, it can open only its fair share of new ones.",
+        "A new connection may get a slot whose floor is still filled by the streams of earlier connections. Until those are spent, it can open new streams only within the slot's fair share of the pool.",
         from "streams/slots";
     super::delivered::EXPIRED_BY_CLOCK,
         "If a clock is wrong by more than the tolerance, valid delegations look expired or not yet valid.",
@@ -87,7 +87,7 @@ deviations! {
         "If a wall clock runs far ahead and is then set back, the node may have forgotten transactions that can still arrive, and dispatch them again.",
         from "streams/at-most-once";
     super::conservation::CANCELLED_CALLER,
-        "A cancelled request still takes effect, and its message is lost.",
+        "If a caller cancels a reservation or an admission, the engine still carries it out, but the message is not sent or dispatched, and is lost.",
         from "streams/conservation";
     UNAVAILABLE_STREAM, under RecordTouched,
         "A stream whose record was damaged, moved or removed externally is refused until an operator clears it.",
@@ -100,10 +100,10 @@ deviations! {
         "After an operator clears a receiver's record, its stream starts again, and transactions that have not expired may be dispatched once more.",
         from "streams/at-most-once";
     CLEARED_SENDER, under SenderCleared,
-        "After an operator clears a sender's record, its stream starts again at sequence 0. Its messages are refused as stale or as forks, and lost, until they pass the receiver's window.",
+        "After an operator clears a sender's record, its stream starts again at sequence 0. Its messages are refused as stale or as forks, and are lost, until their sequence numbers exceed those that the receiver has seen.",
         from "streams/one-digest" "streams/honest" "streams/delivered";
     STORE_REMOVED, under StoreRemoved,
-        "If the store is removed while its node runs, every write fails until the node restarts, and the disk no longer shows what refusals were based on.",
+        "If the store is removed while its node runs, every write fails until the node restarts. The node may still refuse replays from memory, although the records behind those verdicts are no longer on disk.",
         from "streams/lease" "streams/refusal-true" "streams/mail" "commit/release" "store/markers" "streams/store-bounds";
 }
 
