@@ -345,3 +345,24 @@ fn relays_split_long_lookups_and_their_destination_reassembles_them() {
 fn a_batch_writes_only_as_many_files_at_once_as_the_machine_allows() {
     assert_passes("unflushed-markers", "0", "nodes=4 machines.concurrent_files=1");
 }
+
+#[test]
+fn the_processor_time_of_disk_operations_may_delay_a_message_until_it_is_stale() {
+    let settings = "nodes=2 crypto=keyed-hash machines.flush_cpu_ns=1000000000 machines.metadata_us=6781 \
+        machines.create_us=8 stores.lasts_ms=5196 time.fit_faults=0 load.replays=20";
+    assert_passes("store-reopens", "960008095", settings);
+}
+
+#[test]
+fn a_legacy_sender_may_collide_with_itself_if_an_inherited_record_spares_it_the_migration() {
+    let settings = "nodes=4 crypto=keyed-hash stores.bit_rot=14 stores.lying_flushes=0 guard.asks_for_counter=1 \
+        guard.store=import guard.inherited_peers=4";
+    assert_passes("upgrade-order", "960004708", settings);
+}
+
+#[test]
+fn an_admission_may_wait_behind_the_verifications_of_later_messages() {
+    let settings = "crypto=keyed-hash machines.verification_ns=1000000 machines.admission_ns=1000 machines.cores=1 \
+        traffic.senders=8 traffic.rate_per_s=4000 traffic.duration_ms=1s guard.max_age_ms=3000";
+    assert_passes("steady-guard", "0", settings);
+}

@@ -3,7 +3,7 @@
 //! With all of them zero, only cryptography, decoding and handlers occupy a core, and the plan omits the model.
 
 use super::check::{MAX_WAIT_NS, ensure_in_range};
-use super::{Plan, PlanError};
+use super::{DiskOperation, Plan, PlanError};
 use serde::{Deserialize, Serialize};
 
 /// The longest time for which the result of a flush waits for a busy core. A real runtime looks for such results
@@ -25,6 +25,14 @@ pub(crate) struct ProcessorModel {
 }
 
 impl ProcessorModel {
+    /// The time for which a disk operation occupies a core.
+    pub(crate) const fn disk_cost_ns(&self, operation: DiskOperation) -> u64 {
+        match operation {
+            DiskOperation::Flush | DiskOperation::FlushDirectory => self.flush_cpu_ns,
+            _ => self.file_cpu_ns,
+        }
+    }
+
     pub(super) fn check(&self) -> Result<(), PlanError> {
         for (field, ns) in [
             ("admission_ns", self.admission_ns),

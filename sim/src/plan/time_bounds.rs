@@ -61,13 +61,19 @@ impl Plan {
         }
     }
 
+    /// The number of files that a store writes or reads at once.
+    pub(crate) fn concurrent_files(&self) -> u64 {
+        self.disk_model().and_then(|model| model.concurrent_files).map_or(CONCURRENT_FILES, NonZero::get)
+            as u64
+    }
+
     /// [`Self::disk_latency_bound`] without processor time.
     fn service_time_bound(&self) -> DiskLatency {
         let latency = self.profile.disk_latency;
         // The disk model adds queues and latency percentiles. Without one, the profile's latencies apply as
         // they are.
         let Some(model) = self.disk_model() else { return latency };
-        let in_flight = model.concurrent_files.map_or(CONCURRENT_FILES, NonZero::get) as u64;
+        let in_flight = self.concurrent_files();
         // Callers assume `CONCURRENT_FILES` files at once. If the plan allows fewer, they take several
         // rounds.
         let rounds = (CONCURRENT_FILES as u64).div_ceil(in_flight);

@@ -147,7 +147,7 @@ impl World {
         let model = self.plan.processor_model();
         let call = self.disk_calls.meta(group[0]).expect("the slot is open");
         let is_flush = is_flush(call.queue_class());
-        let cost_ns = if is_flush { model.flush_cpu_ns } else { model.file_cpu_ns };
+        let cost_ns = model.disk_cost_ns(call.queue_class());
         if cost_ns == 0 {
             return 0;
         }

@@ -15,6 +15,7 @@ pub(super) use decision::{Acceptance, Decision};
 use super::records::{GuardRecord, peer_record_names};
 use crate::invariants::View;
 use crate::ledger::mask::{EventMask, event_kinds};
+use crate::plan::processor_model::ProcessorModel;
 use crate::program::event::EventContext;
 use crate::program::prelude::*;
 use crate::program::settle_time::packet_bytes;
@@ -36,6 +37,10 @@ pub struct History {
     receivers: FxHashMap<NodeId, Receiver>,
     /// An upper bound on the processor time for one message.
     message_work_ns: u64,
+    processor: ProcessorModel,
+    /// The most processor time of the disk operations in flight. Each takes it at its start, but is observed
+    /// only at its end.
+    unobserved_work_ns: u64,
     /// The name of each node's record in its peers' stores, by node index.
     record_names: Vec<RecordName>,
 }
@@ -43,10 +48,13 @@ pub struct History {
 impl History {
     pub fn new(plan: &Plan) -> Self {
         let config: Config = plan.config.read_validated();
+        let processor = plan.processor_model();
         // One message costs a frame and a verification. Probes can be queued before it and cost the same.
         Self {
             config,
             message_work_ns: plan.processor_time_ns(1, 1, packet_bytes(plan)) * config.load_factor(),
+            processor,
+            unobserved_work_ns: processor.file_cpu_ns.max(processor.flush_cpu_ns) * plan.concurrent_files(),
             record_names: peer_record_names(plan),
             ..Self::default()
         }
@@ -92,8 +100,10 @@ impl History {
             Event::Intended { node, .. } => {
                 self.receivers.entry(node).or_default().add_work(at, self.message_work_ns)
             }
-            Event::DiskAnswered { node, error: Some(_), .. } => {
-                self.receivers.entry(node).or_default().disk_failed = true;
+            Event::DiskAnswered { node, operation, error, .. } => {
+                let receiver = self.receivers.entry(node).or_default();
+                receiver.add_work(at, self.processor.disk_cost_ns(operation));
+                receiver.disk_failed |= error.is_some();
             }
             _ => {}
         }
@@ -134,6 +144,13 @@ impl History {
         let record = GuardRecord::of_peer(node, signed.sender, self.record_names[signed.sender.index()]);
         let is_replayed = copy == REPLAYED;
         let verdict = Verdict { at, node, life, message, signed, record, refusal, is_replayed };
-        self.receivers.entry(node).or_default().record_verdict(&verdict, &self.config, view)
+        let receiver = self.receivers.entry(node).or_default();
+        let mut decision = receiver.record_verdict(&verdict, &self.config, view);
+        decision.busy_ns += self.unobserved_work_ns;
+        // The admission is queued after the verification, and so behind the work that has arrived since.
+        if self.processor.admission_ns > 0 {
+            decision.busy_ns += receiver.work_since_arrival_ns(message);
+        }
+        decision
     }
 }

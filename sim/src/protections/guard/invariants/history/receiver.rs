@@ -48,6 +48,7 @@ pub(super) struct Receiver {
     life: Life,
     /// When one core would finish all work that has arrived so far.
     busy_until: SimTime,
+    total_work_ns: u64,
     /// When the wall clock was last set.
     pub clock_set_at: Option<SimTime>,
     /// Whether a disk operation has failed in this boot.
@@ -72,6 +73,8 @@ struct Copies {
     arrived: u32,
     arrived_at: SimTime,
     busy_ns: u64,
+    /// The receiver's `total_work_ns` at `arrived_at`.
+    earlier_work_ns: u64,
     was_refused_as_replay: bool,
     arrived_ms: u64,
     /// The number of copies that have arrived and have no verdict yet.
@@ -136,9 +139,15 @@ impl Receiver {
         }
     }
 
-    /// Adds the processor time for one message to the node's backlog.
-    pub fn add_work(&mut self, at: SimTime, message_work_ns: u64) {
-        self.busy_until = self.busy_until.max(at).plus_ns(message_work_ns);
+    /// Adds the processor time of a message or a disk operation to the node's backlog.
+    pub fn add_work(&mut self, at: SimTime, work_ns: u64) {
+        self.busy_until = self.busy_until.max(at).plus_ns(work_ns);
+        self.total_work_ns = self.total_work_ns.saturating_add(work_ns);
+    }
+
+    /// The processor time that was added after the arrival from which the wait of `message` counts.
+    pub fn work_since_arrival_ns(&self, message: MessageId) -> u64 {
+        self.messages.get(&message).map_or(0, |copies| self.total_work_ns - copies.earlier_work_ns)
     }
 
     /// Records that a copy has arrived. `now_ms` and `is_legacy` describe the receiver.
@@ -160,6 +169,7 @@ impl Receiver {
         copies.busy_ns = copies.busy_ns.max(self.busy_until.0 - at.0);
         if copies.undecided == 1 {
             copies.arrived_at = at;
+            copies.earlier_work_ns = self.total_work_ns;
         }
         *self.arrivals_by_sender.entry(signed.sender).or_default() += 1;
     }
@@ -256,12 +266,14 @@ impl Receiver {
     ///
     /// Only a guard that checks counters separates them: it discards the in-memory sequences when the sender
     /// migrates. A replay declares no durable counter, so the guard can still compare it with the old
-    /// sequences until the quarantine ends, or if the sender was evicted.
+    /// sequences until the quarantine ends, or if the sender was evicted. A sender does not migrate at all if an
+    /// inherited record says that it already has.
     fn separates_counter_kinds(&self, verdict: &Verdict, config: &Config) -> bool {
         let may_meet_old_sequences = verdict.is_replayed
             && (self.may_be_in_upgrade_quarantine(verdict, config)
                 || self.may_have_evicted_peers(verdict.node, config));
-        config.checks_counters(verdict.node, self.life) && !may_meet_old_sequences
+        let may_skip_migration = config.inherits(verdict.node, verdict.signed.sender);
+        config.checks_counters(verdict.node, self.life) && !may_meet_old_sequences && !may_skip_migration
     }
 
     /// Whether another counter of the sender has reached this sequence, so that the guard can mistake a new
