@@ -198,7 +198,9 @@ fn refusals(totals: &Totals) -> Option<String> {
 
 /// Says so if no stream of an attacker was refused, which leaves the limits on streams untested.
 fn harmless_flood(totals: &Totals) -> Option<String> {
-    let Shape::Table { rows, .. } = &totals.figures.get("attackers")?.figure.shape else { return None };
+    // Hostile peers have this table too, but only a flood has its note.
+    let attackers = totals.figures.get("attackers").filter(|total| !total.figure.note.is_empty())?;
+    let Shape::Table { rows, .. } = &attackers.figure.shape else { return None };
     let has_no_refusal = |row: &Vec<Cell>| matches!(row[..], [_, Cell::Count(0), ..]);
     if !rows.values().all(has_no_refusal) {
         return None;

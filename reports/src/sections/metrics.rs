@@ -137,10 +137,9 @@ fn metric_section(id: &'static str, total: &FigureTotal) -> Option<Section> {
     let is_latency_or_table = matches!(figure.shape, Shape::Latency(_) | Shape::Table { .. });
     let is_verbose_only = [FOOTPRINT, RECOVERY].contains(&id);
     let is_shown_by_default = is_latency_or_table && !is_verbose_only;
-    Some(Section {
-        is_shown_by_default,
-        ..section.with_id_and_title(id, figure.title).with_note(figure.note)
-    })
+    // That note says why there are none, and a total can have one seed's note and another's stalls.
+    let note = if id == "custody-stalls" { "" } else { figure.note };
+    Some(Section { is_shown_by_default, ..section.with_id_and_title(id, figure.title).with_note(note) })
 }
 
 /// Whether a metric is a built-in table with a single row, which is shown without its key column. The

@@ -3,9 +3,10 @@
 use super::{Cause, CutTotal, DeviationUse, FigureTotal, InvariantViolations, Totals, cut_id};
 use crate::format::hex;
 use groundhog_sim::figures::{Figure, Shape};
+use groundhog_sim::metrics::DISK_OPERATIONS;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::swarm::Level;
-use groundhog_sim::plan::{Adjustment, Plan, traffic};
+use groundhog_sim::plan::{Adjustment, FaultKind, Plan, traffic};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The key in `Outcome::losses` for losses without a known cause.
@@ -90,10 +91,7 @@ fn run_adjustments(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
     let effective_faults: BTreeSet<_> = outcome.fault_spans.iter().map(|span| span.fault).collect();
     let ran_to_end = outcome.cut.is_none();
     if ran_to_end && effective_faults.len() < plan.faults.len() {
-        let mut remedy = "the others found their node down, or met no trigger or disk operation".to_owned();
-        if traffic::receiver(plan).is_none() && 2 * effective_faults.len() <= plan.faults.len() {
-            remedy += "; set traffic.rate_per_s=100 to aim faults at steady traffic";
-        }
+        let remedy = remedy_for_missed_faults(plan, outcome, effective_faults.len());
         let requested = plan.faults.len() as i64;
         let applied = effective_faults.len() as i64;
         let mut adjustment = Adjustment::new("faults", requested, Some(applied), &remedy);
@@ -102,6 +100,19 @@ fn run_adjustments(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
         adjustments.push(adjustment);
     }
     adjustments
+}
+
+fn remedy_for_missed_faults(plan: &Plan, outcome: &Outcome, effective_faults: usize) -> String {
+    let disk_faults = plan.faults.iter().filter(|fault| matches!(fault.kind, FaultKind::Disk { .. })).count();
+    let is_disk_unused = ["writes", "flushes"].iter().all(|name| outcome.counted(DISK_OPERATIONS, name) == 0);
+    if is_disk_unused && disk_faults >= plan.faults.len() - effective_faults {
+        return "no node wrote to its disk; disk faults need a protection that keeps records".to_owned();
+    }
+    let mut remedy = "the others found their node down, or met no trigger or disk operation".to_owned();
+    if traffic::receiver(plan).is_none() && 2 * effective_faults <= plan.faults.len() {
+        remedy += "; set traffic.rate_per_s=100 to aim faults at steady traffic";
+    }
+    remedy
 }
 
 /// The number of faults of each kind that took effect.

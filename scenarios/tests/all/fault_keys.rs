@@ -79,15 +79,32 @@ fn the_hints_for_a_custody_stall_lead_to_one() {
 }
 
 #[test]
+fn a_custody_stall_avoids_the_hub_that_gets_steady_traffic() {
+    for (hubs, expected) in [("links.hubs=1", "so set links.hubs=2"), ("links.hubs=2", "custody stalls 1,")] {
+        let output = groundhog(&["run", "starter", "-v", "--set", "traffic.rate_per_s=100", "--set", hubs]);
+        let text = single_spaced(&stdout(&output));
+        assert!(text.contains(expected), "{text}");
+        assert_ne!(text.contains("refused no mail"), text.contains("Custody refuses mail"), "{text}");
+    }
+}
+
+#[test]
+fn a_disk_fault_is_reported_if_the_protection_keeps_no_records() {
+    let (settings, summary) = follow_hints("registry", "disks.errors", "3");
+    assert_eq!(settings.len(), 1, "no setting can help");
+    assert!(summary["adjusted"][0]["remedy"].as_str().unwrap().contains("no node wrote to its disk"));
+}
+
+#[test]
 fn a_fault_that_has_less_effect_than_expected_is_reported() {
-    for (setting, hint) in [
-        ("adversaries.flood_keys=5", "reached no limit"),
-        ("traffic.rate_per_s=10", "set clocks.target=any"),
-        ("traffic.rate_per_s=100", "custody stalls none, because"),
-    ] {
+    for (setting, hint) in
+        [("adversaries.flood_keys=5", "reached no limit"), ("traffic.rate_per_s=10", "set clocks.target=any")]
+    {
         let text = single_spaced(&stdout(&groundhog(&["run", "starter", "--set", setting])));
         assert!(text.contains(hint), "{text}");
     }
+    let without_flood = stdout(&groundhog(&["run", "hostile-peers", "--set", "crypto=keyed-hash"]));
+    assert!(without_flood.starts_with("PASSED") && !without_flood.contains("no limit"), "{without_flood}");
 }
 
 #[test]

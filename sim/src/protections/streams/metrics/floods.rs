@@ -1,7 +1,7 @@
 //! Measures the streams that floods from new accounts open, and their effect on honest senders.
 //!
-//! The monitor runs only if the plan has a flood. A transaction is honest if and only if it belongs to the
-//! workload.
+//! The monitor runs only if the plan has a flood or a hostile peer. A transaction is honest if and only if it
+//! belongs to the workload.
 //!
 //! The slot model knows only a lower and an upper bound on the number of streams that are charged to each
 //! introducer.
@@ -48,6 +48,7 @@ struct Victim {
 #[derive(Default)]
 pub struct Floods {
     victims: SortedMap<NodeId, Victim>,
+    has_flood: bool,
 }
 
 impl Monitor for Floods {
@@ -57,7 +58,10 @@ impl Monitor for Floods {
         // An attacker's size is the number of its own nodes, even if they send through relays.
         for action in &plan.actions {
             let victim = match plan.parsed_act(action) {
-                ParsedAct::Plain(Act::Flood(flood)) => flood.to,
+                ParsedAct::Plain(Act::Flood(flood)) => {
+                    self.has_flood = true;
+                    flood.to
+                }
                 ParsedAct::Hostile(burst) => burst.to,
                 ParsedAct::Plain(_) => continue,
             };
@@ -95,6 +99,7 @@ impl Monitor for Floods {
         let shape = Shape::Table { columns: COLUMNS, rows };
         let note = "Attackers open streams from new accounts. Honest streams below their connection's floor are never \
                     refused; above it, they compete with the attacker for the pool.";
+        let note = if self.has_flood { note } else { "" };
         let figure = Figure::new("Attackers with many fresh accounts", "attacker's connections", shape);
         vec![("attackers", Figure { note, ..figure })]
     }

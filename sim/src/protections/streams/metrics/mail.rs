@@ -5,13 +5,16 @@
 
 use super::*;
 use crate::figures::Span;
+use crate::plan::traffic;
 use crate::protections::streams::MailAct;
 use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 use crate::sorted::SortedMap;
 use std::collections::BTreeMap;
 
-const NO_STALL: &str =
-    "none, because custody refused no mail; crashes or steady traffic at the hub can keep it from filling";
+const DISPLACED_BY_TRAFFIC: &str =
+    "none, because custody refused no mail; steady traffic keeps it from filling, so set links.hubs=2";
+
+const DISTURBED_BY_FAULTS: &str = "none, because custody refused no mail; other faults at the hub can keep it from filling, so try more seeds";
 
 struct OngoingStall {
     from: SimTime,
@@ -25,8 +28,8 @@ pub struct Mail {
     counts: BTreeMap<&'static str, u64>,
     stalled: SortedMap<NodeId, OngoingStall>,
     stalls: Vec<Span>,
-    /// Whether the plan has a node leave its mail untaken while the carriers lose it, as a stall requires.
-    expects_stall: bool,
+    /// What to report if there is no stall. It is empty unless the plan asks for one.
+    why_no_stall: &'static str,
 }
 
 impl Mail {
@@ -46,12 +49,19 @@ impl Monitor for Mail {
     reads!(Seen { Mail Answered });
 
     fn begin(&mut self, plan: &Plan) -> bool {
-        let has_act = |is_wanted: fn(&MailAct) -> bool| {
+        let nodes_with_act = |is_wanted: fn(&MailAct) -> bool| {
             let is_match = |action| matches!(plan.parsed_act(action), ParsedAct::Plain(Act::Mail(act)) if is_wanted(act));
-            plan.actions.iter().any(is_match)
+            Vec::from_iter(plan.actions.iter().filter(|action| is_match(*action)).map(|action| action.node))
         };
-        self.expects_stall = has_act(|act| matches!(act, MailAct::Taking { after_us: None }))
-            && has_act(|act| matches!(act, MailAct::Lose {}));
+        // A stall requires that a node leaves its mail untaken while the carriers lose it.
+        let losing = nodes_with_act(|act| matches!(act, MailAct::Lose {}));
+        let mut stalling = nodes_with_act(|act| matches!(act, MailAct::Taking { after_us: None }));
+        stalling.retain(|node| losing.contains(node));
+        if !stalling.is_empty() {
+            let receiver = traffic::receiver(plan);
+            let is_displaced = stalling.iter().all(|node| Some(*node) == receiver);
+            self.why_no_stall = if is_displaced { DISPLACED_BY_TRAFFIC } else { DISTURBED_BY_FAULTS };
+        }
         true
     }
 
@@ -101,7 +111,7 @@ impl Monitor for Mail {
         let mail = Figure::new("Mail, by outcome", "mails", Shape::Counts(counts));
         let stalls = Figure::new("Custody refuses mail", "stalls", Shape::Spans(stalls));
         // Reports show this note only if there is no stall.
-        let why_none = if self.expects_stall { NO_STALL } else { "" };
-        vec![("mail", Figure { note, ..mail }), ("custody-stalls", Figure { note: why_none, ..stalls })]
+        let stalls = Figure { note: self.why_no_stall, ..stalls };
+        vec![("mail", Figure { note, ..mail }), ("custody-stalls", stalls)]
     }
 }

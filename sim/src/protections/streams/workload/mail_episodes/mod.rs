@@ -61,10 +61,14 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
         let mut fitting_count = 0;
         for index in 0..count {
             let earlier_overruns = draft.overrun.steps;
-            // All floods target one hub, so that together they fill its inbox share.
-            let hub_index =
-                if kind == EpisodeKind::Flood { 0 } else { index as usize % hubs_with_neighbours.len() };
-            let (hub, neighbours) = &hubs_with_neighbours[hub_index];
+            let turn = match kind {
+                // All floods target one hub, so that together they fill its inbox share.
+                EpisodeKind::Flood => 0,
+                // Steady traffic goes to the first hub, where it displaces the mail that would fill custody.
+                EpisodeKind::CustodyStall | EpisodeKind::StoreReset if draft.steady.is_some() => index + 1,
+                _ => index,
+            };
+            let (hub, neighbours) = &hubs_with_neighbours[turn as usize % hubs_with_neighbours.len()];
             let dice = draft.dice(episode_purpose, index);
             let episode = MailEpisode { draft: &mut *draft, dice, index, hub: *hub, neighbours, mail };
             match kind {
