@@ -203,7 +203,7 @@ impl Tested {
 
     fn is_fixed_limit(&self, topic: Topic) -> bool {
         match topic {
-            Topic::SeparateCrashes | Topic::RealTimers | Topic::CrashAfterSkip | Topic::CpuTime => true,
+            Topic::SeparateCrashes | Topic::RealTimers | Topic::CrashAfterSkip => true,
             Topic::NumberGaps => self.is_service(),
             Topic::DiskErrors => self.has_server(),
             _ => false,

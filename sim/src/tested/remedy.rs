@@ -200,7 +200,8 @@ pub(super) fn for_available_topic(topic: Topic, caller: Caller, is_external: boo
         Topic::Sweep if caller == Caller::Test => "sweep, in a command built with main_with".to_owned(),
         Topic::Sweep => "sweep SCENARIO".to_owned(),
         Topic::LateRetries => {
-            "needs `retries_for` in the request file, and a seed that is a multiple of 4".to_owned()
+            "needs `retries_for` in the request file, no steady traffic, and a seed that is a multiple of 4"
+                .to_owned()
         }
         Topic::SharedKeys | Topic::SharedObjects => {
             "make a key of {number} and an object of {from}, as in docs/recipes.md".to_owned()

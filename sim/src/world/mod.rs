@@ -52,8 +52,8 @@ pub(crate) mod timeline;
 mod timers;
 pub(crate) mod view;
 
-pub use crate::compat::renamed::world::*;
 #[doc(hidden)]
+pub use crate::compat::renamed::world::*;
 #[cfg(feature = "external")]
 pub(crate) use disk_faults::CallErrors;
 

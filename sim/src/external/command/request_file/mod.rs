@@ -98,6 +98,7 @@ impl RequestFile {
             file.warnings.push(format!("{problem}, so it is sent as text"));
         }
         file.warnings.extend(file.json_defect());
+        file.warnings.extend(sections::sent_timeout(table.get_ref()));
         file.sharing = file.find_sharing();
         Ok(file)
     }

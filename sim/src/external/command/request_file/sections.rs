@@ -1,8 +1,9 @@
 //! Finds a key of the file that was written below a `[section]` line. TOML makes it part of that section, so
 //! it would be sent as a header or in the body.
 
-use toml::Spanned;
+use super::fields::Period;
 use toml::de::{DeString, DeTable, DeValue};
+use toml::{Spanned, Value};
 
 const KEYS: [&str; 9] = [
     "request",
@@ -31,6 +32,21 @@ pub(super) fn misplaced_key(text: &str, file: &DeTable<'_>) -> Option<(usize, St
             key.get_ref()
         );
         Some((key.span().start, problem))
+    })
+}
+
+/// A warning if a `timeout` that is sent in the request was probably meant for the sender.
+pub(super) fn sent_timeout(file: &DeTable<'_>) -> Option<String> {
+    if !file.contains_key("acknowledged") || file.contains_key("timeout") {
+        return None;
+    }
+    ["headers", "body"].into_iter().find_map(|section| {
+        let value = file.get(section)?.get_ref().as_table()?.get("timeout")?.get_ref().as_str()?;
+        Period::try_from(Value::from(value)).ok()?;
+        Some(format!(
+            "`timeout` is part of `{section}`, so it is sent in the request; to set the sender's timeout, add it \
+             above the first line in square brackets"
+        ))
     })
 }
 

@@ -170,6 +170,14 @@ fn the_times_of_a_sender_need_a_unit_and_an_acknowledgement() {
 }
 
 #[test]
+fn a_timeout_below_a_section_gets_a_warning_unless_the_sender_has_its_own() {
+    let warnings =
+        |own| parse(&[LOG, "acknowledged = 200", own, "[headers]", "timeout = '3s'"]).unwrap().warnings;
+    assert!(warnings("")[0].contains("`timeout` is part of `headers`"));
+    assert!(warnings("timeout = '5s'").is_empty());
+}
+
+#[test]
 fn only_a_word_of_its_own_is_shared_between_events() {
     for (body, expected) in
         [("T{from}x{number}", (false, false)), ("key-{number}", (true, false)), ("T_{from}", (false, true))]

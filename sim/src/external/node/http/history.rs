@@ -58,8 +58,8 @@ pub enum Moment {
 pub struct History {
     /// The original and its retries. The index is the number of the copy.
     pub attempts: Vec<Attempt>,
-    /// How the last attempt failed, if the sender has given up.
-    pub given_up: Option<&'static str>,
+    /// How the last attempt failed and for how many milliseconds the sender retried, if it has given up.
+    pub given_up: Option<(&'static str, u64)>,
     /// When the sender will retry, while it waits for a late retry.
     pub late_retry_at: Option<SimTime>,
     pub first_asked_at: Option<SimTime>,

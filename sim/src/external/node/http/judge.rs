@@ -45,9 +45,9 @@ pub fn judge(history: &History, rules: &Rules) -> Verdict {
     if effects > 1 && rules.is_listed && !rules.is_beyond_horizon(history) {
         return Verdict::Found(Fact::Repeated(effects));
     }
-    if let Some(status) = history.given_up.or_else(|| needless_timeout(history, rules)) {
+    let timed_out = || needless_timeout(history, rules).map(|status| (status, 0));
+    if let Some((status, limit_ms)) = history.given_up.or_else(timed_out) {
         let attempts = history.attempts.len() as u32;
-        let limit_ms = rules.retry_ms.unwrap_or(0);
         return Verdict::Found(Fact::NeverAcknowledged {
             attempts,
             status,
@@ -168,7 +168,7 @@ mod tests {
             match what {
                 "ok" => history.answers.push(answer("status-200", true)),
                 "error" => history.answers.push(answer("status-409", false)),
-                "gives-up" => history.given_up = Some("status-409"),
+                "gives-up" => history.given_up = Some(("status-409", 5_000)),
                 "waits" => history.late_retry_at = Some(at),
                 "timeout" => {
                     let state = AttemptState::Answered(TIMED_OUT);
@@ -199,7 +199,7 @@ mod tests {
             (expiring, "1:ok 3:ok 9:2", "Repeated(2)"),
             (expiring, "1:ok 8:ok 9:2", "Done"),
             (logged, "1:ok 2:2", "Done"),
-            (RETRIED, "1:error 61:gives-up 61:busy", "has_effect: false"),
+            (RETRIED, "1:error 61:gives-up 61:busy", "limit_ms: 5000, has_effect: false"),
             (RETRIED, "1:error 61:gives-up 61:1", "has_effect: true"),
             (RETRIED, "1:ok 61:0", "Awaited"),
             (RETRIED, "1:ok 161:0", "Lost { status: \"status-200\", waited_ms: 160000 }"),

@@ -90,7 +90,7 @@ fn advance(
     let was_acknowledged = std::mem::take(&mut delivery.has_lost_acknowledgement);
     if began_at >= deadline && !was_acknowledged {
         delivery.is_retried = false;
-        delivery.history.given_up = Some(status);
+        delivery.history.given_up = Some((status, limit_ms));
         counts::count_unsettled(world, file, deliveries, Moment::Busy);
         return None;
     }
