@@ -3,7 +3,7 @@
 //! A search varies one scenario key to find the boundary at which the requirements stop holding.
 
 use crate::format::{decimal, measurement, round_duration};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A metric that varies by at most this much has no chart.
 pub(crate) const FLAT_PERCENT: f64 = 2.0;
@@ -170,6 +170,8 @@ pub struct Trial {
     pub is_confirmation: bool,
     /// Results by metric name. A percentile that falls among undelivered messages is infinite.
     pub measured: BTreeMap<String, f64>,
+    /// The names of the percentiles that have fewer than ten samples above them.
+    pub sparse: BTreeSet<String>,
 }
 
 impl Trial {
@@ -183,6 +185,7 @@ impl Trial {
             seeds: 0,
             is_confirmation: false,
             measured: BTreeMap::new(),
+            sparse: BTreeSet::new(),
         }
     }
 

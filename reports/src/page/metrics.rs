@@ -14,8 +14,9 @@ use groundhog_sim::units::SimTime;
 use hdrhistogram::Histogram;
 use maud::{Markup, html};
 
-/// Two latencies look alike on a logarithmic axis if they differ by at most one part in this many.
-const ALIKE_DIVISOR: u64 = 10;
+/// Two latencies look alike on a logarithmic axis if, at each quantile, they differ by at most one part in its
+/// divisor. The tail may differ more, because it consists of a few samples.
+const ALIKE_DIVISORS: [(f64, u64); 5] = [(0.5, 10), (0.9, 10), (0.99, 10), (0.999, 2), (1.0, 2)];
 
 /// The chapters of all metrics, in this order: limits, latencies, time series of a single run, counters and
 /// the remaining tables.
@@ -77,10 +78,11 @@ fn corrected(latencies: &ByName<Latency>) -> Vec<&Histogram<u64>> {
 
 /// Whether the charts of two lists of histograms would look the same.
 fn are_alike(mut left: Vec<&Histogram<u64>>, mut right: Vec<&Histogram<u64>>) -> bool {
-    let is_close = |one: u64, other: u64| one.abs_diff(other) <= one.max(other) / ALIKE_DIVISOR;
     let is_alike = |(one, other): (&&Histogram<u64>, &&Histogram<u64>)| {
-        let quantiles = [0.5, 0.9, 0.99];
-        quantiles.iter().all(|rank| is_close(one.value_at_quantile(*rank), other.value_at_quantile(*rank)))
+        ALIKE_DIVISORS.iter().all(|&(quantile, divisor)| {
+            let [one, other] = [one, other].map(|histogram| histogram.value_at_quantile(quantile));
+            one.abs_diff(other) <= one.max(other) / divisor
+        })
     };
     left.retain(|histogram| !histogram.is_empty());
     right.retain(|histogram| !histogram.is_empty());
@@ -168,5 +170,22 @@ fn over_time((_, outcome): Run<'_>, time_charts: &TimeCharts, note: &str, charts
                 " The charts show the first " (duration(time_charts.until_ns)) " of " (duration(run_length_ns)) "."
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rare_long_delay_makes_two_latencies_differ() {
+        let with_maximum = |maximum| {
+            let mut histogram = Histogram::<u64>::new(3).unwrap();
+            histogram.record_n(100, 9_999).unwrap();
+            histogram.record(maximum).unwrap();
+            histogram
+        };
+        assert!(are_alike(vec![&with_maximum(100)], vec![&with_maximum(150)]));
+        assert!(!are_alike(vec![&with_maximum(100)], vec![&with_maximum(1_000)]));
     }
 }

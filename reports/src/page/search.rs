@@ -49,6 +49,9 @@ pub(crate) fn search_page(report: &SearchReport, charts: &mut Charts) -> String 
                     (trials_table(&report.varied_key, search, metrics))
                 }
             }
+            @if report.trials().any(|trial| !trial.sparse.is_empty()) {
+                p.note { "~ marks a percentile with fewer than ten samples above it." }
+            }
         }
     };
     page(&report.title, &body)
@@ -85,7 +88,8 @@ fn trials_table(varied_key: &str, search: &Search, metrics: &[&Metric]) -> Marku
         }
         for metric in metrics {
             let text = trial.get(metric).map_or_else(|| "-".to_owned(), |value| metric.unit.format(value));
-            cells.push(text.into());
+            let mark = if trial.sparse.contains(&metric.name) { "~" } else { "" };
+            cells.push(format!("{mark}{text}").into());
         }
         cells
     };

@@ -71,6 +71,20 @@ fn charts_mark_the_requirement_and_the_answer() {
 }
 
 #[test]
+fn a_trial_shows_its_seeds_and_what_is_uncertain_about_it() {
+    let mut report = sample_report(&[CAPACITY_PER_S]);
+    let trial = report.searches[0].trials.iter_mut().find(|trial| !trial.passed).unwrap();
+    trial.is_unsure = true;
+    trial.seeds = 77;
+    trial.measured.insert("p99".to_owned(), 123e6);
+    trial.sparse.insert("p99".to_owned());
+    let (page, _) = write_report(&report);
+    for text in [">unsure<", ">77<", ">~123 ms<", "fewer than ten samples"] {
+        assert_eq!(page.matches(text).count(), 1, "{text}");
+    }
+}
+
+#[test]
 fn a_flat_metric_has_no_chart_unless_it_crosses_its_threshold() {
     let mut report = sample_report(&[CAPACITY_PER_S]);
     for trial in &mut report.searches[0].trials {
