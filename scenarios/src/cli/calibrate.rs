@@ -4,7 +4,7 @@
 use crate::builtin::streams::bench::admissions::time_admission;
 use crate::runner::calibration::{DEFAULT_ROUNDS, calibrate, warn_of_debug_build};
 use crate::runner::campaign::monitor::{Limits, Monitor};
-use crate::runner::exit::{folder_timestamp, interrupted, print_answer, print_failures};
+use crate::runner::exit::{check_writable, folder_timestamp, interrupted, print_answer, print_failures};
 use crate::runner::scratch_directory;
 use crate::support::Result;
 use clap::Args;
@@ -31,6 +31,10 @@ fn time_admission(_: &std::path::Path) -> Result<u64> {
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
+    // An existing file may be a device such as /dev/stdout, in whose folder no file can be created.
+    if let Some(path) = arguments.out.as_ref().filter(|path| !path.exists()) {
+        check_writable(path).map_err(|why| format!("--out: {why}"))?;
+    }
     let scratch = scratch_directory::create(arguments.dir.as_deref())?;
     let comment = format!(
         "Calibrated on {} at {}.",

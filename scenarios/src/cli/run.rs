@@ -34,7 +34,7 @@ use groundhog_sim::plan::Plan;
 use groundhog_sim::protection::detected_by;
 use groundhog_sim::run::Nondeterminism;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 use std::time::Duration;
 
 #[derive(Args)]
@@ -220,7 +220,12 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             results.add_corpus(corpus::check_all(corpus, campaign.jobs, &run_settings, || {}));
         }
         let runs = seeds.runs(campaign.shares());
+        let first_seed = Once::new();
         let cut_short = campaign.run(runs, &results.tally, &monitor, || {
+            if has_seed_range && campaign.targets.len() == 1 && !arguments.require.is_empty() {
+                first_seed
+                    .call_once(|| progress.suspend(|| results.warn_of_unknown_metrics(&arguments.require)));
+            }
             progress.step(|| results.tally().failed_runs());
             results.write_so_far();
         });

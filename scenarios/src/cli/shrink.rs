@@ -6,7 +6,7 @@
 
 use crate::runner::campaign::signals;
 use crate::runner::diagnosis;
-use crate::runner::exit::{WriteErrors, print_failures, print_with_statistics};
+use crate::runner::exit::{WriteErrors, check_writable, print_failures, print_with_statistics};
 use crate::runner::explanation::{Explanation, severity};
 use crate::runner::options::{Jobs, Polls};
 use crate::runner::recording::simulate_or_record;
@@ -98,13 +98,6 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     };
     let original = recording.as_ref().and_then(|recording| recording.explanations.get(invariant));
     Ok(write_and_report(arguments, &minimal_case, invariant, original, &out_file))
-}
-
-/// Creates the folder of `file`, and checks that a file can be created in it.
-fn check_writable(file: &Path) -> Result<(), String> {
-    let folder = folder_of(file);
-    let probe_file = std::fs::create_dir_all(folder).and_then(|()| tempfile::tempfile_in(folder));
-    probe_file.map(drop).map_err(|why| format!("cannot write {}: {why}", file.display()))
 }
 
 /// Writes the minimal case to `file`, and reports its violation of `invariant` as a failure. `original`

@@ -5,6 +5,7 @@
 //! the most severe failure.
 
 use crate::runner::campaign::monitor::{Limits, Monitor, Reason, run_with_watcher};
+use crate::runner::shrinking::folder_of;
 use crate::runner::violation_output::{featured_violation, take_case};
 use crate::support::Result;
 use crate::support::invocation::{current_command_line, passed_options};
@@ -65,6 +66,13 @@ pub fn with_verdict(kind: &str, mut body: Value, failures: &[Failure]) -> Value 
     body["verdict"] = json!(exit(failures));
     body["exit_code"] = json!(exit(failures).code());
     body
+}
+
+/// Creates the folder of `file`, and checks that a file can be created in it.
+pub fn check_writable(file: &Path) -> Result<(), String> {
+    let folder = folder_of(file);
+    let probe_file = std::fs::create_dir_all(folder).and_then(|()| tempfile::tempfile_in(folder));
+    probe_file.map(drop).map_err(|why| format!("cannot write {}: {why}", file.display()))
 }
 
 /// Prints `answer` and succeeds.

@@ -49,9 +49,11 @@ fn invalid_profiles_are_rejected_with_their_cause() {
         ("run group-commit --profile nfs", "--profile"),
         ("bench admissions --predict --profile missing.toml", "missing.toml"),
         ("calibrate --dir missing", "--dir: cannot write to missing"),
+        ("calibrate --out empty.toml/p.toml", "--out: cannot write empty.toml/p.toml"),
     ] {
-        let error = stderr(&run_expecting(folder.path(), line, exit::ERROR));
-        assert!(error.contains(cause), "{line}: {error}");
+        let output = run_expecting(folder.path(), line, exit::ERROR);
+        assert!(stderr(&output).contains(cause), "{line}: {}", stderr(&output));
+        assert_eq!(stdout(&output), "", "{line}");
     }
 }
 

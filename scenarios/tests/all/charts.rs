@@ -61,7 +61,8 @@ fn a_timeline_highlights_both_acceptances_of_a_duplicate() {
 fn a_report_leads_with_its_requirements_and_draws_them() {
     let folder = tempfile::tempdir().unwrap();
     let line = "run steady-guard --set traffic.rate_per_s=100 --set traffic.duration_ms=2s --set crashes.at_time=1 \
-                --set crashes.down_us=1s --set crypto=keyed-hash --require p99<100ms --require goodput>10/s --out out";
+                --set crashes.down_us=1s --set crypto=keyed-hash --require p99<100ms --require goodput>10/s \
+                --require backlog<50 --require peak-backlog.peak<500 --out out";
     groundhog_in(folder.path(), &Vec::from_iter(line.split_whitespace()));
     let read = |name: &str| std::fs::read_to_string(folder.path().join("out").join(name)).unwrap();
     let report = read("report.html");
@@ -72,5 +73,7 @@ fn a_report_leads_with_its_requirements_and_draws_them() {
     assert!(!report.contains("(uncorrected)"));
     assert!(read("charts/latency-over-time.svg").contains("required: p99"));
     assert!(read("charts/messages-per-second.svg").contains("required: goodput"));
-    assert!(read("charts/backlog.svg").contains("warm-up"));
+    let backlog = read("charts/backlog.svg");
+    assert!(backlog.contains("warm-up") && backlog.contains("required: peak-backlog"));
+    assert!(!backlog.contains("required: backlog"), "it limits only the backlog at the end");
 }

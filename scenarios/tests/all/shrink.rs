@@ -85,6 +85,19 @@ fn a_failure_shrinks_to_a_small_plan_that_the_repeat_command_reproduces() {
 }
 
 #[test]
+fn shrink_keeps_the_violation_that_run_reports_and_names_settings_by_their_keys() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let run = |line: &str| stdout(&groundhog_in(folder.path(), &Vec::from_iter(line.split(' '))));
+    // This seed violates `commit/undo-digest` first.
+    let text = run("run custody-churn --bug custody-not-undone --seed 9 --no-shrink --out out");
+    assert!(reports_violation(&text, "streams/at-most-once") && text.contains("first violated"), "{text}");
+    let text = run("shrink out/plan.json --for 1s");
+    assert!(reports_violation(&text, "streams/at-most-once"), "{text}");
+    let timeline = std::fs::read_to_string(folder.path().join("out/plan-shrunk.txt")).expect("a timeline");
+    assert!(timeline.contains("mail.drain_every_ms") && !timeline.contains("copy 42"), "{timeline}");
+}
+
+#[test]
 fn no_shrink_disables_shrinking() {
     let folder = tempfile::tempdir().expect("a folder");
     let output = groundhog_in(folder.path(), &[&["run"], FAILING, &["--no-shrink"]].concat());

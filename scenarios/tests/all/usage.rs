@@ -38,6 +38,17 @@ fn a_setting_that_makes_a_plan_impossible_is_named_by_every_command() {
 }
 
 #[test]
+fn a_mistyped_requirement_is_named_after_the_first_seed() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let line =
+        "run steady-registry --seeds 2 --set traffic.duration_ms=1s --require godput>1/s --require p99<1s";
+    let output = groundhog_in(folder.path(), &Vec::from_iter(line.split(' ')));
+    assert_eq!(output.status.code(), Some(exit::ERROR));
+    assert_eq!(stderr(&output).matches("after the first seed").count(), 1, "{}", stderr(&output));
+    assert!(stderr(&output).contains("`goodput`"), "{}", stderr(&output));
+}
+
+#[test]
 fn a_request_that_would_check_nothing_is_rejected() {
     let folder = tempfile::tempdir().expect("a folder");
     for (arguments, expected) in [

@@ -12,6 +12,16 @@ use groundhog_reports::requirement::{Charted, RequirementResult};
 use groundhog_reports::{Exit, Failure, LADDER, Part, exit, one_line};
 
 impl Results<'_> {
+    /// Warns of each requirement that does not fit the metrics of the runs so far, so that a mistyped name does
+    /// not cost a whole campaign. It is no error yet, because a later seed may measure more metrics.
+    pub fn warn_of_unknown_metrics(&self, requirements: &[Requirement]) {
+        let metrics = Metrics::of(&self.tally().by_target[0].totals);
+        for why in requirements.iter().filter_map(|requirement| requirement.resolve(&[&metrics]).err()) {
+            let warning = format!("warning: after the first seed, --require {why}");
+            text::err(text::wrapped(&warning, text::width(), 0) + "\n");
+        }
+    }
+
     /// Adds a failure for each requirement that a scenario misses, and returns a description of each one that
     /// is met. Warns if the runs were too short to show that it stays met.
     pub fn check_requirements(&self, requirements: &[Requirement], targets: &[Target]) -> Vec<String> {
@@ -84,7 +94,7 @@ fn charted_quantity(check: &Check) -> Option<Charted> {
             Some(Charted::Latency)
         }
         ("goodput" | "offered" | "delivered", Unit::PerSecond) => Some(Charted::MessageRate),
-        ("backlog", Unit::Number) => Some(Charted::Backlog),
+        ("peak-backlog.peak", Unit::Number) => Some(Charted::Backlog),
         _ => None,
     }
 }

@@ -103,7 +103,7 @@ fn key_terms() -> Vec<Term> {
         match terms.iter_mut().find(|term| term.name == key.path) {
             Some(term) => {
                 if term.about != key.about {
-                    details.push(("meaning", key.about.to_owned()));
+                    details.insert(1, ("meaning", key.about.to_owned()));
                 }
                 term.details.extend(details);
             }
