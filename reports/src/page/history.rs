@@ -162,7 +162,8 @@ fn largest_changes(nights: &[NightlyRun]) -> Section {
             if change_per_mille == 0 {
                 continue;
             }
-            let ratio = format!("{}.{:02}", ratio_per_mille / 1_000, ratio_per_mille % 1_000 / 10);
+            let hundredths = (ratio_per_mille + 5) / 10;
+            let ratio = format!("{}.{:02}", hundredths / 100, hundredths % 100);
             let row = vec![
                 format!("{scenario}: {metric}"),
                 format_metric(metric, *latest_value),
@@ -175,8 +176,8 @@ fn largest_changes(nights: &[NightlyRun]) -> Section {
     changes.sort();
     let rows = changes.into_iter().take(MAX_ROWS).map(|(_, row)| row).collect();
     Section::plain(vec!["", "now", "before", "ratio"], rows).with_note(format!(
-        "The latest run compared with the median of up to {COMPARED_RUNS} earlier runs. Latencies are in \
-         simulated time."
+        "The latest run compared with the median of up to {COMPARED_RUNS} earlier runs. Each run has other \
+         seeds, so a change can be chance; only baselines show a slowdown. Latencies are in simulated time."
     ))
 }
 

@@ -97,11 +97,14 @@ fn a_disk_fault_is_reported_if_the_protection_keeps_no_records() {
 
 #[test]
 fn a_fault_that_has_less_effect_than_expected_is_reported() {
-    for (setting, hint) in
-        [("adversaries.flood_keys=5", "reached no limit"), ("traffic.rate_per_s=10", "set clocks.target=any")]
-    {
+    for (setting, hint) in [
+        ("adversaries.flood_keys=5", "reached no limit"),
+        ("traffic.rate_per_s=10", "set clocks.target=any"),
+        ("traffic.rate_per_s=10", "set network.target=any and load.target=any"),
+        ("mail.drain_every_ms=1m", "set time.chaos_ms="),
+    ] {
         let text = single_spaced(&stdout(&groundhog(&["run", "starter", "--set", setting])));
-        assert!(text.contains(hint), "{text}");
+        assert!(text.contains(hint) && !text.contains("try more seeds"), "{text}");
     }
     let without_flood = stdout(&groundhog(&["run", "hostile-peers", "--set", "crypto=keyed-hash"]));
     assert!(without_flood.starts_with("PASSED") && !without_flood.contains("no limit"), "{without_flood}");

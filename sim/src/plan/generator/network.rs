@@ -67,7 +67,17 @@ pub(super) fn add_faults(draft: &mut Draft) {
             draft.link_fault(ends, one_way, span, fault);
         }
     }
-    for mut dice in draft.each_fault(&NETWORK.stalled_channels, "stalled-channel") {
+    let stalls = draft.each_fault(&NETWORK.stalled_channels, "stalled-channel");
+    // As for skewed clocks, only nodes beyond the necessary two show that the author expects other traffic.
+    if draft.steady.is_some()
+        && draft.scenario.nodes > 2
+        && !draft.scenario.draws.contains_key("network.target")
+    {
+        let remedy = "for the links without steady traffic, which has only one lane; to interleave lanes, set \
+            network.target=any and load.target=any";
+        draft.report_effect(NETWORK.stalled_channels.path, stalls.len(), 0, remedy, Effect::Harmless);
+    }
+    for mut dice in stalls {
         let stall = match &draft.steady {
             Some(steady) if dice.aim.is_some() => Some(stall_steady_traffic(draft, steady.lane, &mut dice)),
             _ => stall_during_wave(draft, &mut dice),

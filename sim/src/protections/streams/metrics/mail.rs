@@ -5,6 +5,7 @@
 
 use super::*;
 use crate::figures::Span;
+use crate::plan::keys::streams::MAIL;
 use crate::plan::traffic;
 use crate::protections::streams::MailAct;
 use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
@@ -57,7 +58,9 @@ impl Monitor for Mail {
         let losing = nodes_with_act(|act| matches!(act, MailAct::Lose {}));
         let mut stalling = nodes_with_act(|act| matches!(act, MailAct::Taking { after_us: None }));
         stalling.retain(|node| losing.contains(node));
-        if !stalling.is_empty() {
+        // A stall that did not fit into the run has its own remedy.
+        let is_adjusted = plan.adjustments().iter().any(|adjustment| adjustment.key == MAIL.stalls.path);
+        if !stalling.is_empty() && !is_adjusted {
             let receiver = traffic::receiver(plan);
             let is_displaced = stalling.iter().all(|node| Some(*node) == receiver);
             self.why_no_stall = if is_displaced { DISPLACED_BY_TRAFFIC } else { DISTURBED_BY_FAULTS };

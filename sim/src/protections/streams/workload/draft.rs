@@ -54,7 +54,7 @@ impl Overrun {
     /// Advice on how to make the steps fit. The time is a power of two, so that most seeds give the same.
     pub fn remedy(&self) -> String {
         let seconds = (self.latest_us / 1_000_000 + 1).next_power_of_two();
-        format!("the others do not fit into the time with faults; set time.chaos_ms={seconds}s")
+        format!("the time with faults is too short; set time.chaos_ms={seconds}s")
     }
 }
 
