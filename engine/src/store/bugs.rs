@@ -21,4 +21,5 @@ crate::bugs::list! { SHARED "docs/streams.md";
     VanishedRootRecreated "vanished-root-recreated" "If the store's directory is missing, a write recreates it and continues.";
     UnmarkedRecordTrusted "unmarked-record-trusted" "An open assumes that a record which a failed batch has left is durable, because a later batch is.";
     DurableBatchMarkersTrusted "durable-batch-markers-trusted" "An open assumes that the markers of a durable batch are durable, although they are created after its flush.";
+    LeftoversBlockTheOpen "leftovers-block-the-open" "An open fails if a crash has left files of removed records, and these take the store beyond its budget.";
 }

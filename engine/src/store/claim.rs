@@ -16,7 +16,10 @@
 //! for the first time concurrently. The host's root belongs to the operator and is never removed.
 
 use super::OpenError;
-use super::name::{FileName, JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER, JOURNAL_TEMPORARY, repair_note_path};
+use super::name::{
+    EXCESS_NOTE, EXCESS_NOTE_TEMPORARY, FileName, JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER, JOURNAL_TEMPORARY,
+    repair_note_path,
+};
 use crate::bugs::{Bug, Bugs};
 use crate::host::Host;
 use crate::host::disk::{DirectoryEntry, DiskError, DiskErrorKind, DiskPath, EntryKind, FileHandle};
@@ -40,6 +43,7 @@ pub(super) struct Listing {
     pub(super) temporaries: Vec<DiskPath>,
     /// The records whose repair note is among the `temporaries`.
     pub(super) repairs: BTreeSet<RecordName>,
+    pub(super) has_excess_note: bool,
     pub(super) has_journal: bool,
     pub(super) has_journal_marker: bool,
     pub(super) has_journal_fence: bool,
@@ -50,7 +54,7 @@ impl Listing {
     pub(super) async fn read(host: &Host, root: &DiskPath) -> Result<Self, DiskError> {
         let mut listing = Listing::default();
         for DirectoryEntry { name, kind, length } in host.list(root).await? {
-            if listing.add_journal_file(root, &name) {
+            if listing.add_shared_file(root, &name) {
                 continue;
             }
             match FileName::parse(&name) {
@@ -73,13 +77,14 @@ impl Listing {
         Ok(listing)
     }
 
-    /// Returns false if the file does not belong to a journal.
-    fn add_journal_file(&mut self, root: &DiskPath, name: &str) -> bool {
+    /// Adds a file that belongs to the whole store. Returns false for any other.
+    fn add_shared_file(&mut self, root: &DiskPath, name: &str) -> bool {
         match name {
+            EXCESS_NOTE => self.has_excess_note = true,
             JOURNAL => self.has_journal = true,
             JOURNAL_MARKER => self.has_journal_marker = true,
             JOURNAL_FENCE => self.has_journal_fence = true,
-            JOURNAL_TEMPORARY => self.temporaries.push(root.join(name)),
+            JOURNAL_TEMPORARY | EXCESS_NOTE_TEMPORARY => self.temporaries.push(root.join(name)),
             // An earlier release takes a damaged marker or fence for a bad record, and marks it.
             _ if matches!(name.strip_suffix(".p"), Some(JOURNAL_MARKER | JOURNAL_FENCE)) => {
                 self.temporaries.push(root.join(name));

@@ -7,8 +7,8 @@ use crate::host::observe::{BatchNumber, RecordName};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "each message says what its fields are")]
 pub enum StoreError {
-    /// The batch would exceed the store's budget. The record files take `used` bytes now and would take
-    /// `required` after it. Nothing was changed.
+    /// The batch would exceed the store's budget. The record files take `used` bytes now and the batch
+    /// needs `required` in all. Nothing was changed.
     #[error("the store holds {used} bytes, the batch needs {required}, the budget is {capacity}")]
     StorageBudgetExhausted { used: u64, required: u64, capacity: u64 },
     /// One record alone is larger than the store's budget. Nothing was changed.
@@ -48,7 +48,7 @@ crate::named! {
         /// Another process owns the directory.
         #[error("the store's directory {root} is owned by another process")]
         Locked { root: DiskPath } = "locked",
-        /// The store exceeds the budget that it was opened with.
+        /// The store exceeds the budget that it was opened with, and files left by a crash cannot explain that.
         #[error("the store in {root} holds {used} bytes, its budget was lowered to {capacity}")]
         BudgetLowered { root: DiskPath, used: u64, capacity: u64 } = "budget-lowered",
         /// A record has the maximum batch number, so no later batch can be numbered.

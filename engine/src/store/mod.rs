@@ -15,6 +15,7 @@
 
 mod backend;
 mod bounded;
+mod budget;
 pub mod bugs;
 mod claim;
 mod error;
@@ -156,7 +157,8 @@ pub struct FileStore {
     capacity_bytes: u64,
     bugs: Bugs,
     lock: FileHandle,
-    /// The file length of each record that may be replaced or removed, as of the last durable batch.
+    /// The file length of each record that may be replaced or removed, as of the last durable batch. A
+    /// failed batch can raise it.
     index: IndexMap<RecordName, u64, FxBuildHasher>,
     /// Names of bad records: kept, never overwritten, never removed.
     bad_records: BTreeSet<RecordName>,
@@ -194,7 +196,7 @@ impl FileStore {
         self.next_batch
     }
 
-    /// Bytes of all record files, as of the last durable batch.
+    /// The bytes that count against the budget.
     #[cfg(test)]
     pub(super) const fn used_bytes(&self) -> u64 {
         self.used_bytes

@@ -7,6 +7,8 @@
 //! | `NAME.BATCH.tmp` | A new value of the record, before it is renamed into place |
 //! | `NAME.tmp` | A repair note: an empty file that makes the next open renew the marker |
 //! | `NAME.p.tmp` | A new marker, before it is renamed into place |
+//! | `over-budget` | The excess note: an empty file that lets the store open although it exceeds its budget |
+//! | `over-budget.tmp` | A new excess note, before it is renamed into place |
 //!
 //! `NAME` is exactly 40 lower-case hex digits, and `BATCH` is a decimal number. Any other file is *foreign*:
 //! the store never treats it as a record and never removes it.
@@ -16,7 +18,7 @@ use crate::host::observe::{BatchNumber, RecordName};
 use crate::identity::signing::sha256;
 use crate::identity::{from_hex, to_hex};
 
-/// The file of a [journal](super::journal). [`FileName`] knows only the names in a store of files.
+/// The file of a [journal](super::journal). [`FileName`] knows only the files of single records.
 pub const JOURNAL: &str = "records.journal";
 
 /// The presence marker of a journal. It has the name of a record, so that earlier releases read it.
@@ -28,6 +30,12 @@ pub const JOURNAL_FENCE: &str = "b20d6cc29fb679fbbc60846dbaf533bcc5d752aa";
 
 /// A new journal, before it is renamed into place.
 pub const JOURNAL_TEMPORARY: &str = "records.journal.tmp";
+
+/// The excess note.
+pub const EXCESS_NOTE: &str = "over-budget";
+
+/// A new excess note, before it is renamed into place.
+pub const EXCESS_NOTE_TEMPORARY: &str = "over-budget.tmp";
 
 /// Hex digits of a record's name.
 const NAME_DIGITS: usize = 40;

@@ -51,7 +51,7 @@ impl FileStore {
     /// 1. Lock and list the directory. If it has no store files, recreate it and its empty ancestors, because
     ///    an earlier boot may have failed to make their directory entries durable.
     /// 2. Flush the directory and every ancestor.
-    /// 3. Remove stale temporary files.
+    /// 3. Remove stale temporary files, and check the budget.
     /// 4. Scan the records.
     /// 5. Rewrite the records and markers that a failed directory flush may have left visible but not
     ///    durable. These are the newest ones, and the records without a marker.
@@ -120,17 +120,14 @@ impl FileStore {
             listing.repairs.iter().map(|name| repair_note_path(&self.root, *name)).collect();
         listing.temporaries.retain(|path| !notes.contains(path));
         self.remove_temporaries(&listing.temporaries).await?;
-        let used = listing.record_bytes();
-        let capacity = self.capacity_bytes;
-        if used > capacity {
-            return Err(OpenError::BudgetLowered { root: self.root.clone(), used, capacity });
-        }
+        self.check_budget_at_open(&listing).await?;
         let mut restored = self.scan(&mut listing).await?;
         self.rewrite_uncertain_records(&restored, &listing).await?;
         self.renew_uncertain_markers(&restored, &listing).await?;
         self.create_missing_markers(&listing).await?;
         self.flush_root_and_report().await?;
         self.remove_temporaries(&notes).await?;
+        self.remove_outdated_excess_note(&listing).await?;
         self.has_unread_record =
             restored.scan.bad.iter().any(|bad| matches!(bad.reason, BadReason::Unreadable(_)));
         self.certified_batch = if self.has_unread_record {
@@ -322,8 +319,8 @@ impl FileStore {
             self.host.rename(&temporary(record.name), &record_path(&self.root, record.name)).await?;
             self.report_open_step(Step::OpenRewritten);
         }
-        if !uncertain.is_empty() {
-            // A marker is created only after its record's name is durable.
+        if !uncertain.is_empty() || self.used_bytes > self.capacity_bytes {
+            // A marker is created only after its record's name and the excess note are durable.
             self.flush_root_and_report().await?;
         }
         Ok(())

@@ -7,8 +7,7 @@
 //! A crash must never leave a marker without its record, so a marker is created after its record is durable,
 //! and removed before it.
 //!
-//! The store's `index` has the file length of each durable record. Between batches, four lists track
-//! unfinished work:
+//! The store's `index` lists the durable records. Between batches, four lists track unfinished work:
 //!
 //! - `unmarked`: new records that still need a marker.
 //! - `pending_unlinks`: removed records that may still have a file.
@@ -135,12 +134,12 @@ impl FileStore {
         temporaries: &[DiskPath],
         progress: &mut Progress,
     ) -> Result<(), StoreError> {
-        self.check_budget(puts)?;
         let removed: Vec<RecordName> = removals
             .iter()
             .map(|removal| removal.name)
             .filter(|name| self.index.contains_key(name))
             .collect();
+        self.check_budget(puts, &removed)?;
         // Even an empty batch must go on if there are unknown markers to repair.
         if puts.is_empty() && removed.is_empty() && self.unknown_markers.is_empty() {
             return Ok(());
@@ -180,30 +179,6 @@ impl FileStore {
             self.unknown_markers.remove(&name);
         }
         self.report_step(Step::DirectoryFlushed, batch, count_records_by_table(puts, removals));
-        Ok(())
-    }
-
-    /// Rejects a batch that would exceed the budget or overwrite a bad record, before any disk operation.
-    /// A bad record is one that the open could not restore, and the store leaves its file as it is.
-    ///
-    /// Removed records still count against the budget, because their files are unlinked only after the batch.
-    fn check_budget(&self, puts: &[Put]) -> Result<(), StoreError> {
-        let capacity = self.capacity_bytes;
-        let mut required = self.used_bytes;
-        for put in puts {
-            if self.bad_records.contains(&put.name) {
-                return Err(StoreError::RecordUnavailable { record: put.name });
-            }
-            let length = frame::length(&put.record);
-            if length > capacity {
-                return Err(StoreError::StorageValueExceedsCapacity { record: put.name, length, capacity });
-            }
-            // The new file replaces the old one, if the record has one.
-            required = required + length - self.index.get(&put.name).copied().unwrap_or(0);
-        }
-        if required > capacity {
-            return Err(StoreError::StorageBudgetExhausted { used: self.used_bytes, required, capacity });
-        }
         Ok(())
     }
 
@@ -325,9 +300,13 @@ impl FileStore {
     /// Renames a new file over the marker, so that the next flush covers it even if the old entry was never
     /// flushed. A rename leaves either the old or the new file, so the record is never without a marker.
     pub(super) async fn renew_marker(&self, name: RecordName) -> Result<(), DiskError> {
-        let temporary = marker_temporary_path(&self.root, name);
-        self.create_marker(&temporary).await?;
-        self.host.rename(&temporary, &marker_path(&self.root, name)).await
+        self.renew_file(&marker_temporary_path(&self.root, name), &marker_path(&self.root, name)).await
+    }
+
+    /// Renames a new empty file to `path`.
+    pub(super) async fn renew_file(&self, temporary: &DiskPath, path: &DiskPath) -> Result<(), DiskError> {
+        self.create_marker(temporary).await?;
+        self.host.rename(temporary, path).await
     }
 
     /// Flushes the directory. If that fails, any change of its entries since the last flush may or may not
@@ -343,6 +322,7 @@ impl FileStore {
 
     /// Updates the index and the used bytes after a batch has become durable.
     fn apply_durable_batch(&mut self, batch: BatchNumber, puts: &[Put], removals: &[Removal]) {
+        let most_bytes = self.capacity_bytes.max(self.used_bytes);
         self.last_durable_batch = batch;
         // A batch can succeed although the repair of a marker has failed, and an empty one flushes nothing.
         let are_markers_durable = self.unknown_markers.is_empty() && self.unflushed_markers.is_empty();
@@ -370,13 +350,14 @@ impl FileStore {
                 self.pending_unlinks.insert(removal.name);
             }
         }
-        self_assert!(self.used_bytes <= self.capacity_bytes);
+        self_assert!(self.used_bytes <= most_bytes);
     }
 
     /// Schedules repairs after a batch that failed once it had started to change the directory. Its new
     /// records may be on disk, so they must be unlinked. The markers of the records that it was removing may
     /// be gone, so they must be rewritten. The store's owner rewrites the records that were overwritten.
     fn track_failed_batch(&mut self, puts: &[Put], removals: &[Removal]) {
+        self.count_uncertain_growth(puts);
         let new_names = puts.iter().map(|put| put.name).filter(|name| !self.index.contains_key(name));
         self.pending_unlinks.extend(new_names);
         if !self.bugs.has(Bug::MarkerTrustedAfterFailedFlush) {

@@ -18,7 +18,7 @@ use crate::host::observe::{BatchNumber, RecordName, Step};
 use crate::self_assert;
 use crate::store::bounded::try_run_all;
 use crate::store::claim::Listing;
-use crate::store::name::{JOURNAL_FENCE, marker_path, record_name, record_path, temporary_path};
+use crate::store::name::{EXCESS_NOTE, JOURNAL_FENCE, marker_path, record_name, record_path, temporary_path};
 use crate::store::write::ignore_not_found;
 use crate::store::{BadReason, BadRecord, FileStore, OpenError, Record, StoreConfig, StoredRecord, frame};
 use bytes::Bytes;
@@ -89,8 +89,13 @@ impl Journal {
         let records = listing.records.keys().map(|name| record_path(&self.root, *name));
         let markers = listing.markers.iter().map(|name| marker_path(&self.root, *name));
         let fence = listing.has_journal_fence.then(|| self.root.join(JOURNAL_FENCE));
-        let removals: Vec<_> =
-            records.chain(markers).chain(fence).map(|path| remove_if_present(&self.host, path)).collect();
+        let note = listing.has_excess_note.then(|| self.root.join(EXCESS_NOTE));
+        let removals: Vec<_> = records
+            .chain(markers)
+            .chain(note)
+            .chain(fence)
+            .map(|path| remove_if_present(&self.host, path))
+            .collect();
         try_run_all(&self.host, removals.into_iter()).await
     }
 }

@@ -1,7 +1,8 @@
-//! The budget limits the total length of the record files. A write or an open that exceeds it fails, and
-//! nothing is evicted.
+//! The budget limits the total length of the record files, and nothing is evicted.
 
 use super::*;
+use crate::host::disk::DiskErrorKind;
+use crate::host::test_machine::TestMachine;
 use crate::store::StoreError;
 use crate::store::frame::OVERHEAD_BYTES;
 
@@ -16,10 +17,9 @@ async fn a_batch_beyond_the_budget_changes_nothing() {
     let capacity = 3 * file_bytes(100);
     let (mut store, _) = disk.try_open(capacity).await.expect("it fits");
 
-    // The new "a" and "c" would fill the budget exactly. The empty record "d" exceeds it although the batch
-    // removes "b", because "b" counts until that removal is durable.
+    // The new "a" and "c" would fill the budget exactly. The empty record "d" exceeds it.
     let puts = [put("a", &[3; 100]), put("c", &[3; 100]), put("d", &[])];
-    let refused = store.write_batch(BatchNumber(2), &puts, &[removal("b")]).await.expect_err("too much");
+    let refused = store.write_batch(BatchNumber(2), &puts, &[]).await.expect_err("too much");
     let used = 2 * file_bytes(100);
     let required = 3 * file_bytes(100) + file_bytes(0);
     assert_eq!(refused.source, StoreError::StorageBudgetExhausted { used, required, capacity });
@@ -31,9 +31,9 @@ async fn a_batch_beyond_the_budget_changes_nothing() {
     store.finish_batch().await;
     store.write_batch(BatchNumber(4), &[put("a", &[4; 100])], &[]).await.expect("it replaces the old value");
     store.finish_batch().await;
-    store.write_batch(BatchNumber(5), &[], &[removal("b")]).await.expect("room for another");
+    let puts = [put("d", &[5; 100])];
+    store.write_batch(BatchNumber(5), &puts, &[removal("b")]).await.expect("one replaces the other");
     store.finish_batch().await;
-    store.write_batch(BatchNumber(6), &[put("d", &[5; 100])], &[]).await.expect("the removal freed space");
     store.close();
     let (_, scan) = disk.open().await;
     let values: Vec<(&str, &[u8])> = vec![("a", &[4; 100]), ("c", &[3; 100]), ("d", &[5; 100])];
@@ -60,10 +60,59 @@ async fn an_open_under_a_lowered_budget_fails_and_loses_nothing() {
     let disk = RealDisk::with_records(records).await;
     let garbage = [0u8; 7];
     std::fs::write(disk.record_file("c"), garbage).expect("a bad record counts too");
+    std::fs::write(disk.marker_file("c"), []).expect("it is no leftover of a crash");
     let used = 2 * file_bytes(100) + garbage.len() as u64;
     let refused = disk.try_open(used - 1).await.expect_err("too little");
     assert_eq!(refused, OpenError::BudgetLowered { root: root(), used, capacity: used - 1 });
     let (store, scan) = disk.try_open(used).await.expect("exactly enough");
     assert_eq!(restored_values(&scan), value_map(records));
     assert_eq!(store.used_bytes(), used);
+}
+
+#[tokio::test]
+async fn a_store_that_a_crash_left_beyond_its_budget_opens_and_cannot_grow() {
+    let records: &[(&str, &[u8])] = &[("a", &[1; 100]), ("b", &[2; 100]), ("retired", &[3; 94])];
+    let disk = RealDisk::with_records(records).await;
+    std::fs::remove_file(disk.marker_file("retired")).expect("a removal starts with the marker");
+    let capacity = 2 * file_bytes(100);
+    // The first open marks the leftover, which must not make the second one fail.
+    disk.try_open(capacity).await.expect("the first open").0.close();
+    let (mut store, scan) = disk.try_open(capacity).await.expect("the second open");
+    assert_eq!(restored_values(&scan), value_map(records));
+
+    let puts = [put("c", &[4; 100])];
+    store.write_batch(BatchNumber(2), &puts, &[]).await.expect_err("it would grow");
+    store.write_batch(BatchNumber(3), &puts, &[removal("a"), removal("retired")]).await.expect("it shrinks");
+    store.finish_batch().await;
+    store.close();
+    disk.try_open(capacity).await.expect("it fits again").0.close();
+    disk.try_open(capacity - 1).await.expect_err("a lowered budget is noticed again");
+}
+
+#[tokio::test]
+async fn a_record_grows_only_into_bytes_that_no_crash_can_take_back() {
+    let machine = TestMachine::new();
+    let capacity = 2 * file_bytes(100);
+    let config = StoreConfig { capacity_bytes: capacity, ..StoreConfig::default() };
+    let (mut store, _) = FileStore::open(&machine.host(), root(), config).await.expect("it opens");
+    store
+        .write_batch(BatchNumber(1), &[put("a", &[1; 99]), put("b", &[1; 100])], &[])
+        .await
+        .expect("it fits");
+    store.finish_batch().await;
+    let exhausted = |used| StoreError::StorageBudgetExhausted { used, required: capacity + 1, capacity };
+
+    // A crash could keep the longer "b" and lose the shorter "a".
+    let refused = store.write_batch(BatchNumber(2), &[put("a", &[]), put("b", &[2; 102])], &[]).await;
+    assert_eq!(refused.expect_err("too much").source, exhausted(capacity - 1));
+
+    // A crash could keep the "a" of the failed batch and the "b" of the next one.
+    machine.fail("flush directory", "", DiskErrorKind::Io);
+    store.write_batch(BatchNumber(3), &[put("a", &[3; 100])], &[]).await.expect_err("the flush fails");
+    let puts = [put("a", &[1; 99]), put("b", &[4; 101])];
+    let refused = store.write_batch(BatchNumber(4), &puts, &[]).await;
+    assert_eq!(refused.expect_err("too much").source, exhausted(capacity));
+    store.write_batch(BatchNumber(5), &puts[..1], &[]).await.expect("the repair");
+    store.finish_batch().await;
+    store.write_batch(BatchNumber(6), &puts[1..], &[]).await.expect("the byte is free again");
 }

@@ -1,19 +1,16 @@
 //! Part of `commit/cost`: on a healthy disk, a batch fails only if it does not fit the store's byte budget.
 //!
 //! The monitor in `cost.rs` keeps one `BudgetRefusals` per node, and passes it disk errors and batches. When
-//! a batch fails, it computes an upper bound on the size that the store would have had with that batch.
+//! a batch fails, it computes an upper bound on the bytes that it needed.
 
 use super::prelude::*;
-
-/// An upper bound on the bytes that a record's file holds besides its value: the header and the storage key.
-/// This is what the production budget leaves per record if the sender and receiver tables are both full.
-const MAX_FILE_OVERHEAD_BYTES: u64 = 404;
+use crate::protections::streams::model::store_budget::MAX_FRAME_BYTES;
 
 /// What is needed to judge the next failed batch of one incarnation.
 #[derive(Default)]
 pub(super) struct BudgetRefusals {
-    /// The records that the latest batch writes, with the length of each new value.
-    writes: Vec<(RecordName, u32)>,
+    /// The records of the latest batch, with the length of each new value, or `None` for a removal.
+    records: Vec<(RecordName, Option<u32>)>,
     had_disk_error: bool,
 }
 
@@ -22,10 +19,9 @@ impl BudgetRefusals {
         self.had_disk_error = true;
     }
 
-    /// `records` has the length of each new value, or `None` for a record that the batch removes.
     pub(super) fn batch_closed(&mut self, records: &[(RecordName, Option<u32>)]) {
-        self.writes.clear();
-        self.writes.extend(records.iter().filter_map(|&(record, length)| Some((record, length?))));
+        self.records.clear();
+        self.records.extend(records);
     }
 
     /// Checks that the failed batch may have exceeded the budget.
@@ -39,16 +35,24 @@ impl BudgetRefusals {
             return Ok(());
         }
         let Some(budget_bytes) = now.budget.bytes(node) else { return Ok(()) };
-        let mut required_bytes = now.view.store_use(node).bytes;
-        for &(record, length) in &self.writes {
-            required_bytes += u64::from(length);
-            // The new value replaces an old one, or needs a new file.
-            match now.view.visible_image(node, record) {
-                RecordImage::Whole { value, .. } => required_bytes -= value.len() as u64,
-                RecordImage::Absent | RecordImage::Torn => required_bytes += MAX_FILE_OVERHEAD_BYTES,
+        let used_bytes = now.view.store_use(node).bytes;
+        let (mut grown, mut added, mut freed) = (0_u64, 0_u64, 0_u64);
+        for &(record, length) in &self.records {
+            let new_length = length.map_or(0, u64::from);
+            if new_length + MAX_FRAME_BYTES > budget_bytes {
+                // This record alone may exceed the budget.
+                return Ok(());
+            }
+            if let RecordImage::Whole { value, .. } = now.view.visible_image(node, record) {
+                grown += new_length.saturating_sub(value.len() as u64);
+                freed += (value.len() as u64).saturating_sub(new_length);
+            } else if length.is_some() {
+                added += new_length + MAX_FRAME_BYTES;
             }
         }
-        if required_bytes <= budget_bytes {
+        // Freed bytes make room only for new records. A store beyond its budget may keep its size.
+        let required_bytes = used_bytes + grown + added.saturating_sub(freed);
+        if required_bytes <= budget_bytes.max(used_bytes) {
             return Err(format!(
                 "failed a batch without a disk error, although it needs at most {required_bytes} of {budget_bytes} bytes"
             ));
@@ -89,9 +93,6 @@ mod tests {
         // With 99 free bytes the value does not fit, so the batch may fail. With room for the value and the
         // largest file overhead, it may not.
         assert_eq!(after_failed_batch(99), Vec::<String>::new());
-        assert!(
-            after_failed_batch(100 + MAX_FILE_OVERHEAD_BYTES)[0]
-                .contains("needs at most 10000 of 10000 bytes")
-        );
+        assert!(after_failed_batch(100 + MAX_FRAME_BYTES)[0].contains("needs at most 10000 of 10000 bytes"));
     }
 }

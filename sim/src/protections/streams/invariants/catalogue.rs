@@ -7,6 +7,7 @@
 use super::prelude::Monitor;
 use super::*;
 use crate::invariants::{About, NoPanic, NoThread};
+use crate::recovery::READY;
 use groundhog_engine::bugs::Bug;
 
 /// One invariant of the catalogue.
@@ -115,8 +116,8 @@ invariants! {
          refused only until one of them is taken or expires. A mail expires from custody after at most \
          config.transaction_lifetime_ms plus 7 days and 12 seconds.";
     store_limits::StoreLimits, Outcome, "streams/store-bounds",
-        "A store holds at most 32,768 records and no more bytes than its budget. A record that is still needed is never removed to make \
-         room.";
+        "A store holds at most 32,768 records and no more bytes than its budget, apart from the files of removed records and \
+         unfinished batches, which a crash can leave. A record that is still needed is never removed to make room.";
     markers::Markers, Outcome, "store/markers",
         "Each record has a marker file, so that a lost record is noticed. The marker is created only after \
          the record is durable. It becomes durable itself when the next batch commits or the store is next \
@@ -247,6 +248,9 @@ pub fn build_all() -> Vec<(About, Box<dyn Monitor>)> {
     INVARIANTS.iter().map(|entry| (entry.about, (entry.build)())).collect()
 }
 
+/// The injected bugs of `recovery/ready`, which the world checks itself.
+const DETECTED_BY_READY: &[Bug] = &[Bug::LeftoversBlockTheOpen];
+
 /// The invariants that detect an injected bug: its outcome invariant, and its mechanism invariant if there is
 /// one.
 pub fn detected_by(bug: Bug) -> (&'static str, Option<&'static str>) {
@@ -254,7 +258,8 @@ pub fn detected_by(bug: Bug) -> (&'static str, Option<&'static str>) {
         let detects = |entry: &&Entry| entry.about.kind == kind && entry.detects.contains(&bug);
         INVARIANTS.iter().find(detects).map(|entry| entry.about.id)
     };
-    let outcome = first_detector(InvariantKind::Outcome);
+    let outcome =
+        first_detector(InvariantKind::Outcome).or(DETECTED_BY_READY.contains(&bug).then_some(READY.id));
     let outcome = outcome.unwrap_or_else(|| unreachable!("{}: no invariant is named for it", bug.id()));
     (outcome, first_detector(InvariantKind::Mechanism))
 }
@@ -298,7 +303,8 @@ mod tests {
                 let of_kind = INVARIANTS.iter().filter(|entry| entry.about.kind == kind);
                 of_kind.filter(|entry| entry.detects.contains(&bug)).count()
             };
-            let outcome = count_detectors(InvariantKind::Outcome);
+            let outcome =
+                count_detectors(InvariantKind::Outcome) + usize::from(DETECTED_BY_READY.contains(&bug));
             let mechanism = count_detectors(InvariantKind::Mechanism);
             assert!(outcome == 1 && mechanism <= 1, "{}: {outcome}, {mechanism}", bug.id());
         }

@@ -6,6 +6,8 @@
 use super::excuses;
 use super::prelude::*;
 use crate::invariants::{Effect, FileId, FileVersion};
+use crate::protections::streams::model::specified::MAX_RECORD_BYTES;
+use crate::protections::streams::model::store_budget::MAX_FRAME_BYTES;
 
 /// The number of records in a store when both tables are full at their production capacity.
 pub const MOST_RECORDS: u64 = 32_768;
@@ -24,6 +26,9 @@ struct InitialRecord {
 pub struct StoreLimits {
     /// `None` while the node is not ready.
     initial_records: PerNode<Option<Vec<InitialRecord>>>,
+    /// The bytes by which crashes have left each store beyond its budget. An open marks the files that cause
+    /// this, and batches may replace them, but the store must not grow.
+    excess_bytes: PerNode<u64>,
 }
 
 /// Counts the record files that still exist although their streams may have been retired. A batch removes
@@ -57,8 +62,22 @@ fn added_by_faults(node: NodeId, now: &Now<'_>) -> StoreUse {
     added
 }
 
-/// Checks the limits, allowing for files that await removal or that faults have added.
-fn check_size(node: NodeId, now: &Now<'_>, findings: &mut Found) {
+/// An upper bound on the size of the record files without a marker. They belong to removed records and to
+/// unfinished batches.
+fn unmarked_bytes(node: NodeId, now: &Now<'_>) -> u64 {
+    let most_bytes = |(record, _)| match now.view.visible_image(node, record) {
+        RecordImage::Whole { value, .. } => MAX_FRAME_BYTES + value.len() as u64,
+        RecordImage::Absent | RecordImage::Torn => MAX_FRAME_BYTES + u64::from(MAX_RECORD_BYTES),
+    };
+    now.view.visible_records(node).into_iter().filter(|(_, has_marker)| !has_marker).map(most_bytes).sum()
+}
+
+fn bytes_beyond_budget(node: NodeId, now: &Now<'_>) -> u64 {
+    now.view.store_use(node).bytes.saturating_sub(now.plan.config.store_budget_bytes)
+}
+
+/// Checks the limits, allowing for files that await removal, that have no marker or that faults have added.
+fn check_size(node: NodeId, excess_bytes: u64, now: &Now<'_>, findings: &mut Found) {
     let config = &now.plan.config;
     // The sender table and the receiver table can each hold `stream_capacity` records, but the production
     // limit applies even if the plan sets a higher capacity.
@@ -74,7 +93,7 @@ fn check_size(node: NodeId, now: &Now<'_>, findings: &mut Found) {
             node,
             format!("{node} has {records} records in its store; the limit is {max_records}"),
         );
-    } else if bytes > budget_bytes + added.bytes {
+    } else if bytes > budget_bytes + excess_bytes + unmarked_bytes(node, now) + added.bytes {
         findings.violation(
             node,
             format!("{node} has {bytes} bytes of records in its store; its budget is {budget_bytes}"),
@@ -104,13 +123,22 @@ fn check_kept(node: NodeId, initial_records: &[InitialRecord], now: &Now<'_>, fi
 }
 
 impl Monitor for StoreLimits {
-    reads!(World { Ready Died });
+    reads!(World { Booted Ready Died });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         match event {
+            Event::World(World::Booted { node, .. }) => {
+                let found = bytes_beyond_budget(*node, now);
+                let excess = self.excess_bytes.at(*node);
+                if found > *excess {
+                    *excess = found.min(*excess + unmarked_bytes(*node, now));
+                }
+            }
             Event::World(World::Ready { node, .. }) => {
                 findings.checked();
-                check_size(*node, now, findings);
+                let excess = self.excess_bytes.at(*node);
+                check_size(*node, *excess, now, findings);
+                *excess = bytes_beyond_budget(*node, now).min(*excess);
                 let can_retire = |name| {
                     let restored = now.store(*node).and_then(|store| store.open.restored.get(&name));
                     restored.is_some_and(|restored| restored.stored.table() == Table::Receiver)
@@ -130,7 +158,7 @@ impl Monitor for StoreLimits {
         for node in self.initial_records.numbers() {
             if let Some(initial_records) = self.initial_records.at(node) {
                 findings.checked();
-                check_size(node, now, findings);
+                check_size(node, *self.excess_bytes.at(node), now, findings);
                 check_kept(node, initial_records, now, findings);
             }
         }
@@ -141,7 +169,8 @@ impl Monitor for StoreLimits {
 mod tests {
     use super::*;
     use crate::protections::streams::invariants::fake::{
-        HONEST, Image, Ledger, RECEIVER, SENDER, SHORT_LIVED_SPENT_MS, record_of, sender_record, short_lived,
+        HONEST, Image, Ledger, Marker, RECEIVER, SENDER, SHORT_LIVED_SPENT_MS, record, record_of,
+        sender_record, short_lived,
     };
     use groundhog_engine::streams::window::VerdictKind;
 
@@ -161,6 +190,21 @@ mod tests {
         assert_eq!(violations_at_size(budget_bytes, 32_768), Vec::<String>::new());
         assert!(violations_at_size(500, 32_769)[0].contains("32769 records"));
         assert!(violations_at_size(budget_bytes + 1, 5)[0].contains("bytes"));
+    }
+
+    #[test]
+    fn a_store_may_keep_the_excess_of_unmarked_files_but_may_not_grow() {
+        for (marker, growth, has_passed) in
+            [(Marker::Missing, 0, true), (Marker::Missing, 1, false), (Marker::Present, 0, false)]
+        {
+            let mut ledger = Ledger::checking(StoreLimits::ID, Ledger::plan());
+            ledger.view.set_visible(RECEIVER, record(1), Image::Generation(1), marker);
+            ledger.view.store_use = StoreUse { bytes: (40 << 20) + 1, records: 5 };
+            ledger.restarted(RECEIVER);
+            ledger.view.set_visible(RECEIVER, record(1), Image::Generation(1), Marker::Present);
+            ledger.view.store_use.bytes += growth;
+            assert_eq!(ledger.finish().is_empty(), has_passed);
+        }
     }
 
     /// The receiver's store has two records: a lease, and the window of a short-lived stream. Its clock

@@ -10,7 +10,7 @@ use super::prelude::*;
 const MAX_NEW_RECORD_BYTES: u64 = 256;
 /// An upper bound on the rest of a record's file: its header and storage key. The production budget leaves
 /// this much for each record if both stream tables are full.
-const MAX_FRAME_BYTES: u64 = 404;
+pub(crate) const MAX_FRAME_BYTES: u64 = 404;
 /// The most that one request adds to a store.
 const MAX_GROWTH_BYTES: u64 = MAX_NEW_RECORD_BYTES + MAX_FRAME_BYTES;
 

@@ -22,7 +22,7 @@ const MARGIN_US: u64 = 60_000;
 /// Share of acts that target a receiver record if their kind allows either table, per 1,000.
 const RECEIVER_PER_MILLE: u64 = 700;
 
-/// A lowered budget. It is smaller than any record, so the store cannot open.
+/// A lowered budget. It is smaller than any record, so a store with a marked record exceeds it.
 const LOWERED_BUDGET_BYTES: u64 = 64;
 
 /// Builds an act from its target record and a second record of the same store. Only renames and swaps use the
