@@ -20,7 +20,7 @@ use groundhog_sim::outcome::{FaultSpan, Outcome, Violation};
 use groundhog_sim::plan::{Notation, Plan};
 use groundhog_sim::protection;
 use groundhog_sim::run::RunError;
-use groundhog_sim::units::SimTime;
+use groundhog_sim::units::{NodeId, SimTime};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -51,6 +51,8 @@ pub struct Evidence {
     link_faults: UnplannedFaults,
     /// The nodes that an action has stopped.
     stops: UnplannedFaults,
+    /// The nodes that are about to die of their own panic or failed start.
+    failing_nodes: BTreeSet<NodeId>,
     /// Present only for an external program.
     investigation: Option<Investigation>,
 }
@@ -62,6 +64,7 @@ impl Evidence {
             ended_diagrams: None,
             link_faults: BTreeMap::new(),
             stops: BTreeMap::new(),
+            failing_nodes: BTreeSet::new(),
             investigation: plan.protection.is_external().then(Investigation::default),
         }
     }
@@ -87,9 +90,17 @@ impl Evidence {
         if let Some(label) = link_fault(line.event) {
             self.link_faults.entry(label.to_owned()).or_insert(line.at);
         }
-        // No fault caused this crash, so an action of the plan has stopped the node.
-        if let Event::Died { node, fault: None, .. } = line.event {
-            self.stops.entry(format!("{node} was stopped")).or_insert(line.at);
+        match line.event {
+            Event::Panicked { node, .. } | Event::OpenFailed { node, .. } => {
+                self.failing_nodes.insert(*node);
+            }
+            Event::Died { node, fault, .. } => {
+                // If neither the node nor a fault caused this crash, an action of the plan has.
+                if !self.failing_nodes.remove(node) && fault.is_none() {
+                    self.stops.entry(format!("{node} was stopped")).or_insert(line.at);
+                }
+            }
+            _ => {}
         }
     }
 
