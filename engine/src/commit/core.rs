@@ -251,6 +251,14 @@ impl<S: State> Core<S> {
                 self.generations.remove(key);
             }
         }
+        // Nor does it get its generation back if that transition is rolled back.
+        if !durable.removed.is_empty() {
+            for DirtyRecord { key, previous_generation, .. } in &mut self.gathering.dirty {
+                previous_generation.take_if(|previous| {
+                    *previous == durable.batch.number && durable.removed.contains(&self.state.name(*key))
+                });
+            }
+        }
         (durable.batch, durable.removed)
     }
 

@@ -223,3 +223,24 @@ async fn a_vanished_directory_fails_every_batch_and_is_not_created_again() {
     assert_eq!(node.machine.file_names(&root()), Vec::<String>::new());
     assert_eq!(node.commit.persistence_failures(), 2);
 }
+
+#[tokio::test]
+async fn a_record_whose_recreation_fails_has_no_version_to_depend_on() {
+    let node = Node::start().await;
+    node.set(KEY_A, 10).await.expect("durable");
+    node.block_directory_flush();
+    let removed = node.remove(KEY_A);
+    run_until_idle().await;
+    // The removal writes no file, so only the batch behind it fails.
+    node.machine.fail("write", "tmp", DiskErrorKind::Io);
+    let recreated = node.set(KEY_A, 11);
+    node.machine.unblock();
+    removed.await.expect("durable");
+    batch_error(recreated.await);
+
+    assert_eq!(node.read_key(KEY_A).await, Ok(None));
+    assert_eq!(
+        node.machine.take_commit_events().last(),
+        Some(&RecordedCommitEvent::Released { transition: TransitionNumber(3), dependencies: vec![] })
+    );
+}
