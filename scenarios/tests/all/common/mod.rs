@@ -116,9 +116,18 @@ fn has_handler(process_id: u32, signal: u32) -> bool {
     caught_signals.is_some_and(|mask| mask & (1 << (signal - 1)) != 0)
 }
 
+/// Whether the thread that counts signals has started. A handler is visible a moment before it works.
+fn has_signal_thread(process_id: u32) -> bool {
+    let mut threads = std::fs::read_dir(format!("/proc/{process_id}/task")).into_iter().flatten().flatten();
+    // Linux keeps the first 15 bytes of a thread's name.
+    threads.any(|thread| {
+        std::fs::read_to_string(thread.path().join("comm")).is_ok_and(|name| name.trim() == "groundhog-signa")
+    })
+}
+
 /// Waits until the process has installed a handler for `signal`.
 pub fn wait_for_signal_handler(process: &mut Child, signal: u32) {
-    while !has_handler(process.id(), signal) {
+    while !(has_handler(process.id(), signal) && has_signal_thread(process.id())) {
         assert!(
             process.try_wait().expect("the process status is available").is_none(),
             "the process exited before it installed a handler"
