@@ -95,8 +95,9 @@ impl Evidence {
                 self.failing_nodes.insert(*node);
             }
             Event::Died { node, fault, .. } => {
+                let has_failed_itself = self.failing_nodes.remove(node);
                 // If neither the node nor a fault caused this crash, an action of the plan has.
-                if !self.failing_nodes.remove(node) && fault.is_none() {
+                if !has_failed_itself && fault.is_none() {
                     self.stops.entry(format!("{node} was stopped")).or_insert(line.at);
                 }
             }
