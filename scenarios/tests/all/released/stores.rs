@@ -5,7 +5,8 @@
 //! and remove a third peer.
 
 use super::{
-    FIFTH_RELEASE, FIRST_RELEASE, FOURTH_RELEASE, Fixtures, LATER_RELEASES, SECOND_RELEASE, assert_keeps,
+    FIFTH_RELEASE, FIRST_RELEASE, FOURTH_RELEASE, Fixtures, LATER_RELEASES, SECOND_RELEASE, SEVENTH_RELEASE,
+    assert_keeps,
 };
 use crate::common::{exit, stdout_json};
 use crate::store::{CRYPTO, NETWORK, signer};
@@ -16,6 +17,7 @@ use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::memory::MemoryMachine;
 use groundhog_engine::identity::Did;
+use groundhog_engine::store::{FileStore, StoreConfig};
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::link_local::next_incarnation;
 use groundhog_engine::streams::message::MessageKind;
@@ -115,6 +117,20 @@ fn assert_streams_are_restored(release: &str) {
 fn streams_keep_their_windows_custody_and_leases() {
     assert_streams_are_restored(FIRST_RELEASE);
     LATER_RELEASES.into_iter().for_each(assert_streams_are_restored);
+    assert_streams_are_restored(SEVENTH_RELEASE);
+}
+
+#[test]
+fn a_store_with_a_repair_note_keeps_opening_beyond_its_budget() {
+    with_store(&Fixtures::copy_of(SEVENTH_RELEASE), "node/transaction-replay", |host, root| async move {
+        // The four records take one byte more.
+        let config = StoreConfig { capacity_bytes: 1_763, ..StoreConfig::default() };
+        for _ in 0..2 {
+            let (store, scan) = FileStore::open(&host, root.clone(), config).await.expect("it opens");
+            assert_eq!((scan.records.len(), scan.bad.len()), (4, 0));
+            store.close();
+        }
+    });
 }
 
 #[test]
