@@ -133,7 +133,7 @@ impl PlanOptions {
         if is_unmodified {
             return Ok(());
         }
-        let Err(why) = target.plan(seed, &self.bug).check() else { return Ok(()) };
+        let Err(why) = target.check_plan(seed) else { return Ok(()) };
         let blamed = self.blamed_options(target, seed);
         Err(format!("{blamed} produces a plan that cannot be run: {why}; use a different value").into())
     }
@@ -147,7 +147,7 @@ impl PlanOptions {
             let Ok(mut targets) = target::find(&target.argument, &others) else { return false };
             let Some(reduced) = targets.pop() else { return false };
             let reduced = Target { swarm: target.swarm, ..reduced };
-            reduced.plan(seed, &self.bug).check().is_ok()
+            reduced.check_plan(seed).is_ok()
         };
         // The profile comes first in `settings`. Try it last, to blame a --set before the profile that it
         // conflicts with.

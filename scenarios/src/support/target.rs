@@ -8,7 +8,8 @@ use crate::support::print::text;
 use crate::support::scenario_file::{self, Setting, nearest};
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::input::{has_extension, read_text};
-use groundhog_sim::plan::{Crypto, Dice, Plan, Scenario, generate, generate_swarm};
+use groundhog_sim::plan::generator::generate_checked;
+use groundhog_sim::plan::{Crypto, Dice, Plan, PlanError, Scenario, generate, generate_swarm};
 use groundhog_sim::protection::{self, Protected};
 use groundhog_sim::run::Nondeterminism;
 use std::collections::BTreeMap;
@@ -61,6 +62,14 @@ impl Target {
             }
         }
         plan
+    }
+
+    /// Validates the plan of one seed, without generating all of it if it is too large.
+    pub fn check_plan(&self, seed: u64) -> std::result::Result<(), PlanError> {
+        match &self.source {
+            Source::Scenario(scenario) => generate_checked(scenario, seed, self.swarm).map(drop),
+            Source::Plan(plan) => plan.check(),
+        }
     }
 
     /// Whether this seed runs as if with `--set crypto=keyed-hash`.

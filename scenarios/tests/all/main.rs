@@ -33,6 +33,7 @@ mod judge_logs;
 mod judge_spellings;
 mod judge_unlogged;
 mod judge_wrappers;
+mod key_limits;
 mod manual;
 mod nightly;
 mod nightly_history;

@@ -5,7 +5,7 @@
 
 use super::check::{ensure, ensure_in_range};
 use super::{Fault, FaultKind, Phase, Plan, PlanError, Table, When, is_default};
-use crate::sorted::SortedSet;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::FaultId;
 use groundhog_engine::host::observe::Step;
 use serde::{Deserialize, Serialize};
@@ -157,19 +157,25 @@ impl Plan {
 
     /// Keeps only the triggers whose fault is still in the plan, as a crash with a start time and a deadline.
     pub(crate) fn drop_unused_triggers(&mut self) {
-        let triggers = self.faults.iter().filter_map(|fault| self.trigger(fault)).collect();
+        // This gives the same results as `trigger`, without a search for each fault.
+        let by_fault: SortedMap<FaultId, &Trigger> =
+            self.crash_model().triggers.iter().map(|trigger| (trigger.fault, trigger)).collect();
+        let crashes = self.faults.iter().filter(|fault| matches!(fault.kind, FaultKind::Crash { .. }));
+        let crashes: SortedSet<FaultId> = crashes.map(|fault| fault.id).collect();
+        let used = self.faults.iter().filter(|fault| fault.can_have_trigger());
+        let triggers = used
+            .filter_map(|fault| by_fault.get(&fault.id))
+            .map(|trigger| Trigger { after: trigger.after.filter(|id| crashes.contains(id)), ..**trigger })
+            .collect();
         self.change_crash_model(|model| model.triggers = triggers);
     }
 
     /// Numbers the faults from 0 in their current order.
     pub(crate) fn renumber_faults(&mut self) {
         self.drop_unused_triggers();
-        let old_ids: Vec<FaultId> = self.faults.iter().map(|fault| fault.id).collect();
-        let new_id = |old_id: FaultId| {
-            let index = old_ids.iter().position(|id| *id == old_id)?;
-            Some(FaultId(index as u32))
-        };
-        self.change_crash_model(|model| model.renumber(new_id));
+        let new_ids: SortedMap<FaultId, FaultId> =
+            self.faults.iter().zip(0..).map(|(fault, index)| (fault.id, FaultId(index))).collect();
+        self.change_crash_model(|model| model.renumber(|old_id| new_ids.get(&old_id).copied()));
         for (fault, index) in self.faults.iter_mut().zip(0..) {
             fault.id = FaultId(index);
         }

@@ -4,6 +4,7 @@ use super::crash_model::{Point, Trigger};
 use super::{Action, ClockFault, Fault, FaultKind, NodePlan, Phase, Plan, Table, When};
 use crate::units::{Life, NodeId};
 use crate::words::{nth, time};
+use groundhog_engine::host::observe::Step;
 
 /// The parts of a fault's description, from which two texts are built:
 ///
@@ -37,6 +38,31 @@ impl FaultDescription {
     }
 }
 
+impl NodePlan {
+    /// The errors that its clocks have from the start.
+    pub(crate) fn clock_faults(&self) -> Vec<FaultDescription> {
+        let Self { id, clock, .. } = *self;
+        let mut faults = Vec::new();
+        if clock.offset_ms != 0 {
+            let sentence = format!("the wall clock of {id} starts {:+} ms off", clock.offset_ms);
+            faults.push(FaultDescription::lasting("clock-offset", id, sentence));
+        }
+        if clock.drift_ppm != 0 {
+            let sentence = format!("the clocks of {id} always run {:+} ppm off", clock.drift_ppm);
+            faults.push(FaultDescription::lasting("clock-rate", id, sentence));
+        }
+        if clock.wrong_at_boot_ms != 0 && clock.corrected_after_us != 0 {
+            let duration = time(clock.corrected_after_us);
+            let sentence = format!(
+                "the wall clock of {id} is {:+} ms off for {duration} after each boot",
+                clock.wrong_at_boot_ms
+            );
+            faults.push(FaultDescription::lasting("clock-wrong-at-boot", id, sentence));
+        }
+        faults
+    }
+}
+
 impl Plan {
     /// Describes the plan: clock errors, then actions and then faults in order of time. Faults without a time
     /// come last.
@@ -64,26 +90,7 @@ impl Plan {
     /// The clock faults that are properties of nodes, and therefore not in [`Plan::faults`].
     #[doc(hidden)]
     pub fn initial_clock_faults(&self) -> Vec<FaultDescription> {
-        let mut faults = Vec::new();
-        for &NodePlan { id, clock, .. } in &self.nodes {
-            if clock.offset_ms != 0 {
-                let sentence = format!("the wall clock of {id} starts {:+} ms off", clock.offset_ms);
-                faults.push(FaultDescription::lasting("clock-offset", id, sentence));
-            }
-            if clock.drift_ppm != 0 {
-                let sentence = format!("the clocks of {id} always run {:+} ppm off", clock.drift_ppm);
-                faults.push(FaultDescription::lasting("clock-rate", id, sentence));
-            }
-            if clock.wrong_at_boot_ms != 0 && clock.corrected_after_us != 0 {
-                let duration = time(clock.corrected_after_us);
-                let sentence = format!(
-                    "the wall clock of {id} is {:+} ms off for {duration} after each boot",
-                    clock.wrong_at_boot_ms
-                );
-                faults.push(FaultDescription::lasting("clock-wrong-at-boot", id, sentence));
-            }
-        }
-        faults
+        self.nodes.iter().flat_map(NodePlan::clock_faults).collect()
     }
 
     /// The sentence of one fault: its effect, its start, and its end or the replays that follow it.
@@ -121,7 +128,7 @@ impl Plan {
             }
             When::Step { life: boot, step, table, count, .. } => {
                 let table = describe_table(table);
-                format!("at its {} step {}{table}{}", nth(count.into()), step.id(), describe_boot(boot))
+                format!("at its {} {}{table}{}", nth(count.into()), describe_step(step), describe_boot(boot))
             }
             When::Poll { life: boot, poll, .. } => format!("at poll {poll}{}", describe_boot(boot)),
         }
@@ -144,7 +151,7 @@ fn describe_trigger(trigger: Trigger, start_us: u64, deadline_us: u64) -> String
             format!("{} its {ordinal} switch to another kind of disk update", describe_phase(phase))
         }
         Point::Step { step, table } => {
-            format!("at its {ordinal} step {}{}", step.id(), describe_table(table))
+            format!("at its {ordinal} {}{}", describe_step(step), describe_table(table))
         }
         Point::Poll => format!("at its {ordinal} poll"),
     };
@@ -153,6 +160,23 @@ fn describe_trigger(trigger: Trigger, start_us: u64, deadline_us: u64) -> String
             format!("{point} in the recovery from fault {} (or else at its end)", earlier_crash.0)
         }
         None => format!("{point} after {} (or else at {})", time(start_us), time(deadline_us)),
+    }
+}
+
+/// A noun phrase that follows an ordinal.
+const fn describe_step(step: Step) -> &'static str {
+    match step {
+        Step::Gathering => "addition to a batch",
+        Step::TemporaryFlushed => "flush of a temporary file",
+        Step::Renamed => "rename of a temporary file",
+        Step::DirectoryFlushed => "flush of the store's directory",
+        Step::BeforeRelease => "durable but unanswered batch",
+        Step::Marked => "creation of a marker",
+        Step::OpenDirectoryFlushed => "flush of a directory while opening its store",
+        Step::OpenTemporaryRemoved => "removal of a temporary file while opening its store",
+        Step::OpenRewritten => "rewrite of a record while opening its store",
+        Step::OpenMarked => "creation of a marker while opening its store",
+        Step::Opened => "completed opening of its store",
     }
 }
 

@@ -14,7 +14,7 @@ use serde::Deserialize;
 /// flooding must not move the crashes.
 #[derive(Deserialize)]
 #[serde(tag = "do", rename_all = "kebab-case")]
-enum HonestAction {
+pub(super) enum HonestAction {
     Send { to: NodeId, count: u64, every_us: u64 },
 }
 

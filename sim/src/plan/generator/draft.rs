@@ -11,6 +11,7 @@
 //! advance, so that it affects the measured traffic, and are stored in its stream as `dice.aim`.
 
 use super::adjust::Effect;
+use super::stalls::LaneBurst;
 use super::work_limit::WorkLimit;
 use crate::plan::crash_model::Trigger;
 use crate::plan::keys::TIME;
@@ -56,6 +57,8 @@ pub struct Draft {
     pub near: Vec<(NodeId, NodeId)>,
     /// The sender of each burst. Faults affect these nodes more often than others.
     pub busy: Vec<NodeId>,
+    /// The bursts that stalls can be aimed at, besides those in `actions`.
+    pub(crate) lane_bursts: Vec<LaneBurst>,
     /// The nodes that are added beyond the scenario's number, such as a shared server or a second process
     /// under one account. Entry `i` describes node `scenario.nodes + i`. If that node copies the cores and
     /// clock of another, the entry is the other's id. Otherwise it is the node's own id.
@@ -135,6 +138,7 @@ impl Draft {
 
     /// Returns `count` random streams for one purpose.
     pub fn random_streams(&self, count: u64, purpose: &str) -> Vec<Dice> {
+        self.work_limit.check_occurrences(count);
         (0..count).map(|index| self.dice(purpose, index)).collect()
     }
 
@@ -159,6 +163,7 @@ impl Draft {
     pub fn fault(&mut self, at: When, until_us: Option<u64>, kind: FaultKind) {
         let id = FaultId(u32::try_from(self.faults.len()).expect("a plan holds fewer than 2^32 faults"));
         self.faults.push(Fault { id, at, until_us, kind });
+        self.work_limit.check_faults(self.faults.len());
     }
 
     /// Adds a fault that lasts for `span`.

@@ -132,7 +132,8 @@ impl Draft {
     /// The number of channels of the link between two nodes, or 1 if there is no link.
     pub fn channels(&self, (one, other): (NodeId, NodeId)) -> u8 {
         let ends = sorted_ends(one, other);
-        self.links.iter().find(|link| (link.a, link.b) == ends).map_or(1, |link| link.channels)
+        let index = self.links.binary_search_by_key(&ends, |link| (link.a, link.b));
+        index.map_or(1, |index| self.links[index].channels)
     }
 
     /// Picks two different nodes uniformly.

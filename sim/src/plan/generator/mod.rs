@@ -22,16 +22,19 @@ mod draft;
 pub mod links;
 pub mod machines;
 mod network;
+mod stalls;
 mod work_limit;
 
 pub use draft::{Draft, Hub, Span};
+#[cfg(feature = "streams")]
+pub(crate) use stalls::LaneBurst;
 
 pub use crate::compat::keys::time::*;
 
 use super::check::MAX_RUN_US;
 use super::crash_model::CrashModel;
 use super::swarm::{self, Levels};
-use super::{Action, Dice, Entry, Extensions, Fault, Plan, Scenario, When};
+use super::{Action, Dice, Entry, Extensions, Fault, Plan, PlanError, Scenario, When};
 use crate::plan::keys;
 use crate::units::ActionId;
 use std::sync::{Mutex, PoisonError};
@@ -45,6 +48,7 @@ impl Draft {
         crashes::add_faults(self);
         disks::add_faults(self);
         network::add_faults(self);
+        stalls::add_faults(self);
     }
 }
 
@@ -72,6 +76,23 @@ pub fn generate_swarm(scenario: &Scenario, seed: u64) -> Plan {
 #[doc(hidden)]
 pub fn generate_within(scenario: &Scenario, seed: u64, max_steps: u64) -> Option<Plan> {
     WorkLimit::enforce(max_steps, |limit| generate_with_limit(scenario, seed, |_| Levels::default(), limit))
+        .ok()
+}
+
+/// Generates and validates a plan, with or without swarm testing. A plan with too many actions or faults is
+/// rejected as soon as it reaches the limit, before it can use up the memory.
+///
+/// # Errors
+/// As [`Plan::check`].
+///
+/// # Panics
+/// As [`generate`].
+#[doc(hidden)]
+pub fn generate_checked(scenario: &Scenario, seed: u64, with_swarm: bool) -> Result<Plan, PlanError> {
+    let levels =
+        |scenario: &Scenario| if with_swarm { swarm::levels(scenario, seed) } else { Levels::default() };
+    let plan = WorkLimit::enforce(u64::MAX, |limit| generate_with_limit(scenario, seed, levels, limit))?;
+    plan.check().map(|()| plan)
 }
 
 /// Generates a plan with the given swarm levels, which set each kind of fault to off, light or heavy.
@@ -120,6 +141,7 @@ fn empty_draft(scenario: Scenario, seed: u64, levels: impl FnOnce(&Scenario) -> 
         hubs: Vec::new(),
         near: Vec::new(),
         busy: Vec::new(),
+        lane_bursts: Vec::new(),
         more: Vec::new(),
         actions: Vec::new(),
         faults: Vec::new(),

@@ -1,14 +1,10 @@
-//! Generates the temporary faults of links: the `[network]` section of a scenario.
+//! Generates the temporary faults of links: the `[network]` section of a scenario, except for its stalls.
 
 use super::adjust::{DELAY_ENDS_WITH_PERIOD, Effect};
 use super::{Draft, Span};
 use crate::plan::keys::NETWORK;
 use crate::plan::series::delay;
 use crate::plan::{Dice, Key, LinkFault};
-use crate::units::NodeId;
-
-/// A channel stalls less than this long after a wave of bursts has started.
-const MAX_STALL_DELAY_US: u64 = 3_000;
 
 struct LinkFaultKind {
     count_key: &'static Key,
@@ -67,24 +63,6 @@ pub(super) fn add_faults(draft: &mut Draft) {
             draft.link_fault(ends, one_way, span, fault);
         }
     }
-    let stalls = draft.each_fault(&NETWORK.stalled_channels, "stalled-channel");
-    // As for skewed clocks, only nodes beyond the necessary two show that the author expects other traffic.
-    if draft.steady.is_some()
-        && draft.scenario.nodes > 2
-        && !draft.scenario.draws.contains_key("network.target")
-    {
-        let remedy = "for the links without steady traffic, which has only one lane; to interleave lanes, set \
-            network.target=any and load.target=any";
-        draft.report_effect(NETWORK.stalled_channels.path, stalls.len(), 0, remedy, Effect::Harmless);
-    }
-    for mut dice in stalls {
-        let stall = match &draft.steady {
-            Some(steady) if dice.aim.is_some() => Some(stall_steady_traffic(draft, steady.lane, &mut dice)),
-            _ => stall_during_wave(draft, &mut dice),
-        };
-        let Some(Stall { ends, channel, span }) = stall else { return };
-        draft.link_fault(ends, true, span, LinkFault::StallChannel { channel });
-    }
 }
 
 /// Samples the period of one of the faults that `count_key` counts.
@@ -105,33 +83,4 @@ fn sample_one_way(draft: &Draft, dice: &mut Dice) -> bool {
     let scenario_sets_one_way = draft.scenario.draws.contains_key(NETWORK.one_way_per_mille.path);
     let may_be_one_way = dice.aim.is_none() || scenario_sets_one_way;
     draft.chance(&NETWORK.one_way_per_mille, dice) && may_be_one_way
-}
-
-/// Where and when a channel delivers nothing. It should carry traffic, so that frames pile up behind it.
-struct Stall {
-    /// The sending node and the receiving node.
-    ends: (NodeId, NodeId),
-    channel: u8,
-    span: Span,
-}
-
-/// Picks the channel that the steady traffic's lane uses.
-fn stall_steady_traffic(draft: &Draft, lane: u8, dice: &mut Dice) -> Stall {
-    let ends = draft.busy_link(dice);
-    let span = draft.sample_span(&NETWORK.lasts_ms, dice);
-    Stall { ends, channel: lane % draft.channels(ends), span }
-}
-
-/// Picks a channel between a hub and one of its spokes, at one of the hub's waves. Returns `None` if there is
-/// no hub, or the chosen hub has no spoke.
-fn stall_during_wave(draft: &Draft, dice: &mut Dice) -> Option<Stall> {
-    let lasts_ms = draft.roll(&NETWORK.lasts_ms, dice);
-    let hub = dice.pick(&draft.hubs)?;
-    let spoke = *dice.pick(&hub.spokes)?;
-    let wave_us = dice.pick(&hub.waves_us).copied().unwrap_or(0);
-    let span = draft.span_from(wave_us.saturating_add(dice.below(MAX_STALL_DELAY_US)), lasts_ms);
-    let span = draft.report_if_shortened(&NETWORK.lasts_ms, lasts_ms, span);
-    let ends = if dice.per_mille(500) { (hub.node, spoke) } else { (spoke, hub.node) };
-    let channel = dice.below(draft.channels(ends).into()) as u8;
-    Some(Stall { ends, channel, span })
 }

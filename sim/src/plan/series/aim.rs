@@ -120,6 +120,7 @@ impl Draft {
     /// The random streams of `count` faults or bursts. With steady traffic, there is one for each place that
     /// they strike. `purpose` names the streams, which keeps them independent of other generators' streams.
     pub(crate) fn occurrence_streams(&self, key: &Key, count: u64, purpose: &str) -> Vec<Dice> {
+        self.work_limit.check_occurrences(count);
         if count > 0
             && let Some(steady) = &self.steady
             && let Some(series) = Series::for_path(&self.scenario, key.path)
@@ -163,6 +164,7 @@ impl Draft {
                 let mut dice = self.dice(purpose, index as u64);
                 dice.aim = Some(Aim { at_us, deadline_us: latest_start_us.max(at_us), node, link });
                 streams.push(dice);
+                self.work_limit.check_occurrences(streams.len() as u64);
             }
         }
         streams

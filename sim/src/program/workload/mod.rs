@@ -24,4 +24,5 @@ use serde::Serialize;
 /// Adds an action of `node`. Its id is a placeholder until the plan is complete.
 pub(crate) fn add_action(draft: &mut Draft, at_us: u64, node: NodeId, act: &impl Serialize) {
     draft.actions.push(Action { id: ActionId(0), at_us, node, act: Entry::of(act) });
+    draft.work_limit.check_actions(draft.actions.len());
 }

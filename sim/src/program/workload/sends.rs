@@ -61,6 +61,7 @@ fn add_steady_traffic(draft: &mut Draft, sender: &Sender, by_route: &mut BurstsB
     let act = sender.scheduled(&Entry::of(&Act::Send(burst)));
     // The id is a placeholder until the plan is complete.
     draft.actions.push(Action { id: ActionId(0), at_us, node, act });
+    draft.work_limit.check_actions(draft.actions.len());
 }
 
 fn add_bursts(draft: &mut Draft, period: Period, by_route: &mut BurstsByRoute) {

@@ -102,10 +102,11 @@ impl Monitor for Slots {
                 findings.checked();
                 let other = match emptier_slot {
                     // `None` stands for a slot that was never used.
-                    (None, _) => "a free slot has none".to_owned(),
-                    (Some(other), max_streams) => format!("{other} is free and has at most {max_streams}"),
+                    (None, _) => "an unused slot was free".to_owned(),
+                    (Some(other), max_streams) => format!("{other} was free and had at most {max_streams}"),
                 };
-                Some(format!("put a connection on {slot}, which uses {charged} of its floor, though {other}"))
+                let streams = crate::words::counted(charged, "stream");
+                Some(format!("put a new connection on {slot}, which still had {streams}, although {other}"))
             }
             // A stream was admitted beyond its slot's fair share.
             (Some(SlotFinding::BegunBeyond(exhausted_share)), _) => {

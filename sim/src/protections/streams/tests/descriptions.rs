@@ -99,7 +99,7 @@ fn faults_are_described_in_sentences() {
             at_step,
             None,
             crash(Death::Power),
-            "power failure at node 1 at its 2nd step marked for receiver records after its 2nd restart, down 20 ms",
+            "power failure at node 1 at its 2nd creation of a marker for receiver records after its 2nd restart, down 20 ms",
         ),
         (
             at_operation,

@@ -113,6 +113,7 @@ impl Draft<'_> {
             self.busy.push(node);
         }
         self.typed_actions.push(Action { id: ActionId(0), at_us, node, act });
+        self.work_limit.check_actions(self.typed_actions.len());
     }
 
     /// Adds an action, moving it earlier if necessary so that it starts within the fault period.

@@ -8,6 +8,7 @@
 //! in advance. `dice.aim` holds them.
 
 use super::draft::prelude::*;
+use crate::plan::generator::LaneBurst;
 use crate::plan::keys::streams::{LOAD, RING};
 use crate::sorted::SortedSet;
 
@@ -75,6 +76,8 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
             _ => draft.start_us(&mut dice, draft.chaos_us, NO_DURATION),
         };
         let burst = sample_burst(draft, &mut dice, template);
+        let ends = (sender, burst.via.unwrap_or(burst.to));
+        draft.lane_bursts.push(LaneBurst { ends, at_us, lane: burst.class.index() as u8 });
         draft.add_action_in_fault_period(at_us, sender, Act::Send(burst));
     }
     // Both the sender and the relay sign a message.

@@ -16,7 +16,7 @@ pub(super) mod link_features;
 pub(super) mod load;
 pub(super) mod lost_mail;
 pub(super) mod mail;
-mod mail_episodes;
+pub(crate) mod mail_episodes;
 pub(super) mod overtaking;
 pub(crate) mod rewrites;
 pub(super) mod ring;

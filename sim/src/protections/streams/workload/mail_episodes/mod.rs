@@ -7,6 +7,8 @@
 mod absence;
 mod full_custody;
 
+pub(crate) use full_custody::crashes_of_stalls;
+
 use super::draft::Draft;
 use crate::plan::generator::adjust::LONGER_CHAOS;
 use crate::plan::keys::streams::MAIL;
