@@ -5,6 +5,7 @@
 //! first delivery, refusal or loss. A refused or lost message is still followed, because a retry may deliver
 //! it.
 
+use super::effects::{Failure, FaultEffects, Journey};
 use super::series::{MessageSeries, UndeliveredCause};
 use super::slices::Slices;
 use super::{
@@ -13,7 +14,8 @@ use super::{
 };
 use crate::figures::{Figure, Shape};
 use crate::latency::Latency;
-use crate::units::{MessageId, SimTime};
+use crate::plan::Plan;
+use crate::units::{MessageId, NodeId, SimTime};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -27,7 +29,7 @@ pub(crate) struct Settled {
 
 /// A message that was offered and has not been delivered yet.
 struct Undelivered {
-    offered_at: SimTime,
+    journey: Journey,
     first_sent_at: Option<SimTime>,
     /// Whether a copy was refused or lost, so that the message has already left the backlog.
     has_failed: bool,
@@ -45,7 +47,6 @@ impl Undelivered {
     }
 }
 
-#[derive(Default)]
 pub(super) struct Messages {
     /// Without a window, every message is measured.
     window: Option<Range<SimTime>>,
@@ -70,13 +71,30 @@ pub(super) struct Messages {
     peak_backlog: u64,
     /// Throughput and latency over time.
     pub series: MessageSeries,
+    pub effects: FaultEffects,
     /// Messages that the current event has settled.
     pub settled: Vec<Settled>,
 }
 
 impl Messages {
-    pub fn new(window: Option<Range<SimTime>>, slices: Slices) -> Self {
-        Self { window, series: MessageSeries::new(slices), ..Self::default() }
+    pub fn new(plan: &Plan, window: Option<Range<SimTime>>, slices: Slices) -> Self {
+        Self {
+            window,
+            activity: None,
+            undelivered: FxHashMap::default(),
+            offered: 0,
+            offered_in_warmup: 0,
+            delivered: 0,
+            completed: 0,
+            latency: Latency::default(),
+            backlog: 0,
+            backlog_at_start: 0,
+            backlog_at_end: 0,
+            peak_backlog: 0,
+            series: MessageSeries::new(slices),
+            effects: FaultEffects::new(plan, slices),
+            settled: Vec::new(),
+        }
     }
 
     fn is_measured(&self, at: SimTime) -> bool {
@@ -101,30 +119,43 @@ impl Messages {
         }
     }
 
-    pub fn offer(&mut self, now: SimTime, message: MessageId) {
-        self.undelivered.insert(
-            message,
-            Undelivered { offered_at: now, first_sent_at: None, has_failed: false, refusal: None },
-        );
+    pub fn offer(&mut self, now: SimTime, message: MessageId, sender: NodeId, receiver: NodeId) {
+        let journey = Journey::new(now, sender, receiver);
+        self.undelivered
+            .insert(message, Undelivered { journey, first_sent_at: None, has_failed: false, refusal: None });
         self.series.offer(now);
         self.offered += u64::from(self.is_measured(now));
         self.offered_in_warmup += u64::from(self.is_warmup(now));
         self.set_backlog(now, self.backlog + 1);
     }
 
-    /// Records that a frame of the message was sent. Only the latency in a window needs this time.
-    pub fn send(&mut self, now: SimTime, message: MessageId) {
-        if self.window.is_some()
-            && let Some(state) = self.undelivered.get_mut(&message)
-        {
+    /// Records that a frame of the message was sent.
+    pub fn send(&mut self, now: SimTime, message: MessageId, from: NodeId, to: NodeId, channel: u8) {
+        if let Some(state) = self.undelivered.get_mut(&message) {
             state.first_sent_at.get_or_insert(now);
+            state.journey.add_hop(from, to, channel);
         }
     }
 
-    /// Records that a copy was refused for the reason `refusal`, or lost if that is `None`.
-    pub fn fail(&mut self, now: SimTime, message: MessageId, refusal: Option<&'static str>) {
+    #[cfg(feature = "streams")]
+    pub fn hold(&mut self, message: MessageId) {
+        if let Some(state) = self.undelivered.get_mut(&message) {
+            state.journey.become_mail();
+        }
+    }
+
+    #[cfg(feature = "streams")]
+    pub fn is_undelivered(&self, message: MessageId) -> bool {
+        self.undelivered.contains_key(&message)
+    }
+
+    /// Records that a copy was refused or lost.
+    pub fn fail(&mut self, now: SimTime, message: MessageId, failure: Failure) {
         let Some(state) = self.undelivered.get_mut(&message) else { return };
-        state.refusal = refusal.or(state.refusal);
+        self.effects.fail(now, &mut state.journey, failure);
+        if let Failure::Refused(reason) = failure {
+            state.refusal = Some(reason);
+        }
         if !state.has_failed {
             state.has_failed = true;
             self.set_backlog(now, self.backlog - 1);
@@ -142,14 +173,15 @@ impl Messages {
         if was_in_backlog {
             self.settled.push(Settled { message, is_delivered: true });
         }
-        let latency_ns = now.0 - state.offered_at.0;
+        let latency_ns = now.0 - state.journey.offered_at().0;
         self.series.deliver(now, latency_ns, class);
+        self.effects.deliver(now, &state.journey);
         self.completed += u64::from(self.is_measured(now));
-        if self.is_measured(state.offered_at) {
+        if self.is_measured(state.journey.offered_at()) {
             self.delivered += 1;
             if self.window.is_some() {
                 // Record the latency both from the offer and from the first frame that was sent.
-                let sent_at = state.first_sent_at.unwrap_or(state.offered_at);
+                let sent_at = state.first_sent_at.unwrap_or(state.journey.offered_at());
                 self.latency.record(latency_ns, now.0 - sent_at.0);
             }
         }
@@ -160,7 +192,7 @@ impl Messages {
     /// time of a message's offer.
     fn refusals_by_reason(&self, is_counted: impl Fn(SimTime) -> bool) -> BTreeMap<&'static str, u64> {
         let mut refusals = BTreeMap::new();
-        let counted = self.undelivered.values().filter(|state| is_counted(state.offered_at));
+        let counted = self.undelivered.values().filter(|state| is_counted(state.journey.offered_at()));
         for reason in counted.filter_map(|state| state.refusal) {
             *refusals.entry(reason).or_default() += 1;
         }
@@ -174,7 +206,7 @@ impl Messages {
     }
 
     /// The metrics of a run that ended at `end`.
-    pub fn figures(mut self, end: SimTime) -> Vec<(&'static str, Figure)> {
+    pub fn figures(&mut self, end: SimTime) -> Vec<(&'static str, Figure)> {
         let refusals = self.refusals_by_reason(|at| self.is_measured(at));
         let throughput = [
             ("offered", self.offered),
@@ -194,21 +226,24 @@ impl Messages {
             ),
         ];
         if self.offered_in_warmup > 0 {
-            let undelivered = self.undelivered.values().filter(|state| self.is_warmup(state.offered_at));
+            let undelivered =
+                self.undelivered.values().filter(|state| self.is_warmup(state.journey.offered_at()));
             let counts = [("offered", self.offered_in_warmup), ("undelivered", undelivered.count() as u64)];
             figures.push((WARMUP, Figure::new("Warm-up", "messages", Shape::Counts(counts.into()))));
             let refusals = Shape::Counts(self.refusals_by_reason(|at| self.is_warmup(at)));
             figures.push((WARMUP_REFUSALS, Figure::new("Refused in the warm-up", "messages", refusals)));
         }
         if self.window.is_some() {
-            let latency = Shape::Latency([("traffic", self.latency)].into_iter().collect());
+            let latency =
+                Shape::Latency([("traffic", std::mem::take(&mut self.latency))].into_iter().collect());
             figures.push((STEADY_LATENCY, Figure::new("Latency after the warm-up", "messages", latency)));
         }
         for state in self.undelivered.values() {
-            self.series.never_delivered(state.offered_at, state.cause());
+            self.series.never_delivered(state.journey.offered_at(), state.cause());
+            self.effects.never_delivered(end, &state.journey, state.cause());
         }
         self.series.change_backlog(end, self.backlog, self.backlog);
-        figures.extend(self.series.figures());
+        figures.extend(std::mem::take(&mut self.series).figures());
         figures
     }
 }

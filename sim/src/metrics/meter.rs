@@ -3,6 +3,7 @@
 //! The [`Meter`] accounts for the events that mean the same in every protection, and then passes each event
 //! to the protection's [`Instrument`]. At the end of the run, it adds the metrics to the outcome.
 
+use super::effects::{Attack, Failure, Site};
 use super::gauge::{self, Gauge};
 use super::messages::{Messages, Settled};
 use super::slices::Slices;
@@ -12,7 +13,8 @@ use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
 use crate::outcome::Outcome;
 use crate::plan::Plan;
-use crate::units::{NodeId, SimTime};
+use crate::sorted::SortedSet;
+use crate::units::{FaultId, NodeId, SimTime};
 use std::ops::Range;
 
 /// Only a disk with a capacity has this gauge.
@@ -31,7 +33,7 @@ impl Meter {
         let mut metrics = Metrics {
             now: SimTime(0),
             slices,
-            messages: Messages::new(window, slices),
+            messages: Messages::new(plan, window, slices),
             gauges: ByName::default(),
             settings: ByName::default(),
             memory_per_record: None,
@@ -63,14 +65,29 @@ impl Meter {
         self.metrics.sample(gauge, value);
     }
 
+    pub fn attack(&mut self, now: SimTime, attack: Attack, site: Site) {
+        self.metrics.messages.effects.attack(now, attack, site);
+    }
+
+    /// Records that a disk fault has hit its first operation.
+    pub fn disk_fault_struck(&mut self, now: SimTime, fault: FaultId) {
+        self.metrics.messages.effects.disk_fault_struck(now, fault);
+    }
+
     /// Records the space that a node's files occupy.
     pub fn set_disk_space(&mut self, node: NodeId, bytes: u64) {
         self.metrics.set(DISK_SPACE, node, bytes);
     }
 
-    /// Adds the metrics to an outcome. `footprint` measures the stores, given the bytes of memory per record.
-    pub fn finish(mut self, outcome: &mut Outcome, footprint: impl FnOnce(u64) -> Figure) {
-        let Metrics { slices, messages, gauges, settings, memory_per_record, .. } = self.metrics;
+    /// Adds the metrics to an outcome. `idle_faults` began but had no effect. `footprint` measures the stores,
+    /// given the bytes of memory per record.
+    pub fn finish(
+        mut self,
+        outcome: &mut Outcome,
+        idle_faults: &SortedSet<FaultId>,
+        footprint: impl FnOnce(u64) -> Figure,
+    ) {
+        let Metrics { slices, mut messages, gauges, settings, memory_per_record, .. } = self.metrics;
         let mut common = ByName::from_iter(messages.figures(outcome.covered));
         // Do not overwrite a third-party protection's metric with the same id.
         common.retain(|id, _| !outcome.figures.contains_key(id));
@@ -87,6 +104,9 @@ impl Meter {
             figures.insert(FOOTPRINT, footprint(memory_per_record));
         }
         self.instrument.finish(figures);
+        for (id, figure) in messages.effects.figures(outcome.covered, idle_faults) {
+            figures.entry(id).or_insert(figure);
+        }
         // These are the limits that differ from production.
         figures.extend(settings);
     }
@@ -94,15 +114,18 @@ impl Meter {
 
 /// Records what an event means for the metrics of any protection.
 fn record_common_event(metrics: &mut Metrics, now: SimTime, event: &Event<'_>) {
+    metrics.messages.effects.event(now, event);
     match *event {
-        Event::Intended { message, .. } => metrics.messages.offer(now, message),
-        Event::FrameSent { message: Some(message), .. } => metrics.messages.send(now, message),
+        Event::Intended { message, node, to, .. } => metrics.messages.offer(now, message, node, to),
+        Event::FrameSent { message: Some(message), from, to, channel, .. } => {
+            metrics.messages.send(now, message, from, to, channel);
+        }
         Event::NotSent { message, cause, .. } | Event::FrameLost { message: Some(message), cause, .. } => {
             // A full lane is a capacity limit, so it counts as a refusal.
             if cause == LossCause::LANE_FULL {
                 metrics.refused(message, cause.id());
             } else {
-                metrics.lost(message);
+                metrics.messages.fail(now, message, Failure::Lost(Some(cause)));
             }
         }
         Event::Died { node, .. } => {

@@ -8,12 +8,14 @@
 //! from the first message to the last.
 
 mod capacity;
+mod effects;
 mod gauge;
 #[cfg(any(feature = "streams", feature = "guard"))]
 pub(crate) mod leases;
 mod messages;
 mod meter;
 mod percentiles;
+mod samples;
 mod series;
 pub(crate) mod slices;
 #[cfg(any(feature = "streams", feature = "receipts"))]
@@ -26,6 +28,11 @@ pub(crate) use capacity::CapacityMeter;
 #[doc(hidden)]
 pub use capacity::{BACKLOG_TROUGHS, FAULT_SIZES, FaultSize, MET_TRAFFIC, QUARTERS, RISING_GAUGES};
 pub use capacity::{RECOVERY, UTILISATION};
+pub(crate) use effects::{Attack, Site};
+#[doc(hidden)]
+pub use effects::{EFFECT_PREFIX, FaultEffect};
+#[cfg(any(feature = "streams", feature = "guard", feature = "registry"))]
+pub(crate) use effects::{Family, FaultEffects};
 pub use gauge::Gauge;
 pub(crate) use messages::Settled;
 pub(crate) use meter::Meter;
@@ -35,6 +42,7 @@ use crate::figures::{ByName, Cell, Figure, LimitUse, Shape};
 use crate::ledger::event::Event;
 use crate::plan::Key;
 use crate::units::{MessageId, NodeId, SimTime};
+use effects::Failure;
 use gauge::Readings;
 use messages::Messages;
 use slices::Slices;
@@ -61,8 +69,24 @@ pub const STEADY_LATENCY: &str = "steady-latency";
 /// offer, as `refused`, `lost` or `in flight at the end`.
 pub const THROUGHPUT_OVER_TIME: &str = "throughput-over-time";
 /// Time series of the `mean` and `maximum` latency, at the time of delivery, and of `p50`, `p90` and `p99`. A percentile
-/// covers as many consecutive slices as it needs to have ten samples above it, and each of them holds its value.
+/// covers as many consecutive slices as it needs to have ten samples above it, and each of them holds its value. It is 0 where
+/// that would take more than 24 slices.
 pub const LATENCY_OVER_TIME: &str = "latency-over-time";
+/// Some of the delivered messages, each as a span from its offer to its delivery, whose label is its class.
+#[doc(hidden)]
+pub const LATENCY_SAMPLES: &str = "groundhog-latency-samples";
+/// The unit of a metric whose spans only serve the charts of a single run. Totals omit it.
+#[doc(hidden)]
+pub const TIMELINE: &str = "timeline";
+/// The kind of a [`FaultEffect`] that is a flood from new accounts.
+#[doc(hidden)]
+pub const FLOOD: &str = "flood";
+/// The kind of a [`FaultEffect`] in which a node's full custody refuses mail.
+#[doc(hidden)]
+pub const CUSTODY_STALL: &str = "custody-stall";
+/// A table with one cell: the most accounts that any flood had.
+#[doc(hidden)]
+pub const LARGEST_FLOOD: &str = "groundhog-largest-flood";
 /// The highest backlog in each slice. It has the shape of a rate, but is a level.
 #[doc(hidden)]
 pub const BACKLOG_OVER_TIME: &str = "backlog-over-time";
@@ -122,12 +146,34 @@ impl Metrics {
 
     /// Records a refusal, with a reason in kebab case. A later delivery overrides it.
     pub fn refused(&mut self, message: MessageId, reason: &'static str) {
-        self.messages.fail(self.now, message, Some(reason));
+        self.messages.fail(self.now, message, Failure::Refused(reason));
     }
 
     /// Records that a message was lost without being refused. A later delivery overrides it.
     pub fn lost(&mut self, message: MessageId) {
-        self.messages.fail(self.now, message, None);
+        self.messages.fail(self.now, message, Failure::Lost(None));
+    }
+
+    /// Records that carriers hold a message until its receiver fetches it.
+    #[cfg(feature = "streams")]
+    pub(crate) fn held(&mut self, message: MessageId) {
+        self.messages.hold(message);
+    }
+
+    /// Records that a fault has removed a message from every carrier. That matters only if it is undelivered.
+    #[cfg(feature = "streams")]
+    pub(crate) fn lost_at_carriers(&mut self, message: MessageId, receiver: NodeId) {
+        if self.messages.is_undelivered(message) {
+            let loss = Attack::action("lost-mail", Family::Custody);
+            self.messages.effects.attack(self.now, loss, Site::Inbox(receiver));
+            self.lost(message);
+        }
+    }
+
+    /// Lets a protection add what it knows about faults and their effects.
+    #[cfg(any(feature = "streams", feature = "guard", feature = "registry"))]
+    pub(crate) const fn effects(&mut self) -> &mut FaultEffects {
+        &mut self.messages.effects
     }
 
     /// Declares a gauge and the limit that applies to each node.

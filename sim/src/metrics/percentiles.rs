@@ -1,73 +1,78 @@
 //! A latency percentile over time.
 //!
-//! One slice often has too few deliveries for a percentile, so consecutive slices form a *window* that grows
-//! until [`allowed`] accepts it. Only the samples of the last two windows are kept.
+//! One slice often has too few deliveries for a percentile, so consecutive slices form a *window*. Each window
+//! is the shortest one that [`allowed`] accepts. Slices whose deliveries are too sparse for a short window get
+//! no value, because a percentile of a long one would misrepresent most of it.
 
 use crate::latency::{Percentile, allowed};
+use std::collections::VecDeque;
 
 /// The denominator of [`Percentile::per_100_000`].
 const ALL: u64 = 100_000;
 
-/// The latencies of the deliveries in consecutive slices.
-#[derive(Default)]
-struct Window {
-    first_slice: usize,
-    last_slice: usize,
-    latencies_ns: Vec<u64>,
-}
+/// The longest window, in slices. It is at least a tenth of the period with faults.
+const MAX_WINDOW_SLICES: usize = 24;
+
+/// The most consecutive slices without a delivery that a window may contain.
+const MAX_EMPTY_SLICES: usize = 4;
 
 pub(super) struct PercentileSeries {
     percentile: Percentile,
     /// For each slice, the percentile of its window, or 0 if it is in none.
     values_ns: Vec<u64>,
-    previous: Window,
-    current: Window,
+    /// The slice and the latency of each recent delivery that is in no window yet.
+    pending: VecDeque<(usize, u64)>,
 }
 
 impl PercentileSeries {
-    pub fn new(percentile: Percentile) -> Self {
-        Self { percentile, values_ns: Vec::new(), previous: Window::default(), current: Window::default() }
+    pub const fn new(percentile: Percentile) -> Self {
+        Self { percentile, values_ns: Vec::new(), pending: VecDeque::new() }
     }
 
     /// Records a delivery. `slice` must not decrease between calls.
     pub fn record(&mut self, slice: usize, latency_ns: u64) {
-        if slice != self.current.last_slice && self.has_enough_samples() {
-            self.store_value();
-            std::mem::swap(&mut self.previous, &mut self.current);
-            self.current.latencies_ns.clear();
+        if let Some(&(previous_slice, _)) = self.pending.back()
+            && previous_slice != slice
+        {
+            self.close_window();
+            if slice - previous_slice > MAX_EMPTY_SLICES + 1 {
+                self.pending.clear();
+            }
+            let too_old = self.pending.partition_point(|(earlier, _)| earlier + MAX_WINDOW_SLICES <= slice);
+            self.pending.drain(..too_old);
         }
-        if self.current.latencies_ns.is_empty() {
-            self.current.first_slice = slice;
-        }
-        self.current.last_slice = slice;
-        self.current.latencies_ns.push(latency_ns);
+        self.pending.push_back((slice, latency_ns));
     }
 
-    /// The percentile's label and its value in each slice. There are no values if the whole run has too few
-    /// deliveries.
+    /// The percentile's label and its value in each slice.
     pub fn finish(mut self) -> (&'static str, Vec<u64>) {
-        // A last window that is too small joins the one before it.
-        if !self.has_enough_samples() {
-            self.current.first_slice = self.previous.first_slice;
-            self.current.latencies_ns.append(&mut self.previous.latencies_ns);
-        }
-        if self.has_enough_samples() {
-            self.store_value();
-        }
+        self.close_window();
         (self.percentile.label, self.values_ns)
     }
 
-    fn has_enough_samples(&self) -> bool {
-        allowed(self.current.latencies_ns.len() as u64, self.percentile.per_100_000.into(), ALL)
-    }
-
-    /// Stores the nearest-rank percentile of the current window in each of its slices.
-    fn store_value(&mut self) {
-        let Window { first_slice, last_slice, latencies_ns } = &mut self.current;
-        let rank = (latencies_ns.len() as u64 * u64::from(self.percentile.per_100_000)).div_ceil(ALL);
-        let (_, value_ns, _) = latencies_ns.select_nth_unstable(rank as usize - 1);
-        self.values_ns.resize(*last_slice + 1, 0);
-        self.values_ns[*first_slice..].fill(*value_ns);
+    /// If the pending deliveries are enough, stores the nearest-rank percentile of the fewest latest slices that are.
+    fn close_window(&mut self) {
+        let per_100_000 = u64::from(self.percentile.per_100_000);
+        let is_enough = |samples: usize| allowed(samples as u64, per_100_000, ALL);
+        if !is_enough(self.pending.len()) {
+            return;
+        }
+        let mut window = self.pending.make_contiguous();
+        loop {
+            let in_first_slice = window.partition_point(|(slice, _)| *slice == window[0].0);
+            if !is_enough(window.len() - in_first_slice) {
+                break;
+            }
+            window = &mut window[in_first_slice..];
+        }
+        let (first_slice, _) = window[0];
+        let (last_slice, _) = window[window.len() - 1];
+        let rank = (window.len() as u64 * per_100_000).div_ceil(ALL) as usize;
+        let (_, (_, value_ns), _) =
+            window.select_nth_unstable_by_key(rank - 1, |(_, latency_ns)| *latency_ns);
+        self.values_ns.resize(last_slice + 1, 0);
+        self.values_ns[first_slice..].fill(*value_ns);
+        self.pending.clear();
     }
 }
 
@@ -75,6 +80,7 @@ impl PercentileSeries {
 mod tests {
     use super::*;
     use crate::latency::LADDER;
+    use proptest::prelude::*;
     use std::ops::RangeInclusive;
 
     /// The median over time of the latencies in each slice. A median needs 20 samples.
@@ -87,10 +93,40 @@ mod tests {
     }
 
     #[test]
-    fn a_window_grows_until_it_has_ten_samples_above_the_percentile() {
+    fn a_window_is_the_shortest_with_ten_samples_above_the_percentile() {
         assert!(medians(&[(0, 1..=19)]).is_empty());
         assert_eq!(medians(&[(0, 1..=10), (1, 901..=910), (3, 101..=130)]), [10, 10, 0, 115]);
-        // The last four samples are too few for a window of their own.
-        assert_eq!(medians(&[(0, 1..=20), (1, 101..=120), (2, 201..=204)]), [10, 112, 112]);
+        // A burst has enough samples of its own, so its median does not cover the quiet slices around it.
+        assert_eq!(medians(&[(0, 1..=4), (1, 901..=920), (2, 1..=4)]), [0, 910]);
+    }
+
+    #[test]
+    fn sparse_deliveries_have_no_percentile() {
+        assert!(medians(&[(0, 1..=10), (6, 1..=10)]).is_empty());
+        assert!(medians(&Vec::from_iter((0..100).map(|index| (2 * index, 1..=1)))).is_empty());
+    }
+
+    proptest! {
+        /// Each item is the distance to the previous busy slice, and the latencies of this one.
+        #[test]
+        fn no_percentile_exceeds_the_maximum_of_its_interval(
+            busy_slices in prop::collection::vec((1..8_usize, prop::collection::vec(1..1_000_000_u64, 1..40)), 1..60),
+            rank in 0..3_usize,
+        ) {
+            let mut series = PercentileSeries::new(LADDER[rank]);
+            let mut maxima = Vec::new();
+            for (distance, latencies) in busy_slices {
+                maxima.resize(maxima.len() + distance - 1, 0);
+                latencies.iter().for_each(|latency| series.record(maxima.len(), *latency));
+                maxima.extend(latencies.iter().max());
+            }
+            let mut first_slice = 0;
+            for step in series.finish().1.chunk_by(|value, next| value == next) {
+                let interval = &maxima[first_slice..first_slice + step.len()];
+                prop_assert!(step[0] <= *interval.iter().max().unwrap());
+                prop_assert!(step[0] == 0 || step.len() <= MAX_WINDOW_SLICES);
+                first_slice += step.len();
+            }
+        }
     }
 }

@@ -4,8 +4,9 @@
 //! its messages into classes, which then get series of their own.
 
 use super::percentiles::PercentileSeries;
+use super::samples::LatencySamples;
 use super::slices::Slices;
-use super::{BACKLOG_OVER_TIME, LATENCY_OVER_TIME, THROUGHPUT_OVER_TIME};
+use super::{BACKLOG_OVER_TIME, LATENCY_OVER_TIME, LATENCY_SAMPLES, THROUGHPUT_OVER_TIME};
 use crate::figures::{ByName, Figure, Shape};
 use crate::latency::LADDER;
 use crate::units::SimTime;
@@ -46,6 +47,7 @@ pub(super) struct MessageSeries {
     /// The sum of the latencies in each slice, for the mean. Latencies of days add up to more than 64 bits.
     total_latency_ns: Vec<u128>,
     percentiles: Vec<PercentileSeries>,
+    samples: LatencySamples,
     classes: ByName<DeliverySeries>,
     highest_backlog: Vec<u64>,
 }
@@ -72,6 +74,7 @@ impl MessageSeries {
         for series in &mut self.percentiles {
             series.record(slice, latency_ns);
         }
+        self.samples.record(slice, class.unwrap_or("message"), now, latency_ns);
         if let Some(class) = class {
             self.classes.entry(class).or_default().record(self.slices, now, latency_ns);
         }
@@ -107,6 +110,7 @@ impl MessageSeries {
         let mut figures = vec![
             (THROUGHPUT_OVER_TIME, Figure::new("Messages", "messages", Shape::Rates(throughput))),
             (LATENCY_OVER_TIME, Figure::new("Latency", "nanoseconds", Shape::Longest(latency))),
+            (LATENCY_SAMPLES, self.samples.figure()),
             (BACKLOG_OVER_TIME, Figure::new("Backlog", "messages", Shape::Rates(backlog))),
         ];
         if self.classes.is_empty() {

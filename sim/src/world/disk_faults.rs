@@ -81,7 +81,12 @@ impl World {
 
     /// Notes that the fault at `index` has failed calls, and ends it if that uses up its count.
     pub(crate) fn record_failed_calls(&mut self, node: NodeId, index: usize, failures: u64) {
-        self.faults.without_effect.remove(&self.plan.faults[index].id);
+        let id = self.plan.faults[index].id;
+        if self.faults.without_effect.remove(&id)
+            && let Some(meter) = &mut self.meter
+        {
+            meter.disk_fault_struck(self.timeline.now(), id);
+        }
         let mut faults = self.faults.disks[node.index()].iter_mut();
         let Some(active) = faults.find(|active| active.index == index) else { return };
         active.skip = 0;
@@ -135,7 +140,11 @@ impl World {
                 kind => call.effect.fault = Some(aim_at_random(kind, call, self.plan.seed)),
             }
             // The fault has now had an effect, so the run's outcome must include its time span.
-            self.faults.without_effect.remove(&id);
+            if self.faults.without_effect.remove(&id)
+                && let Some(meter) = &mut self.meter
+            {
+                meter.disk_fault_struck(self.timeline.now(), id);
+            }
             active.count_affected_operation();
             // A stuck disk holds its operations until the fault's end time, even after its count is used up.
             if active.is_used_up() && !matches!(fault, DiskFault::Stuck { .. }) {

@@ -4,7 +4,7 @@
 use super::World;
 use super::view::DiskView;
 use crate::ledger::event::{Event, Observation};
-use crate::metrics::Gauge;
+use crate::metrics::{Attack, Gauge, Site};
 use crate::units::NodeId;
 use std::any::Any;
 
@@ -43,6 +43,13 @@ impl World {
     pub fn sample(&mut self, gauge: Gauge, _node: NodeId, value: u64) {
         if let Some(meter) = &mut self.meter {
             meter.sample(self.timeline.now(), gauge, value);
+        }
+    }
+
+    /// Counts an attack in the metrics. This does not change the fingerprint.
+    pub(crate) fn count_attack(&mut self, attack: Attack, site: Site) {
+        if let Some(meter) = &mut self.meter {
+            meter.attack(self.timeline.now(), attack, site);
         }
     }
 

@@ -49,7 +49,7 @@ impl World {
 
     fn report_metrics(&mut self, outcome: &mut Outcome) {
         if let Some(meter) = self.meter.take() {
-            meter.finish(outcome, |memory_per_record| {
+            meter.finish(outcome, &self.faults.without_effect, |memory_per_record| {
                 footprint::metric(&self.disks, &self.store_root, memory_per_record)
             });
         }

@@ -17,6 +17,7 @@ use super::{Node, World};
 use crate::executor;
 use crate::ledger::actor::Task;
 use crate::ledger::event::{Event, LastStep};
+use crate::metrics::{Attack, Site};
 use crate::plan::{Death, Fault, FaultKind, NodePlan};
 use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::host::observe::{CommitEvent, Step};
@@ -194,6 +195,7 @@ impl World {
     /// node crashes first, and its next incarnation opens the copy. A node that is down stays down until its
     /// scheduled boot.
     pub fn restore_disk(&mut self, node: NodeId, mut copy: Disk, down_us: u64) {
+        self.count_attack(Attack::RESTORED_BACKUP, Site::Node(node));
         if self.is_up(node) {
             self.crash_and_reboot(node, Death::Process, down_us);
         }

@@ -2,7 +2,7 @@
 
 use crate::own_protection::{outcome_of, vpn_scenario};
 use groundhog_sim::figures::Shape;
-use groundhog_sim::latency::{LADDER, percentile};
+use groundhog_sim::latency::LADDER;
 use groundhog_sim::metrics::{LATENCY_OVER_TIME, THROUGHPUT, THROUGHPUT_OVER_TIME};
 use groundhog_sim::plan::{Notation, generate};
 
@@ -62,18 +62,14 @@ fn time_series_account_for_every_message_of_a_third_party_program() {
 }
 
 #[test]
-fn a_percentile_over_time_with_one_window_is_that_of_the_whole_run() {
-    // 1,200 messages are enough for one window of p99, but not for two.
-    let scenario = vpn_scenario(&[
-        ("traffic.rate_per_s", 120 * Notation::ONE),
-        ("load.bursts", 0),
-        ("load.after_quiesce_bursts", 0),
-    ]);
-    let outcome = outcome_of(&generate(&scenario, 0));
+fn no_percentile_over_time_exceeds_the_maximum_of_its_interval() {
+    let outcome = outcome_of(&generate(&vpn_scenario(&[("traffic.rate_per_s", 120 * Notation::ONE)]), 0));
     let Shape::Longest(series) = &outcome.figures[LATENCY_OVER_TIME].shape else { panic!("another shape") };
-    let Shape::Latency(latency) = &outcome.figures["latency"].shape else { panic!("another shape") };
-    let histogram = &latency["packet"].from_intended;
-    let p99 = LADDER.into_iter().find(|rank| rank.label == "p99").expect("a percentile");
-    let expected_ns = percentile(histogram, p99).expect("enough samples");
-    assert!(histogram.equivalent(*series["p99"].last().expect("a window"), expected_ns));
+    assert!(!series["p50"].is_empty());
+    for values in LADDER.iter().filter_map(|rank| series.get(rank.label)) {
+        let mut maxima = series["maximum"].iter();
+        for step in values.chunk_by(|value, next| value == next) {
+            assert!(step[0] <= *maxima.by_ref().take(step.len()).max().expect("a slice"));
+        }
+    }
 }

@@ -8,10 +8,11 @@
 //! - A burst, a flood or a replay counts once for each of its messages or frames.
 //! - A clock error counts once for each steady message whose sender and receiver disagree about the time.
 
-use super::fault_exposure::{FaultExposure, Site};
+use super::fault_exposure::FaultExposure;
 use crate::figures::{Figure, Shape};
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
+use crate::metrics::Site;
 use crate::plan::Plan;
 use crate::plan::traffic::schedule_of;
 use crate::sorted::SortedSet;

@@ -2,6 +2,7 @@
 //!
 //! The caller reports when faults begin and end, and which nodes and links the measured traffic uses.
 
+use crate::metrics::Site;
 use crate::plan::{FaultKind, LinkFault, Plan};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{FaultId, NodeId};
@@ -9,20 +10,6 @@ use std::collections::BTreeMap;
 
 /// The name under which all crashes are counted. Other faults are counted under the kind in their description.
 const CRASH: &str = "crash";
-
-/// The node or link at which a fault can affect traffic.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Site {
-    Node(NodeId),
-    /// The lower node comes first.
-    Link(NodeId, NodeId),
-}
-
-impl Site {
-    pub fn link(one: NodeId, other: NodeId) -> Self {
-        Self::Link(one.min(other), one.max(other))
-    }
-}
 
 struct PlannedFault {
     count_name: &'static str,
@@ -64,10 +51,7 @@ impl FaultExposure {
         let mut faults = SortedMap::new();
         for fault in &plan.faults {
             let description = plan.describe_fault(fault);
-            let site = match fault.kind {
-                FaultKind::Link { from, to, .. } => Site::link(from, to),
-                _ => Site::Node(fault.kind.nodes()[0]),
-            };
+            let site = Site::of_fault(&fault.kind);
             let is_crash = matches!(fault.kind, FaultKind::Crash { .. });
             let planned = PlannedFault {
                 count_name: if is_crash { CRASH } else { description.kind },

@@ -7,6 +7,7 @@
 //! authentication, and its number exceeds the genuine one by `ahead`.
 
 use crate::ledger::event::Observation;
+use crate::metrics::{Attack, Site};
 use crate::program::transport::{self, FrameHeader, Transport};
 use crate::program::work::{Sent, Tampering};
 use crate::units::{Life, NodeId};
@@ -102,6 +103,7 @@ pub(in crate::program) fn send_if_armed(world: &mut World, genuine: &Sent, bytes
     }
     let Armed { ahead, signature, .. } = world.protection_state_mut::<Transport>().forgeries.remove(index);
     world.record_event(&Forgery { from, to, stage: ForgeryStage::Sent { ahead } });
+    world.count_attack(Attack::FORGERY, Site::Node(to));
     let forged = Arc::new(Sent { tampering: Some(Tampering::Forged(signature)), ..*genuine });
     let header = FrameHeader { from, to, message: None, copy: 0, number: genuine.number, salt: SALT };
     transport::send_frame(world, header, forged, forge(bytes, ahead));

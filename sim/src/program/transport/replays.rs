@@ -5,6 +5,7 @@
 
 use super::{FrameHeader, RECENT_REPLAY_SALT, Transport, inbox, send_frame};
 use crate::ledger::event::Event;
+use crate::metrics::{Attack, Site};
 use crate::plan::Action;
 use crate::program::work::{CapturedPacket, Work};
 use crate::program::workload::{RecordedPacket, ReplayMode};
@@ -68,6 +69,7 @@ pub(in crate::program) fn replay(
     if world.connection(from, to).is_none() {
         return world.record(&Event::ReplayMissed { node: from });
     }
+    world.count_attack(Attack::REPLAY, Site::Node(to));
     let CapturedPacket { sent, bytes } = packet;
     // Label the frame in timelines.
     world.name_replayed(|| format!("message {}", sent.message.id));

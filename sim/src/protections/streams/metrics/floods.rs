@@ -8,6 +8,7 @@
 
 use super::Figures;
 use crate::figures::{Cell, Figure, LimitUse, Shape, add_row};
+use crate::metrics::{LARGEST_FLOOD, row_of_maxima};
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::model::reference_slots::RefusedNew;
 use crate::sorted::{SortedMap, SortedSet};
@@ -48,18 +49,19 @@ struct Victim {
 #[derive(Default)]
 pub struct Floods {
     victims: SortedMap<NodeId, Victim>,
-    has_flood: bool,
+    /// The most accounts of any flood.
+    largest_flood: Option<u32>,
 }
 
 impl Monitor for Floods {
-    reads!(Seen { Arrived Answered });
+    reads!(World { Died } Seen { Arrived Answered ConnectionRetired });
 
     fn begin(&mut self, plan: &Plan) -> bool {
         // An attacker's size is the number of its own nodes, even if they send through relays.
         for action in &plan.actions {
             let victim = match plan.parsed_act(action) {
                 ParsedAct::Plain(Act::Flood(flood)) => {
-                    self.has_flood = true;
+                    self.largest_flood = self.largest_flood.max(Some(flood.count));
                     flood.to
                 }
                 ParsedAct::Hostile(burst) => burst.to,
@@ -84,6 +86,20 @@ impl Monitor for Floods {
                     victim.count_answer(is_honest, *answer, *node, now);
                 }
             }
+            // A connection that has closed is no longer refused. Its successor may get another slot.
+            Event::Seen(Observed::ConnectionRetired { node, freed, .. }) => {
+                if let Some(victim) = self.victims.get_mut(node) {
+                    victim.end_refusals(Introducer::Slot(freed.slot), now.at);
+                }
+            }
+            Event::World(World::Died { node, .. }) => {
+                let Some(victim) = self.victims.get_mut(node) else { return };
+                for introducer in Vec::from_iter(victim.refused_since.keys().copied()) {
+                    if matches!(introducer, Introducer::Slot(_)) {
+                        victim.end_refusals(introducer, now.at);
+                    }
+                }
+            }
             _ => {}
         }
     }
@@ -99,9 +115,14 @@ impl Monitor for Floods {
         let shape = Shape::Table { columns: COLUMNS, rows };
         let note = "Attackers open streams from new accounts. Honest streams below their connection's floor are never \
                     refused; above it, they compete with the attacker for the pool.";
-        let note = if self.has_flood { note } else { "" };
+        let note = if self.largest_flood.is_some() { note } else { "" };
         let figure = Figure::new("Attackers with many fresh accounts", "attacker's connections", shape);
-        vec![("attackers", Figure { note, ..figure })]
+        let mut figures = vec![("attackers", Figure { note, ..figure })];
+        if let Some(accounts) = self.largest_flood {
+            let largest = row_of_maxima(&["accounts"], &[accounts.into()]);
+            figures.push((LARGEST_FLOOD, Figure::new("Largest flood", "", largest)));
+        }
+        figures
     }
 }
 

@@ -9,13 +9,16 @@ use crate::latency::Latency;
 use crate::ledger::event::Event;
 use crate::metrics::leases::{LEASE, Leases};
 use crate::metrics::token_bucket::TokenBucket;
-use crate::metrics::{Gauge, Instrument, Metrics};
+use crate::metrics::{CUSTODY_STALL, Family, Gauge, Instrument, Metrics};
+use crate::plan::Plan;
 use crate::protections::streams::Config;
 use crate::protections::streams::event::Observed;
 use crate::protections::streams::event::link::LinkEvent;
-use crate::protections::streams::event::transaction::{Answer, MailStep};
+use crate::protections::streams::event::transaction::{Answer, MailGone, MailStep};
+use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
+use crate::protections::streams::workload::mail_episodes::crashes_of_stalls;
 use crate::sorted::SortedMap;
-use crate::units::NodeId;
+use crate::units::{FaultId, NodeId};
 use groundhog_engine::streams::Tuning;
 use groundhog_engine::streams::events::{Decision, EngineEvent};
 use groundhog_engine::streams::key::{Class, StreamKey};
@@ -29,6 +32,10 @@ const QUOTA_BYTES: Gauge = Gauge::new("quota-bytes", "quota byte burst", "bytes"
 
 /// Held mail is reported as a class of its own, because its latency includes the time spent at carriers.
 const MAIL_CLASS: &str = "mail";
+
+/// The reasons for refusing a message that a wrong clock can cause.
+const CLOCK_REFUSALS: &[&str] =
+    &["from-the-future", "expired", "spent", "delegation-expired", "delegation-not-yet", "holder-delegation"];
 
 /// The most bytes of memory that one stream uses, as the engine's memory test enforces.
 const MEMORY_PER_STREAM: u64 = 2_048;
@@ -50,11 +57,14 @@ pub(crate) struct StreamsInstrument {
     /// The quota use of each stream at each node.
     quotas: SortedMap<NodeId, SortedMap<StreamKey, QuotaBuckets>>,
     mail_latency: Latency,
+    /// The crashes that only serve to fill a custody.
+    custody_crashes: Vec<FaultId>,
 }
 
 impl StreamsInstrument {
-    pub fn new(config: Config, tuning: Tuning) -> Self {
+    pub fn new(plan: &Plan, config: Config, tuning: Tuning) -> Self {
         Self {
+            custody_crashes: config.mail.map_or_else(Vec::new, |mail| crashes_of_stalls(plan, mail)),
             config,
             tuning,
             leases: Leases::new(),
@@ -66,6 +76,10 @@ impl StreamsInstrument {
 
     /// Counts deliveries, refusals, losses and connections, from events observed outside the engine.
     fn on_observed(&mut self, observed: &Observed, metrics: &mut Metrics) {
+        if let Some((node, is_stalled)) = super::mail::custody_change(observed) {
+            let now = metrics.now();
+            metrics.effects().set_custody_stalled(now, node, is_stalled);
+        }
         match *observed {
             // This message is held mail, which is dispatched with `NO_LATENCY` in place of its send times.
             Observed::Dispatched { message: Some(message), intended_ns: NO_LATENCY, .. } => {
@@ -85,6 +99,15 @@ impl StreamsInstrument {
             Observed::Answered { message: Some(message), answer, .. } if !answer.dispatches() => {
                 metrics.lost(message)
             }
+            Observed::Mail { message: Some(message), step: MailStep::Held { .. }, .. } => {
+                metrics.held(message)
+            }
+            Observed::Mail {
+                message: Some(message),
+                node,
+                step: MailStep::Gone { why: MailGone::LostEverywhere | MailGone::CarrierLost },
+                ..
+            } => metrics.lost_at_carriers(message, node),
             Observed::AdmissionAbandoned { message: Some(message), .. }
             | Observed::Link { event: LinkEvent::Dropped { message: Some(message) }, .. }
             | Observed::Mail { message: Some(message), step: MailStep::Gone { .. }, .. } => {
@@ -153,6 +176,13 @@ impl Instrument for StreamsInstrument {
             metrics.declare(QUOTA_BURST, quota.message_burst);
             metrics.declare(QUOTA_BYTES, quota.byte_burst);
         }
+        let effects = metrics.effects();
+        effects.trace_refusals(Family::Clock, CLOCK_REFUSALS);
+        effects
+            .trace_refusals(Family::Flood, &["stream-capacity-exceeded", "quota-table-capacity-exhausted"]);
+        effects.trace_refusals(Family::Storage, &["stream-unavailable", "sequence-exhausted", "persistence"]);
+        effects.trace_refusals(Family::Custody, &[CUSTODY_FULL]);
+        self.custody_crashes.iter().for_each(|crash| effects.count_under(*crash, CUSTODY_STALL));
         metrics.measure_store(MEMORY_PER_STREAM);
         super::buffer_gauges::declare(&self.config, metrics);
         super::limits::declare(&self.config, &self.tuning, metrics);

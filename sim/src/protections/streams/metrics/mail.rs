@@ -10,6 +10,7 @@ use crate::plan::traffic;
 use crate::protections::streams::MailAct;
 use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 use crate::sorted::SortedMap;
+use crate::words::counted;
 use std::collections::BTreeMap;
 
 const DISPLACED_BY_TRAFFIC: &str =
@@ -19,8 +20,16 @@ const DISTURBED_BY_FAULTS: &str = "none, because custody refused no mail; other 
 
 struct OngoingStall {
     from: SimTime,
-    /// The number of deliveries refused in it.
+    /// The number of refusals in it. Each drain pass offers the same mail again.
     refused: u64,
+}
+
+/// The node whose custody an event shows to be full or not, and whether it is.
+pub(super) fn custody_change(observed: &Observed) -> Option<(NodeId, bool)> {
+    let Observed::Answered { node, passage, answer, .. } = *observed else { return None };
+    // Only mail comes from the relay inbox.
+    let is_full = answer == Answer::Refused(CUSTODY_FULL);
+    (passage.is_from_inbox() && (is_full || answer.admits())).then_some((node, is_full))
 }
 
 /// Collects mail outcomes and custody stalls.
@@ -37,8 +46,7 @@ impl Mail {
     /// Ends the node's stall, if it has one. `suffix` is appended to its label in the report.
     fn end_stall(&mut self, until: SimTime, node: NodeId, suffix: &str) {
         if let Some(OngoingStall { from, refused }) = self.stalled.remove(&node) {
-            let noun = if refused == 1 { "delivery" } else { "deliveries" };
-            let label = format!("{node} refused {refused} {noun}{suffix}");
+            let label = format!("{node} refused {} to hand over mail{suffix}", counted(refused, "attempt"));
             self.stalls.push(Span { label, from, until });
         }
     }
@@ -84,18 +92,14 @@ impl Monitor for Mail {
                 };
                 *self.counts.entry(outcome).or_default() += 1;
             }
-            // Only mail comes from the relay inbox.
-            Event::Seen(Observed::Answered { node, passage, answer, .. }) if passage.is_from_inbox() => {
-                match answer {
-                    Answer::Refused(CUSTODY_FULL) => {
-                        let stall =
-                            self.stalled.entry(node).or_insert(OngoingStall { from: now.at, refused: 0 });
-                        stall.refused += 1;
-                    }
-                    Answer::Verdict(verdict) if verdict.admits() => self.end_stall(now.at, node, ""),
-                    _ => {}
+            Event::Seen(observed) => match custody_change(&observed) {
+                Some((node, true)) => {
+                    self.stalled.entry(node).or_insert(OngoingStall { from: now.at, refused: 0 }).refused +=
+                        1;
                 }
-            }
+                Some((node, false)) => self.end_stall(now.at, node, ""),
+                None => {}
+            },
             _ => {}
         }
     }

@@ -11,6 +11,7 @@
 //! it.
 
 mod adversary;
+mod attacks;
 mod faults;
 mod hostile;
 mod losses;

@@ -15,6 +15,7 @@
 //! [`LEAVES_AFTER_US`].
 
 use super::prelude::*;
+use crate::metrics::Site;
 use crate::plan::Dice;
 use crate::protections::streams::model::LacksSlot;
 use crate::protections::streams::ring::{View, next_hop as closest_preceding_peer};
@@ -190,6 +191,7 @@ impl StreamsWorld<'_> {
             return;
         }
         let life = self.life(node);
+        self.count_attack(super::attacks::DEPARTURE, Site::Node(node));
         self.record_observed(&Observed::Left { node, life, hand_off });
         if hand_off && self.is_ready(node) {
             self.announce_departure(node, life);

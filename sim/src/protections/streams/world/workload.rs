@@ -7,8 +7,10 @@
 //! A node sends the messages of a class in the planned order. A burst may send several *copies* of each
 //! message. A copy repeats the same signed bytes, regardless of what happened to earlier copies.
 
+use super::attacks;
 use super::prelude::*;
 use crate::ledger::alias::{Alias, AliasKind};
+use crate::metrics::Site;
 use crate::protections::streams::event::transaction::Transaction;
 use crate::protections::streams::{Act, Flood, MailAct, ParsedAct};
 use crate::sorted::SortedSet;
@@ -74,6 +76,7 @@ impl StreamsWorld<'_> {
             ParsedAct::Plain(act) => act,
             ParsedAct::Hostile(burst) => {
                 self.schedule_repetition(index, ordinal, burst.count, burst.every_us);
+                self.count_attack(attacks::HOSTILE_PEER, Site::Node(burst.to));
                 return self.run_hostile_action(action, ordinal, burst);
             }
         };
@@ -91,6 +94,7 @@ impl StreamsWorld<'_> {
             Act::Signalling { keys, .. } => self.deliver_signalling(action, ordinal, *keys),
             // The first repetition closes the connection, and the second opens it again.
             Act::Reconnect { peer, after_us } if ordinal == 0 => {
+                self.count_attack(attacks::RECONNECT, Site::link(node, *peer));
                 self.retire_connection(node, *peer);
                 self.schedule_repetition(index, ordinal, START_AND_END, *after_us);
             }
@@ -98,6 +102,7 @@ impl StreamsWorld<'_> {
             // The first repetition backs up the node's disk, and the second restores that backup.
             Act::PutBack { down_us, .. } => self.back_up_or_restore(action, index, ordinal, *down_us),
             Act::SecondRuntime { of: original, lasts_us } if ordinal == 0 => {
+                self.count_attack(attacks::SECOND_RUNTIME, Site::Node(node));
                 self.begin_second_runtime(node, *original);
                 if let Some(lasts_us) = lasts_us {
                     self.schedule_repetition(index, ordinal, START_AND_END, *lasts_us);

@@ -8,6 +8,8 @@
 //! frame contains the action's node instead.
 
 use crate::accounts::derive_key;
+use crate::metrics::Site;
+use crate::protections::streams::world::attacks;
 use crate::protections::streams::world::node::SET_UP_BEFORE_MS;
 use crate::protections::streams::world::prelude::*;
 use crate::protections::streams::world::sending::QueuedFrame;
@@ -111,7 +113,9 @@ impl StreamsWorld<'_> {
         let sender = self.streams().ring_order.after(to).find(|node| self.is_ready(*node)).unwrap_or(to);
         let name = FrameName { origin: to, destination: to, class, sequence: 0, copy: ordinal };
         let tag = FrameTag::new(name, self.now());
-        self.give_to_holder(sender, &QueuedFrame { message: None, bytes, tag });
+        if self.give_to_holder(sender, &QueuedFrame { message: None, bytes, tag }) {
+            self.count_attack(attacks::MAIL_FLOOD, Site::Node(to));
+        }
     }
 
     /// Delivers one out-of-band signal. It uses no connection, so its stream is charged to the node's own
@@ -128,6 +132,7 @@ impl StreamsWorld<'_> {
         // Each action has its own range of 2^24 frame numbers.
         let frame = FrameNumber(FIRST_SIGNAL_FRAME + (u64::from(action.id.0) << 24) + u64::from(ordinal));
         let tag = FrameTag { out_of_band: true, ..FrameTag::new(name, self.now()) };
+        self.count_attack(attacks::SIGNAL_FLOOD, Site::Node(node));
         self.push_to_lane(node, node, Box::new(Inbound::without_connection(frame, payload, tag)));
     }
 

@@ -8,7 +8,9 @@ mod replay;
 
 pub(super) use replay::{AcceptedFrame, Recorder};
 
+use super::attacks;
 use super::prelude::*;
+use crate::metrics::{self, Site};
 use crate::protections::streams::{Act, Replay};
 
 /// How an adversary sends one frame.
@@ -56,6 +58,8 @@ impl StreamsWorld<'_> {
             // Label the frame in the timeline.
             self.name_replayed(|| format!("n{}->n{}/{class}#{sequence}", origin.0, destination.0));
         }
+        let kind = if replayed.is_some() { metrics::Attack::REPLAY } else { attacks::FLOOD };
+        self.count_attack(kind, Site::Node(tag.name.destination));
         let tag = FrameTag { attack: Some(id), hops: ring_hops, ..tag };
         self.send_frame(tag.into_unscheduled_frame(&connection, from, lane, bytes));
     }
