@@ -33,7 +33,7 @@ pub struct NightlyRun {
     pub detected_after: BTreeMap<String, u64>,
     /// Results by scenario.
     pub scenarios: BTreeMap<String, ScenarioResults>,
-    /// For each coverage point with a target in any scenario, how often it was reached.
+    /// How often each coverage point was reached. A point with a target is listed even if it never was.
     pub coverage: BTreeMap<String, u64>,
     /// The reasons why it did not pass.
     pub failures: Vec<RecordedFailure>,
@@ -74,7 +74,7 @@ impl NightlyRun {
 
     /// Returns this entry with its verdict, scenario results, coverage and failures filled in.
     pub fn of(self, scenarios: &[ScenarioFacts], failures: &[Failure], exit: Exit) -> Self {
-        let coverage = count_targeted_points(scenarios);
+        let coverage = count_points(scenarios);
         let scenarios = scenarios
             .iter()
             .filter(|scenario| scenario.totals.seeds > 0)
@@ -108,17 +108,17 @@ impl NightlyRun {
     }
 }
 
-/// How often each coverage point was reached, summed over the scenarios that have a target for it: a
-/// minimum rate at which they must reach it.
-fn count_targeted_points(scenarios: &[ScenarioFacts]) -> BTreeMap<String, u64> {
-    let mut times_reached = BTreeMap::new();
+/// How often each coverage point was reached. If some scenarios have a target for it, which is a minimum rate
+/// at which they must reach it, only those count.
+fn count_points(scenarios: &[ScenarioFacts]) -> BTreeMap<String, u64> {
+    let mut with_target = BTreeMap::new();
+    let mut others = BTreeMap::new();
     for point in scenarios.iter().flat_map(ScenarioFacts::point_rates) {
-        let has_target = point.due_per_thousand.is_some();
-        if has_target {
-            *times_reached.entry(point.id.to_owned()).or_default() += point.reached;
-        }
+        let times_reached = if point.due_per_thousand.is_some() { &mut with_target } else { &mut others };
+        *times_reached.entry(point.id.to_owned()).or_default() += point.reached;
     }
-    times_reached
+    others.extend(with_target);
+    others
 }
 
 /// The labels and values of p50 and p99, in nanoseconds from the intended send time. A percentile with too

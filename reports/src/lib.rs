@@ -51,6 +51,7 @@ mod compare;
 mod compat;
 mod csv;
 mod curves;
+mod effects;
 mod failure;
 mod folder;
 mod format;

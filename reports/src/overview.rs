@@ -28,10 +28,10 @@ pub(crate) fn covers_metric(id: &str, figure: &Figure) -> bool {
 }
 
 /// A label and a text for each metric that lists periods of time, such as stalls. They get lines of their own
-/// because message counts and percentiles would not reveal them.
-pub(crate) fn period_lines(totals: &Totals) -> Vec<(String, String)> {
+/// because message counts and percentiles would not reveal them. The metric with the id `omitted` is left out.
+pub(crate) fn period_lines(totals: &Totals, omitted: Option<&str>) -> Vec<(String, String)> {
     let mut lines = Vec::new();
-    for (id, total) in totals.metrics() {
+    for (id, total) in totals.metrics().filter(|(id, _)| omitted != Some(*id)) {
         let Shape::Spans(spans) = &total.figure.shape else { continue };
         let Some(longest) = spans.iter().max_by_key(|span| span.length_ns()) else {
             // The note of a metric without periods says why there are none.
@@ -76,7 +76,6 @@ pub(crate) fn load_lines_with_limits_from(totals: &Totals, min_percent: u8) -> V
     let lines = [
         ("throughput", throughput(totals)),
         ("refused", refusals(totals)),
-        ("flood", harmless_flood(totals)),
         ("backlog", backlog(totals)),
         (RECONNECTION, reconnection(totals)),
         ("redeliveries", redeliveries(totals)),
@@ -194,26 +193,6 @@ fn refusals(totals: &Totals) -> Option<String> {
     reasons.sort_by_key(|(_, messages)| Reverse(**messages));
     let reasons = reasons.iter().map(|(reason, messages)| format!("{reason} {}", count(**messages)));
     comma_separated(reasons.collect())
-}
-
-/// Says so if no stream of an attacker was refused, which leaves the limits on streams untested.
-fn harmless_flood(totals: &Totals) -> Option<String> {
-    // Hostile peers have this table too, but only a flood has its note.
-    let attackers = totals.figures.get("attackers").filter(|total| !total.figure.note.is_empty())?;
-    let Shape::Table { rows, .. } = &attackers.figure.shape else { return None };
-    let has_no_refusal = |row: &Vec<Cell>| matches!(row[..], [_, Cell::Count(0), ..]);
-    if !rows.values().all(has_no_refusal) {
-        return None;
-    }
-    let Shape::Limit { used, .. } = totals.figures.get("busiest-connection")?.figure.shape else {
-        return None;
-    };
-    Some(format!(
-        "reached no limit: one connection had up to {} of {} streams (it takes an adversaries.flood_keys of about {}, and a victim that stays up)",
-        count(used.most),
-        count(used.limit),
-        used.limit.saturating_mul(2),
-    ))
 }
 
 fn reconnection(totals: &Totals) -> Option<String> {

@@ -9,6 +9,9 @@ use std::cmp::Reverse;
 
 const MAX_CHANGES: usize = 10;
 
+/// At most this many of the changes are those behind the headline, so that other large ones have room.
+const MAX_HEADLINE_ROWS: usize = 5;
+
 /// A relative change is divided by the smaller value plus this number. Otherwise a count that goes from 1 to
 /// 3 would lead the list.
 const SMALL_COUNT: u128 = 100;
@@ -26,33 +29,40 @@ impl Comparison<'_> {
         for line in intro_lines {
             text += &format!("{}\n", wrapped(&line, width, HEADING_INDENT));
         }
-        text + &largest_changes(&differing, width)
+        text + &largest_changes(self.headline_rows(), &differing, width)
     }
 }
 
-/// A table of the most important changes in the `differing` scenarios, and the number of other changes.
-fn largest_changes(differing: &[&ScenarioPair<'_>], width: usize) -> String {
+/// A table of the most important changes in the `differing` scenarios, and the number of other changes. It starts
+/// with `headline_rows`, each of which comes with the name of its scenario.
+fn largest_changes<'a>(
+    mut headline_rows: Vec<(&'a str, Vec<String>)>,
+    differing: &[&ScenarioPair<'a>],
+    width: usize,
+) -> String {
     let mut changes = Vec::new();
     for scenario in differing {
-        changes.extend(scenario.differences().map(|pair| (*scenario, pair)));
+        changes.extend(scenario.differences().map(|pair| (scenario.scenario, pair)));
     }
     if changes.is_empty() {
         return "  All metrics are identical.\n".to_owned();
     }
     changes.sort_by_cached_key(|(_, pair)| Reverse(pair.rank()));
+    headline_rows.truncate(MAX_HEADLINE_ROWS);
+    let other_rows = changes.into_iter().map(|(scenario, pair)| (scenario, pair.row()));
+    let other_rows = Vec::from_iter(other_rows.filter(|row| !headline_rows.contains(row)));
+    let omitted = (headline_rows.len() + other_rows.len()).saturating_sub(MAX_CHANGES);
     let mut rows = Vec::new();
-    for (scenario, pair) in changes.iter().take(MAX_CHANGES) {
-        let mut row = pair.row();
+    for (scenario, mut row) in headline_rows.into_iter().chain(other_rows).take(MAX_CHANGES) {
         if differing.len() > 1 {
             // The first cell is the metric's label, which is ambiguous among several scenarios.
-            row[0] = format!("{} {}", scenario.scenario, row[0]);
+            row[0] = format!("{scenario} {}", row[0]);
         }
         rows.push(row);
     }
     let mut text = table(&["", "before", "after", "change"], &rows, width);
-    if changes.len() > rows.len() {
-        let more = counted((changes.len() - rows.len()) as u64, "other difference");
-        text += &format!("  -v lists {more}.\n");
+    if omitted > 0 {
+        text += &format!("  -v lists {}.\n", counted(omitted as u64, "other difference"));
     }
     text
 }
@@ -61,7 +71,7 @@ fn largest_changes(differing: &[&ScenarioPair<'_>], width: usize) -> String {
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct ChangeRank {
     is_bug_or_violation: bool,
-    /// Whether baselines keep the metric.
+    /// Whether baselines keep the metric, or it counts refusals or the cost of a fault.
     is_main_metric: bool,
     /// The change in millionths of its base, which is the smaller value plus [`SMALL_COUNT`].
     relative_change: u128,
@@ -70,9 +80,9 @@ struct ChangeRank {
 impl Pair<'_> {
     fn rank(&self) -> ChangeRank {
         let key = self.key();
-        let is_main_metric = key.is_in_baselines();
+        let is_main_metric = key.is_in_baselines() || key.counts_harm();
         let as_integer = |value: &Value| match value {
-            Value::Null if key.is_omitted_when_zero() => Some(0),
+            Value::Null if key.is_omitted_when_zero() || key.counts_harm() => Some(0),
             value => value.as_u64(),
         };
         let relative_change = match (as_integer(self.before), as_integer(self.after)) {

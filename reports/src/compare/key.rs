@@ -3,8 +3,9 @@
 //! A key is the metric's path in `summary.json`, joined with spaces, such as `latency control p99_ns`. Keys
 //! are part of the baseline format and never reworded. Text for people comes from [`MetricKey::label`].
 
+use crate::effects::ATTACKERS;
 use groundhog_sim::latency::LADDER;
-use groundhog_sim::metrics::{BYTES, CRYPTOGRAPHY, DISK_OPERATIONS};
+use groundhog_sim::metrics::{BYTES, CRYPTOGRAPHY, DISK_OPERATIONS, EFFECT_PREFIX, REFUSED_MESSAGES};
 
 /// The path segment of latencies that are measured from the actual send time.
 pub(super) const UNCORRECTED: &str = "uncorrected";
@@ -40,6 +41,16 @@ impl<'a> MetricKey<'a> {
             ["latency", ..] => true,
             // Injected bugs, violations and losses.
             _ => self.is_omitted_when_zero(),
+        }
+    }
+
+    /// Whether this metric counts refusals, or messages that a kind of fault cost.
+    pub fn counts_harm(&self) -> bool {
+        match self.segments[..] {
+            ["refusals" | REFUSED_MESSAGES, _] => true,
+            [ATTACKERS, _, ref column @ ..] => column.contains(&"refused") && !self.is_nanoseconds(),
+            [id, "delayed" | "refused" | "lost"] => id.starts_with(EFFECT_PREFIX),
+            _ => false,
         }
     }
 

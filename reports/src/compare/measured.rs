@@ -11,6 +11,7 @@ use crate::input::{has_extension, locate, read_text};
 use crate::summary::FORMAT;
 use crate::totals::Totals;
 use crate::write::{CHECKPOINTS, PLAN, SUMMARY};
+use groundhog_sim::metrics::EFFECT_PREFIX;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
@@ -247,7 +248,13 @@ fn insert_table(id: &str, table: &Value, metrics: &mut Map<String, Value>) {
     for (row, cells) in fields_of(&table["rows"]) {
         let columns = elements_of(&table["columns"]).filter_map(Value::as_str);
         for (column, cell) in columns.zip(elements_of(cells)) {
-            flatten(&format!("{id} {row} {column}"), cell, metrics);
+            // The table of a fault's effect has only one row.
+            let key = if id.starts_with(EFFECT_PREFIX) {
+                format!("{id} {column}")
+            } else {
+                format!("{id} {row} {column}")
+            };
+            flatten(&key, cell, metrics);
         }
     }
 }

@@ -42,11 +42,30 @@ impl Measured {
 }
 
 impl Comparison<'_> {
-    /// The exceeded thresholds of all scenarios, the worst first.
+    /// The exceeded thresholds of all scenarios, the worst first, each with the name of its scenario.
+    fn slowdowns_by_severity(&self) -> Vec<(&str, &Slowdown)> {
+        let mut all = Vec::new();
+        for pair in &self.scenarios {
+            all.extend(pair.slowdowns.iter().map(|slowdown| (pair.scenario, slowdown)));
+        }
+        all.sort_by_key(|(_, slowdown)| Reverse(slowdown.severity));
+        all
+    }
+
     fn slowdowns(&self) -> Vec<&Failure> {
-        let mut all: Vec<&Slowdown> = self.scenarios.iter().flat_map(|pair| &pair.slowdowns).collect();
-        all.sort_by_key(|slowdown| Reverse(slowdown.severity));
-        all.into_iter().map(|slowdown| &slowdown.failure).collect()
+        self.slowdowns_by_severity().into_iter().map(|(_, slowdown)| &slowdown.failure).collect()
+    }
+
+    /// The latency with the largest relative rise, and the name of its scenario. Any percentile up to p99
+    /// precedes the other rows of latency, which rest on few samples.
+    fn largest_latency_rise(&self) -> Option<(&str, LatencyPair<'_>)> {
+        let rises =
+            self.scenarios.iter().flat_map(|pair| pair.latency_rises().map(|rise| (pair.scenario, rise)));
+        rises.max_by_key(|(_, rise)| {
+            let ratio_in_millionths =
+                u128::from(rise.after_ns) * 1_000_000 / u128::from(rise.before_ns.max(1));
+            (rise.is_up_to_p99(), ratio_in_millionths)
+        })
     }
 
     /// Whether the comparison shows anything: either some latency percentile can be compared, or all

@@ -2,7 +2,7 @@
 //! diverge and the metrics that differ.
 
 use super::key::MetricKey;
-use super::{Comparison, LatencyPair, Pair, ScenarioPair};
+use super::{Comparison, Pair, ScenarioPair};
 use crate::failure::Exit;
 use crate::format::{count, counted, duration, first_of, percentage};
 use crate::text::{table, wrapped};
@@ -39,34 +39,43 @@ impl Comparison<'_> {
         (!names.is_empty()).then(|| format!("Newly violated: {names}."))
     }
 
-    /// States whether the second side is slower: by the worst exceeded threshold, or else by the highest
-    /// percentile up to p99 that both sides have for each message class.
+    /// States whether the second side is slower: by the worst exceeded threshold, or else by the latency that rose
+    /// most. [`Self::headline_rows`] has the values.
     fn slowdown_sentence(&self) -> String {
-        match self.slowdowns().first() {
-            Some(worst) => format!("Slower: {} {}.", worst.what, worst.saw),
-            None => self.latency_sentence(),
+        if let Some(worst) = self.slowdowns().first() {
+            return format!("Slower: {} {}.", worst.what, worst.saw);
+        }
+        let compared = self.compared_percentiles();
+        if compared.is_empty() {
+            // `has_enough_data` now means that every scenario is identical on both sides.
+            let sentence = if self.has_enough_data() {
+                "Not slower."
+            } else {
+                "Latency cannot be compared: both sides must run the same seeds, and enough of them."
+            };
+            return sentence.to_owned();
+        }
+        let Some((scenario, latency)) = self.largest_latency_rise() else {
+            return format!("Not slower: no latency rose (compared: {compared}).");
+        };
+        let rise = percentage(latency.after_ns - latency.before_ns, latency.before_ns);
+        let change = format!("{} of {scenario} rose by {rise}", latency.metric.key().label());
+        if latency.is_up_to_p99() {
+            format!("Slower: {change}, which exceeds no threshold.")
+        } else {
+            format!("Not slower (compared: {compared}), but {change}.")
         }
     }
 
-    /// Reports the latency with the largest relative rise, among the highest percentiles of all scenarios.
-    fn latency_sentence(&self) -> String {
-        let latencies = self
-            .scenarios
-            .iter()
-            .flat_map(|pair| pair.highest_percentiles().map(move |latency| (pair.scenario, latency)));
-        match latencies.max_by_key(|(_, latency)| ratio_in_millionths(latency)) {
-            // No percentile can be compared. `has_enough_data` then means that every scenario is identical on
-            // both sides, so nothing can be slower.
-            None if self.has_enough_data() => "Not slower.".to_owned(),
-            None => "Latency cannot be compared: both sides must run the same seeds, and enough of them."
-                .to_owned(),
-            Some((scenario, LatencyPair { metric, before_ns, after_ns })) if before_ns < after_ns => {
-                let label = metric.key().label();
-                let rise = percentage(after_ns - before_ns, before_ns);
-                format!("Slower: {label} of {scenario} rose by {rise}.")
-            }
-            Some(_) => format!("Not slower: no latency rose (compared: {}).", self.compared_percentiles()),
+    /// The rows that the headline rests on, the one that it names first, each with the name of its scenario.
+    pub(super) fn headline_rows(&self) -> Vec<(&str, Vec<String>)> {
+        let slowdowns = self.slowdowns_by_severity();
+        if slowdowns.is_empty() {
+            return Vec::from_iter(
+                self.largest_latency_rise().map(|(scenario, rise)| (scenario, rise.metric.row())),
+            );
         }
+        slowdowns.into_iter().map(|(scenario, slowdown)| (scenario, slowdown.row.clone())).collect()
     }
 
     fn differing_scenarios_sentence(&self) -> Option<String> {
@@ -151,11 +160,6 @@ impl Comparison<'_> {
     }
 }
 
-/// The second side's latency divided by the first side's.
-fn ratio_in_millionths(latency: &LatencyPair<'_>) -> u128 {
-    u128::from(latency.after_ns) * 1_000_000 / u128::from(latency.before_ns.max(1))
-}
-
 impl ScenarioPair<'_> {
     /// Describes where the two sides diverge.
     fn divergence(&self) -> String {
@@ -193,7 +197,11 @@ impl ScenarioPair<'_> {
     }
 
     fn text(&self, width: usize) -> String {
-        let rows: Vec<Vec<String>> = self.differences().map(Pair::row).collect();
+        let differences: Vec<Vec<String>> = self.differences().map(Pair::row).collect();
+        // A slowdown can rest on a ratio of two metrics, which has no row among them.
+        let ratios =
+            self.slowdowns.iter().map(|slowdown| &slowdown.row).filter(|row| !differences.contains(row));
+        let rows: Vec<Vec<String>> = ratios.chain(&differences).cloned().collect();
         let body = if rows.is_empty() {
             "  All metrics are identical.\n".to_owned()
         } else {
@@ -219,16 +227,17 @@ impl ScenarioPair<'_> {
 impl Pair<'_> {
     /// The metric's label, both values and the relative change.
     pub(super) fn row(&self) -> Vec<String> {
-        let change = match self.as_integers() {
-            Some((before, after)) if before > 0 => {
-                let sign = if after < before { "-" } else { "+" };
-                format!("{sign}{}", percentage(after.abs_diff(before), before))
-            }
-            _ => String::new(),
-        };
+        let change =
+            self.as_integers().map(|(before, after)| relative_change(before, after)).unwrap_or_default();
         let value = |value| with_unit(&self.key(), value);
         vec![self.key().label(), value(self.before), value(self.after), change]
     }
+}
+
+/// A signed percentage, or nothing for a change from zero.
+pub(super) fn relative_change(before: u64, after: u64) -> String {
+    let sign = if after < before { "-" } else { "+" };
+    if before == 0 { String::new() } else { format!("{sign}{}", percentage(after.abs_diff(before), before)) }
 }
 
 /// Formats a value with its unit.

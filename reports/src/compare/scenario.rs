@@ -35,6 +35,17 @@ pub(super) struct LatencyPair<'a> {
     pub(super) after_ns: u64,
 }
 
+impl LatencyPair<'_> {
+    pub(super) fn is_up_to_p99(&self) -> bool {
+        labels_up_to_p99().any(|label| self.metric.key().percentile_label() == Some(label))
+    }
+}
+
+fn labels_up_to_p99() -> impl DoubleEndedIterator<Item = &'static str> {
+    const P99_PER_100_000: u32 = 99_000;
+    LADDER.iter().filter(|step| step.per_100_000 <= P99_PER_100_000).map(|step| step.label)
+}
+
 /// The results of one scenario on both sides of a comparison.
 #[derive(Clone, Debug)]
 pub struct ScenarioPair<'a> {
@@ -140,10 +151,13 @@ impl<'a> ScenarioPair<'a> {
     /// The label of a latency metric, such as `p99` or `max`. Returns `None` for other metrics and for
     /// uncorrected latencies.
     pub(super) fn percentile_label(&self, pair: &Pair<'_>) -> Option<&'static str> {
-        let label = pair.key().percentile_label()?;
-        // A count can be named like a percentile, but only a histogram has a number of samples.
+        pair.key().percentile_label().filter(|_| self.is_in_histogram(pair))
+    }
+
+    /// A count can be named like a percentile, but only a histogram has a number of samples.
+    fn is_in_histogram(&self, pair: &Pair<'_>) -> bool {
         let samples_key = pair.key().samples_key();
-        self.metrics.iter().any(|other| other.figure == samples_key).then_some(label)
+        self.metrics.iter().any(|other| other.figure == samples_key)
     }
 
     /// Both values of one percentile for each message class. Empty if the sides ran different seeds.
@@ -157,11 +171,19 @@ impl<'a> ScenarioPair<'a> {
         })
     }
 
+    /// Every row of a latency histogram that rose. Empty if the sides ran different seeds.
+    pub(super) fn latency_rises(&self) -> impl Iterator<Item = LatencyPair<'_>> {
+        self.differences().filter_map(|metric| {
+            let (before_ns, after_ns) = metric.as_integers()?;
+            let has_risen = self.has_same_seeds && before_ns < after_ns;
+            let is_latency = || metric.key().is_nanoseconds() && self.is_in_histogram(metric);
+            (has_risen && is_latency()).then_some(LatencyPair { metric, before_ns, after_ns })
+        })
+    }
+
     /// For each message class, the highest percentile up to p99 that both sides report.
     pub(super) fn highest_percentiles(&self) -> impl Iterator<Item = LatencyPair<'_>> {
-        const P99_PER_100_000: u32 = 99_000;
-        let highest_first = LADDER.iter().rev().filter(|step| step.per_100_000 <= P99_PER_100_000);
-        let latencies = highest_first.flat_map(|step| self.latencies(step.label));
+        let latencies = labels_up_to_p99().rev().flat_map(|label| self.latencies(label));
         // Keep only the first latency of each class, which is identified by the key without its percentile.
         let mut covered_classes = BTreeSet::new();
         latencies.filter(move |latency| covered_classes.insert(latency.metric.key().parent()))

@@ -4,9 +4,11 @@
 //! Three kinds of metric have thresholds: latency percentiles, costs per delivered message, and the share of
 //! messages that were not delivered.
 
+use super::render::relative_change;
 use super::{DIFFERENT_SEEDS_MESSAGE, Measured, ScenarioPair};
 use crate::failure::{Exit, Failure};
-use crate::format::percentage;
+use crate::format::{measurement, percentage};
+use crate::plot::to_f64;
 use groundhog_sim::latency::LADDER;
 use groundhog_sim::metrics::{BYTES, CRYPTOGRAPHY, DISK_OPERATIONS};
 use serde_json::Value;
@@ -67,6 +69,8 @@ pub(super) struct Slowdown {
     /// The rise in thousandths of the permitted rise. It orders slowdowns of different kinds.
     pub severity: u128,
     pub failure: Failure,
+    /// The values that the failure describes, as a row of the table of changes.
+    pub row: Vec<String>,
 }
 
 impl Measured {
@@ -107,15 +111,18 @@ impl ScenarioPair<'_> {
         for label in latency_labels() {
             let Some(percent) = thresholds.get(label) else { continue };
             for latency in self.latencies(label) {
-                let metric = latency.metric.key().label();
-                slowdowns.extend(self.check_rise(&metric, latency.before_ns, latency.after_ns, *percent));
+                let row = latency.metric.row();
+                slowdowns.extend(self.check_rise(row, latency.before_ns, latency.after_ns, *percent));
             }
         }
         for cost in &COSTS {
             let Some(per_message) = ratios(before, after, &cost.key(), DELIVERED_KEY) else { continue };
             let Some(percent) = thresholds.get(cost.threshold) else { continue };
             let metric = format!("{} per message", cost.threshold.replace('_', " "));
-            slowdowns.extend(self.check_rise(&metric, per_message.before, per_message.after, *percent));
+            let Ratios { before, after } = per_message;
+            let value = |millionths| measurement(to_f64(millionths) / to_f64(MILLION));
+            let row = vec![metric, value(before), value(after), relative_change(before, after)];
+            slowdowns.extend(self.check_rise(row, before, after, *percent));
         }
         if let Some(delivered) = ratios(before, after, DELIVERED_KEY, OFFERED_KEY)
             && let Some(points) = thresholds.get(UNDELIVERED)
@@ -126,13 +133,13 @@ impl ScenarioPair<'_> {
     }
 
     /// Returns a slowdown if the metric rose by more than `percent`.
-    fn check_rise(&self, metric: &str, before: u64, after: u64, percent: u64) -> Option<Slowdown> {
+    fn check_rise(&self, row: Vec<String>, before: u64, after: u64, percent: u64) -> Option<Slowdown> {
         let rise = after.saturating_sub(before);
         let severity = excess_severity(rise, before, percent)?;
         let amount =
             if before == 0 { "from zero".to_owned() } else { format!("by {}", percentage(rise, before)) };
         let description = format!("rose {amount}; the limit is {percent} %");
-        Some(self.slowdown(metric, description, severity))
+        Some(self.slowdown(row, description, severity))
     }
 
     /// Returns a slowdown if the share of delivered messages fell by more than `points` percentage points.
@@ -143,12 +150,13 @@ impl ScenarioPair<'_> {
         let before = percentage(delivered.before, MILLION);
         let after = percentage(delivered.after, MILLION);
         let description = format!("fell from {before} to {after}; the limit is {points} percentage points");
-        Some(self.slowdown("delivered messages", description, severity))
+        let row = vec!["delivered messages".to_owned(), before, after, String::new()];
+        Some(self.slowdown(row, description, severity))
     }
 
-    fn slowdown(&self, metric: &str, description: String, severity: u128) -> Slowdown {
-        let failure = Failure::new(Exit::Slow, format!("{} {metric}", self.scenario), description);
-        Slowdown { severity, failure }
+    fn slowdown(&self, row: Vec<String>, description: String, severity: u128) -> Slowdown {
+        let failure = Failure::new(Exit::Slow, format!("{} {}", self.scenario, row[0]), description);
+        Slowdown { severity, failure, row }
     }
 
     /// A failure for each latency threshold in the scenario file that cannot be checked. A single run has

@@ -1,27 +1,26 @@
 //! Selects the metrics of a repeated baseline that the nightly history keeps for its trend.
 
-use super::Measured;
 use crate::compat::history_text::{BASELINE_P50, BASELINE_P99, BASELINE_THROUGHPUT};
-use groundhog_sim::metrics::{STEADY_LATENCY, THROUGHPUT};
+use crate::overview::named_count;
+use crate::totals::Totals;
+use groundhog_sim::latency::{LADDER, percentile};
+use groundhog_sim::metrics::THROUGHPUT;
 use std::collections::BTreeMap;
 
-impl Measured {
-    /// The latency and throughput, as entries of a scenario's `figures` in the history. Only the scenarios named
-    /// `steady-*` have any, because they have no faults and therefore no noise.
+impl Totals {
+    /// The latency and throughput of all classes, as entries of a scenario's `figures` in the history.
     #[doc(hidden)]
     pub fn trend_metrics(&self) -> BTreeMap<String, u64> {
         const MINUTE_US: u64 = 60_000_000;
-        if !self.scenario.starts_with("steady-") {
-            return BTreeMap::new();
-        }
-        let latency = |field: &str| self.number(&format!("{STEADY_LATENCY} traffic {field}"));
+        let histogram = self.pooled_latency();
+        let latency = |label: &str| percentile(&histogram, *LADDER.iter().find(|step| step.label == label)?);
         let messages_per_minute = || {
-            let completed = self.number(&format!("{THROUGHPUT} completed"))?;
-            completed.checked_mul(MINUTE_US)?.checked_div(self.number(&format!("{THROUGHPUT} window-us"))?)
+            let completed = named_count(self, THROUGHPUT, "completed")?;
+            completed.checked_mul(MINUTE_US)?.checked_div(named_count(self, THROUGHPUT, "window-us")?)
         };
         let metrics = [
-            (BASELINE_P50, latency("p50_ns")),
-            (BASELINE_P99, latency("p99_ns")),
+            (BASELINE_P50, latency("p50")),
+            (BASELINE_P99, latency("p99")),
             (BASELINE_THROUGHPUT, messages_per_minute()),
         ];
         metrics.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect()

@@ -1,11 +1,11 @@
-//! The latency and throughput of the `steady-*` baselines over the nightly runs.
+//! The latency and throughput of the baselines over the nightly runs.
 //!
 //! Their seeds are fixed, so a value changes only with the code or the scenario. Each such *step* is shown
 //! with its commit.
 
 use super::elements::section;
 use crate::compat::history_text::{BASELINE_P50, BASELINE_P99, BASELINE_THROUGHPUT};
-use crate::format::{count, duration};
+use crate::format::{count, counted, duration};
 use crate::history::{NightlyRun, figure_words};
 use crate::plot::{self, Charts, NightlySeries};
 use crate::sections::Section;
@@ -15,6 +15,9 @@ use std::collections::BTreeSet;
 
 /// The number of steps that the table lists.
 const MAX_STEPS: usize = 20;
+
+/// With more scenarios than this, the charts of those without a step start collapsed.
+const MAX_OPEN_SCENARIOS: usize = 4;
 
 /// One of a scenario's two charts.
 struct ChartKind {
@@ -50,6 +53,8 @@ pub(super) fn render(nights: &[NightlyRun], charts: &mut Charts) -> Markup {
     let mut rendered_charts = Vec::new();
     let mut step_rows = Vec::new();
     for scenario in scenarios {
+        let earlier_steps = step_rows.len();
+        let mut own_charts = Vec::new();
         for kind in &CHART_KINDS {
             let mut series = Vec::new();
             let mut commits = BTreeSet::new();
@@ -68,8 +73,11 @@ pub(super) fn render(nights: &[NightlyRun], charts: &mut Charts) -> Markup {
             if !series.is_empty() {
                 let title = format!("{} of {scenario}", kind.title);
                 let chart = plot::by_night(&title, &days, &series, kind.label);
-                rendered_charts.push(charts.add(&chart.with_commits(&Vec::from_iter(commits))));
+                own_charts.push(charts.add(&chart.with_commits(&Vec::from_iter(commits))));
             }
+        }
+        if !own_charts.is_empty() {
+            rendered_charts.push((scenario, step_rows.len() - earlier_steps, own_charts));
         }
     }
     step_rows.sort();
@@ -79,7 +87,12 @@ pub(super) fn render(nights: &[NightlyRun], charts: &mut Charts) -> Markup {
     );
     html! {
         @if !table.rows.is_empty() { h3 { "Steps in latency and throughput" } (section(&table)) }
-        @for chart in rendered_charts { (chart) }
+        @for (scenario, steps, own_charts) in &rendered_charts {
+            details open[*steps > 0 || rendered_charts.len() <= MAX_OPEN_SCENARIOS] {
+                summary { "Baseline of " (scenario) ": " (counted(*steps as u64, "step")) }
+                @for chart in own_charts { (chart) }
+            }
+        }
     }
 }
 

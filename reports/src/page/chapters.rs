@@ -11,10 +11,12 @@ use crate::report::{Run, ScenarioFacts};
 use crate::sections::{Section, run_coverage_table, scenario_coverage_table, span_table, swarm_table};
 use crate::terminal::{describe_messages, describe_size};
 use crate::totals::{InvariantViolations, Totals};
+use groundhog_sim::metrics::FaultEffect;
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Crypto;
 use groundhog_sim::protection;
 use maud::{Markup, html};
+use std::collections::BTreeSet;
 
 /// All chapters of one scenario. `run` is set in the report of a single run, which has extra chapters.
 pub(super) fn scenario_chapters<'r>(
@@ -26,7 +28,7 @@ pub(super) fn scenario_chapters<'r>(
     let outcome = run.map(|(_, outcome)| outcome);
     let mut chapters = Vec::new();
     if let Some(run) = run {
-        chapters.push(metrics::throughput_and_latency(run, charts));
+        chapters.push(metrics::throughput_and_latency(totals, run, charts));
     }
     chapters.push(("Overview", overview_facts(totals, run)));
     let has_violations = !totals.broken.is_empty();
@@ -44,8 +46,10 @@ pub(super) fn scenario_chapters<'r>(
     if run.is_none() && !totals.swarm.is_empty() {
         chapters.push(("Swarm", section(&swarm_table(totals))));
     }
-    if let Some(outcome) = outcome.filter(|outcome| !outcome.fault_spans.is_empty()) {
-        let faults = outcome.fault_spans.iter().map(|span| (&span.label, span.from, span.until));
+    let mut faults =
+        Vec::from_iter(outcome.into_iter().flat_map(FaultEffect::periods).flat_map(|(_, spans)| spans));
+    faults.sort_by_key(|span| span.from);
+    if !faults.is_empty() {
         chapters.push(("Fault log", section(&span_table("fault", faults))));
     }
     chapters
@@ -57,7 +61,8 @@ fn overview_facts(totals: &Totals, run: Option<Run<'_>>) -> Markup {
         ("Simulated", html! { (describe_size(totals)) }),
         ("Messages", html! { (describe_messages(totals)) }),
     ];
-    let periods = overview::period_lines(totals).into_iter().map(|(label, text)| (capitalised(&label), text));
+    let periods =
+        overview::period_lines(totals, None).into_iter().map(|(label, text)| (capitalised(&label), text));
     // The chapter on limits shows their peak use as bars.
     let load = overview::load_lines(totals).into_iter().filter(|(label, _)| *label != "peak use");
     let load = load.map(|(label, text)| (capitalised(label), text));
@@ -66,8 +71,11 @@ fn overview_facts(totals: &Totals, run: Option<Run<'_>>) -> Markup {
     if let Some((plan, outcome)) = run {
         let actions = counted(plan.actions.len() as u64, "action");
         let faults = counted(plan.faults.len() as u64, "fault");
-        let effects = count(outcome.fault_spans.len() as u64);
-        entries.push(("Plan", html! { (actions) ", " (faults) ", " (effects) " took effect" }));
+        let struck: BTreeSet<_> = outcome.fault_spans.iter().map(|span| span.fault).collect();
+        entries.push((
+            "Plan",
+            html! { (actions) ", " (faults) ", of which " (count(struck.len() as u64)) " struck" },
+        ));
         if !plan.swarm.is_empty() {
             entries.push(("Swarm", html! { (describe_swarm(&plan.swarm)) }));
         }

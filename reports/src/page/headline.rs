@@ -6,8 +6,7 @@ use crate::overview::{format_period, named_count, per_second};
 use crate::report::ScenarioFacts;
 use crate::sections::style::Tone;
 use crate::totals::Totals;
-use groundhog_sim::figures::Shape;
-use groundhog_sim::latency::{LADDER, Latency, Percentile, percentile};
+use groundhog_sim::latency::{LADDER, Percentile, percentile};
 use groundhog_sim::metrics::{STEADY_LATENCY, THROUGHPUT};
 use maud::{Markup, html};
 
@@ -85,16 +84,11 @@ fn throughput(totals: &Totals) -> Option<Headline> {
 
 /// p50 and p99 of the delivered messages of all classes. With steady traffic, they exclude the warm-up.
 fn latencies(totals: &Totals) -> Vec<Headline> {
-    let steady = totals.figures.get(STEADY_LATENCY);
-    let total = steady.or_else(|| totals.figures.get("latency"));
-    let Some(Shape::Latency(classes)) = total.map(|total| &total.figure.shape) else { return Vec::new() };
-    let mut all = Latency::default();
-    classes.values().for_each(|latency| all.add(latency));
-    let histogram = all.from_intended;
+    let histogram = totals.pooled_latency();
     if histogram.is_empty() {
         return Vec::new();
     }
-    let period = if steady.is_some() { " after the warm-up" } else { "" };
+    let period = if totals.figures.contains_key(STEADY_LATENCY) { " after the warm-up" } else { "" };
     let samples = format!("{}{period}", counted(histogram.len(), "message"));
     // A requirement counts an undelivered message as infinitely late, so its percentile can differ.
     let subject = if totals.dispatched < totals.intended { "of delivered" } else { "latency" };

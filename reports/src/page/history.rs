@@ -136,12 +136,13 @@ pub(super) fn trends(nights: &[NightlyRun], charts: &mut Charts) -> Markup {
     let distinct_failures = series("causes", |night| night.findings().count() as u64);
     let reached =
         series("reached", |night| night.coverage.values().filter(|times| **times > 0).count() as u64);
-    let required = series("required", |night| night.coverage.len() as u64);
+    let missed =
+        series("missed", |night| night.coverage.values().filter(|times| **times == 0).count() as u64);
     let days: Vec<&str> = nights.iter().map(NightlyRun::day).collect();
     html! {
         (charts.add(&plot::by_night("Seeds per nightly run", &days, &[seeds], count)))
         (charts.add(&plot::by_night("Failures per nightly run", &days, &[failed_seeds, distinct_failures], count)))
-        (charts.add(&plot::by_night("Coverage points per nightly run", &days, &[reached, required], count)))
+        (charts.add(&plot::by_night("Coverage points per nightly run", &days, &[reached, missed], count)))
         (baseline_trend::render(nights, charts))
     }
 }

@@ -2,6 +2,7 @@
 
 use super::Chapter;
 use super::elements::section;
+use crate::effects::effects;
 use crate::format::duration;
 use crate::plot::{self, Charts, LatencySeries, MAX_SERIES, TimeCharts};
 use crate::report::Run;
@@ -57,7 +58,7 @@ pub(super) fn metric_chapters(
 /// The tables of counters that are not empty, and the table of faults, side by side.
 fn counter_columns(counters: &[Section], totals: &Totals) -> Markup {
     let faults =
-        counts_with_shares("faults", &totals.faults).with_id_and_title("faults", "Faults that took effect");
+        counts_with_shares("faults", &totals.faults).with_id_and_title("faults", "Faults that struck");
     let tables = counters.iter().chain([&faults]).filter(|table| !table.rows.is_empty());
     html! {
         div.columns {
@@ -141,14 +142,13 @@ fn latency_charts(
 }
 
 /// The first chapter of a single run.
-pub(super) fn throughput_and_latency(run: Run<'_>, charts: &mut Charts) -> Chapter<'static> {
-    let note = "Messages that never arrived are counted when they were offered, and have no latency. Latency is from the \
-                offer, and is shown at the time of delivery. Each step of a percentile covers enough deliveries to have ten \
-                above it: at least 20 for p50, 100 for p90 and 1,000 for p99. With fewer in the whole run, it is left out.";
-    (
-        "Throughput and latency",
-        over_time(run, &plot::messages_over_time(run, &charts.requirements), note, charts),
-    )
+pub(super) fn throughput_and_latency(totals: &Totals, run: Run<'_>, charts: &mut Charts) -> Chapter<'static> {
+    let note = "Each dot is a message, at the time of its delivery and with its latency from the offer. Of similar \
+                messages, only the slowest is drawn. A percentile is drawn only over a short interval that has ten \
+                deliveries above it. Messages that never arrived are counted when they were offered, and have no \
+                latency. A kind of fault that cost no message has grey bars.";
+    let time_charts = plot::messages_over_time(run, &effects(totals), &charts.requirements);
+    ("Throughput and latency", over_time(run, &time_charts, note, charts))
 }
 
 fn other_metrics(run: Run<'_>, charts: &mut Charts) -> Markup {

@@ -7,6 +7,7 @@
 mod baseline_trend;
 mod chapters;
 mod diagram;
+mod effects;
 mod elements;
 mod headline;
 mod history;
@@ -16,7 +17,7 @@ mod search;
 
 use crate::VERSION;
 use crate::curves::Sizing;
-use crate::failure::{Exit, Failure};
+use crate::failure::{Exit, Failure, worst_first};
 use crate::format::{count, counted, file_stem, hex, real, reserve_unique_name};
 use crate::history::NightlyRun;
 use crate::plot::{self, Charts};
@@ -71,11 +72,12 @@ pub(crate) fn report_page(
         charts.requirements = requirements.to_vec();
     }
     let title = nights.last().map_or_else(|| report_title(report), history::title);
-    let mut explanation = explain_verdict(report);
     let missed = requirements.iter().filter(|requirement| !requirement.is_met).count() as u64;
-    if missed > 0 {
-        explanation = format!("{} missed; {explanation}", counted(missed, "requirement"));
-    }
+    let mut explanation = if missed > 0 {
+        format!("{} missed; {}", counted(missed, "requirement"), explain_verdict(report))
+    } else {
+        failure_outside_seeds(report).unwrap_or_else(|| explain_verdict(report))
+    };
     // The table of requirements has said all that their failures say.
     let is_listed =
         |failure: &Failure| requirements.iter().any(|requirement| requirement.text == failure.what);
@@ -106,6 +108,7 @@ pub(crate) fn report_page(
                 several => (headline::of_scenarios(several)),
             }
             (failures(&other_failures, timelines))
+            @if let [scenario] = report.scenarios { (effects::table(&scenario.totals, report.run)) }
             nav aria-label="Contents" {
                 @for (id, title, _) in &anchored_chapters { a href=(format!("#{id}")) { (title) } }
             }
@@ -212,6 +215,14 @@ fn run_details(report: &Report<'_>, attachments: &[Attachment]) -> Markup {
          have finished" }
         }
     }
+}
+
+/// Names the worst failure if every seed passed, whose number would then contradict the verdict.
+fn failure_outside_seeds(report: &Report<'_>) -> Option<String> {
+    let (seeds, passed) = report.seeds_and_passed();
+    let is_unexplained = report.run.is_none() && passed == seeds && report.exit.is_failed();
+    let worst = *worst_first(report.failures).first().filter(|_| is_unexplained)?;
+    Some(format!("{}: {}", worst.what, worst.saw))
 }
 
 /// The phrase that follows the verdict.

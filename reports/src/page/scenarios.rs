@@ -2,7 +2,7 @@
 
 use super::Chapter;
 use super::elements::{facts, section};
-use super::headline;
+use super::{effects, headline};
 use crate::failure::Exit;
 use crate::format::{count, counted};
 use crate::overview;
@@ -73,6 +73,7 @@ pub(super) fn folded(id: &str, scenario: &ScenarioFacts, chapters: &[Chapter<'_>
                 (count(totals.passed)) " of " (counted(totals.seeds, "seed"))
             }
             (headline::of_scenario(totals))
+            (effects::table(totals, None))
             @for (index, (title, body)) in chapters.iter().enumerate() {
                 details open[index == 0] { summary { (title) } (body) }
             }

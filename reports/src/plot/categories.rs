@@ -1,7 +1,6 @@
 //! Charts over evenly spaced categories, such as dates or loads. The category with index `n` is at coordinate
 //! `n`.
 
-use super::fault_labels::{FaultLabel, MAX_ROWS};
 use super::theme::{Colour, FAILED};
 use super::{Axis, Line, Marker, Plot, Tick, Y_TICKS, to_f64};
 use crate::curves::Sizing;
@@ -13,6 +12,9 @@ const X_START: f64 = -0.4;
 
 /// The height of a chart of nightly runs, in pixels. Several fit on one screen.
 const TREND_HEIGHT: u32 = 110;
+
+/// The number of commits that a chart of nightly runs has room for.
+const MAX_COMMITS: usize = 4;
 
 /// The horizontal axis ends 0.4 after the last category, whose coordinate is `categories - 1`.
 fn x_end(categories: usize) -> f64 {
@@ -61,14 +63,9 @@ impl Plot {
     /// Labels nightly runs of a [`by_night`] chart with their commits. Each run is given by its index, oldest
     /// first. Only the latest have room.
     pub(crate) fn with_commits(self, commits: &[(usize, &str)]) -> Self {
-        let label = |(night, commit): &(usize, &str)| FaultLabel {
-            start_ns: to_f64(*night as u64),
-            kind: (*commit).to_owned(),
-            nodes: Vec::new(),
-            receiver: None,
-        };
-        let latest = &commits[commits.len().saturating_sub(MAX_ROWS)..];
-        Self { fault_labels: latest.iter().map(label).collect(), ..self }
+        let latest = &commits[commits.len().saturating_sub(MAX_COMMITS)..];
+        let flags = latest.iter().map(|(night, commit)| (to_f64(*night as u64), (*commit).to_owned()));
+        Self { flags: flags.collect(), ..self }
     }
 }
 

@@ -5,7 +5,6 @@
 
 mod axis;
 mod categories;
-mod fault_labels;
 mod faults;
 mod heat_map;
 mod latency;
@@ -26,7 +25,6 @@ pub(crate) use time::{TimeCharts, messages_over_time, metrics_over_time};
 use crate::format::{file_stem, reserve_unique_name};
 use crate::requirement::RequirementResult;
 use axis::{Axis, Tick};
-use fault_labels::FaultLabel;
 use maud::{Markup, html};
 use render::Layout;
 use std::collections::BTreeSet;
@@ -47,6 +45,8 @@ type Point = (f64, f64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Marker {
     Dot,
+    /// A small, translucent dot, for a series with very many.
+    Speck,
     Ring,
     Cross,
 }
@@ -98,8 +98,8 @@ pub(crate) struct Plot {
     /// A caption for each row, if the vertical axis is divided into rows by [`Axis::rows`].
     row_captions: Vec<String>,
     bands: Vec<Band>,
-    /// Shown above the plotting area, in order of time.
-    fault_labels: Vec<FaultLabel>,
+    /// Texts above the plotting area, each with the coordinate that it points to, from left to right.
+    flags: Vec<(f64, String)>,
     lines: Vec<Line>,
 }
 
@@ -113,7 +113,7 @@ impl Plot {
             height: DEFAULT_HEIGHT,
             row_captions: Vec::new(),
             bands: Vec::new(),
-            fault_labels: Vec::new(),
+            flags: Vec::new(),
             lines: Vec::new(),
         }
     }

@@ -17,9 +17,9 @@ pub(super) struct Colour {
 
 /// The background.
 pub(super) const PAPER: Colour = Colour::solid(0xFCFCFB, 0x15181B);
-/// Titles and legends.
+/// Titles, legends and the captions of rows.
 pub(super) const INK: Colour = Colour::solid(0x1D2226, 0xE3E6E8);
-/// Labels of axes, rows and faults.
+/// Labels of axes, and flags.
 pub(super) const LABEL: Colour = Colour::solid(0x59636D, 0xA0A9B1);
 pub(super) const GRID: Colour = Colour::solid(0xE4E7EA, 0x2A3036);
 pub(super) const FAULT: Colour = Colour::solid(0xB0892F, 0xC9A24D);

@@ -4,14 +4,15 @@
 
 use super::style::StyledCell;
 use super::{Section, cases, span_table};
+use crate::effects::{ATTACKERS, CUSTODY_STALLS};
 use crate::format::{count, duration};
 use crate::overview;
 use crate::totals::{DeviationUse, FigureTotal, Totals};
 use groundhog_sim::figures::{ByName, Cell, LimitUse, Shape};
 use groundhog_sim::latency::{LADDER, Latency, percentile};
 use groundhog_sim::metrics::{
-    BACKLOG_TROUGHS, FAULT_SIZES, FOOTPRINT, MET_TRAFFIC, RECOVERY, RISING_GAUGES, STEADY_LATENCY, WARMUP,
-    WARMUP_REFUSALS,
+    BACKLOG_TROUGHS, FAULT_SIZES, FOOTPRINT, FaultEffect, LARGEST_FLOOD, MET_TRAFFIC, RECOVERY,
+    RISING_GAUGES, STEADY_LATENCY, WARMUP, WARMUP_REFUSALS,
 };
 use hdrhistogram::Histogram;
 use std::cmp::Reverse;
@@ -102,13 +103,16 @@ fn limit_row(total: &FigureTotal, used: LimitUse, seeds: u64) -> Vec<StyledCell>
 }
 
 /// Metrics that only carry data for other parts of Groundhog, and are never shown as tables.
-const INTERNAL_METRICS: [&str; 6] =
-    [MET_TRAFFIC, BACKLOG_TROUGHS, FAULT_SIZES, RISING_GAUGES, WARMUP, WARMUP_REFUSALS];
+const INTERNAL_METRICS: [&str; 7] =
+    [LARGEST_FLOOD, MET_TRAFFIC, BACKLOG_TROUGHS, FAULT_SIZES, RISING_GAUGES, WARMUP, WARMUP_REFUSALS];
 
 /// The table of one metric, or `None` if the metric is internal or is shown elsewhere.
 fn metric_section(id: &'static str, total: &FigureTotal) -> Option<Section> {
     let figure = &total.figure;
-    if cases::covers_metric(id) || overview::covers_metric(id, figure) || INTERNAL_METRICS.contains(&id) {
+    let is_shown_elsewhere = cases::covers_metric(id)
+        || overview::covers_metric(id, figure)
+        || FaultEffect::read(id, figure).is_some();
+    if is_shown_elsewhere || INTERNAL_METRICS.contains(&id) {
         return None;
     }
     let section = match &figure.shape {
@@ -118,9 +122,7 @@ fn metric_section(id: &'static str, total: &FigureTotal) -> Option<Section> {
         Shape::Counts(counts) => counts_without_shares(figure.unit, counts),
         Shape::Sizes(sizes) => Section::styled(vec![figure.unit, "times", "share"], power_of_two_rows(sizes)),
         Shape::Latency(latencies) => latency_table(latencies, |latency| &latency.from_intended),
-        Shape::Spans(spans) => {
-            span_table(figure.unit, spans.iter().map(|span| (&span.label, span.from, span.until)))
-        }
+        Shape::Spans(spans) => span_table(figure.unit, spans),
         Shape::Table { columns, rows } if is_single_row_table(id, figure.unit) => {
             let row = |cells: &Vec<Cell>| cells.iter().map(format_cell).collect();
             Section::plain(columns.to_vec(), rows.values().map(row).collect())
@@ -135,10 +137,10 @@ fn metric_section(id: &'static str, total: &FigureTotal) -> Option<Section> {
         }
     };
     let is_latency_or_table = matches!(figure.shape, Shape::Latency(_) | Shape::Table { .. });
-    let is_verbose_only = [FOOTPRINT, RECOVERY].contains(&id);
+    let is_verbose_only = [ATTACKERS, FOOTPRINT, RECOVERY].contains(&id);
     let is_shown_by_default = is_latency_or_table && !is_verbose_only;
     // That note says why there are none, and a total can have one seed's note and another's stalls.
-    let note = if id == "custody-stalls" { "" } else { figure.note };
+    let note = if id == CUSTODY_STALLS { "" } else { figure.note };
     Some(Section { is_shown_by_default, ..section.with_id_and_title(id, figure.title).with_note(note) })
 }
 

@@ -13,7 +13,7 @@ pub(crate) use coverage::{run_coverage_table, scenario_coverage_table, swarm_tab
 pub(crate) use metrics::{counts_with_shares, latency_table, sections};
 
 use crate::format::duration;
-use groundhog_sim::outcome::FaultSpan;
+use groundhog_sim::figures::Span;
 use groundhog_sim::units::SimTime;
 use style::StyledCell;
 
@@ -67,17 +67,16 @@ fn span_length(from: SimTime, until: SimTime) -> String {
 }
 
 /// Describes a fault in one line, with its duration and start.
-pub(crate) fn describe_fault_span(span: &FaultSpan) -> String {
+pub(crate) fn describe_span(span: &Span) -> String {
     format!("{}, {} from {}", span.label, span_length(span.from, span.until), span.from)
 }
 
-/// A row for each span, given as its label, start and end.
+/// A row for each span.
 pub(crate) fn span_table<'s>(
     label_heading: &'static str,
-    spans: impl Iterator<Item = (&'s String, SimTime, SimTime)>,
+    spans: impl IntoIterator<Item = &'s Span>,
 ) -> Section {
-    let row = |(label, from, until): (&String, _, _)| {
-        vec![label.clone(), span_length(from, until), from.to_string()]
-    };
-    Section::plain(vec![label_heading, "for", "from"], spans.map(row).collect())
+    let row =
+        |span: &Span| vec![span.label.clone(), span_length(span.from, span.until), span.from.to_string()];
+    Section::plain(vec![label_heading, "for", "from"], spans.into_iter().map(row).collect())
 }

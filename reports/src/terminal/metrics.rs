@@ -2,12 +2,13 @@
 //! tables.
 
 use super::writer::SummaryWriter;
+use crate::effects::{CUSTODY_STALLS, effects};
 use crate::format::{count, counted, duration};
 use crate::overview;
 use crate::sections::adjusted::adjustment_lines;
 use crate::sections::{Section, cases, sections};
 use crate::totals::Totals;
-use groundhog_sim::metrics::STEADY_LATENCY;
+use groundhog_sim::metrics::{CUSTODY_STALL, STEADY_LATENCY};
 use groundhog_sim::plan::Crypto;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -48,13 +49,9 @@ impl SummaryWriter {
         if is_brief {
             return self.item("simulated", &format!("{simulated}; -v prints the statistics"));
         }
-        // Metrics that list periods of time, such as stalls.
-        for (label, text) in overview::period_lines(totals) {
-            self.item(&label, &text);
-        }
         self.item("simulated", &simulated);
-        self.counts("faults", &totals.faults);
         self.item("messages", &describe_messages(totals));
+        self.fault_lines(totals);
         let min_percent = if self.options.verbose { 0 } else { CLOSE_PERCENT };
         for (label, text) in overview::load_lines_with_limits_from(totals, min_percent) {
             self.item(label, &text);
@@ -67,6 +64,22 @@ impl SummaryWriter {
             self.item("signatures", "replaced by a keyed hash");
         }
         self.metric_sections(totals);
+    }
+
+    /// What each kind of fault did. `--verbose` adds the bare counts and the details of custody stalls.
+    fn fault_lines(&mut self, totals: &Totals) {
+        let effects = effects(totals);
+        for effect in &effects {
+            self.item(&effect.label(), &effect.sentence());
+        }
+        if self.options.verbose || effects.is_empty() {
+            self.counts("faults", &totals.faults);
+        }
+        let is_stall_described =
+            !self.options.verbose && effects.iter().any(|effect| effect.kind == CUSTODY_STALL);
+        for (label, text) in overview::period_lines(totals, is_stall_described.then_some(CUSTODY_STALLS)) {
+            self.item(&label, &text);
+        }
     }
 
     /// The sections that are small enough for one labelled line, and then those that need a table.

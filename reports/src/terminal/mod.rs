@@ -143,6 +143,11 @@ fn describe_campaign_seeds(report: &Report<'_>) -> String {
     if report.exit == Exit::Slow && passed == seeds {
         return format!("a requirement or threshold was missed over {total}");
     }
+    let failed_parts = report.parts.iter().filter(|part| part.verdict.is_failed());
+    let failed_parts = Vec::from_iter(failed_parts.map(|part| part.what));
+    if !failed_parts.is_empty() && passed == seeds {
+        return format!("in the {}, not in the {total}", failed_parts.join(" and the "));
+    }
     if report.exit == Exit::NothingChecked {
         return format!("{total} ran");
     }

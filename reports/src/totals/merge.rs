@@ -4,7 +4,7 @@
 
 use super::{CutTotal, DeviationUse, FigureTotal, InvariantViolations, MAX_FINGERPRINTS, Totals};
 use groundhog_sim::figures::{ByName, Shape, Span, add_row};
-use groundhog_sim::metrics::SETTING;
+use groundhog_sim::metrics::{EFFECT_PREFIX, SETTING};
 use groundhog_sim::plan::Crypto;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -65,14 +65,16 @@ impl Totals {
                 insert_index += 1;
             }
         }
-        self.move_settings_last();
+        self.move_optional_figures_last();
     }
 
-    /// Moves the metrics with the unit `SETTING` to the end, sorted by id. Each of them shows a limit that
-    /// differs from production, and only some seeds may report it.
-    fn move_settings_last(&mut self) {
+    /// Moves the effects of faults and the metrics with the unit `SETTING` to the end, sorted by id. Each seed may
+    /// report other ones.
+    fn move_optional_figures_last(&mut self) {
         // All other metrics have the key `None`, so the stable sort keeps their order.
-        self.figures.sort_by_cached_key(|id, total| (total.figure.unit == SETTING).then_some(*id));
+        self.figures.sort_by_cached_key(|id, total| {
+            (total.figure.unit == SETTING || id.starts_with(EFFECT_PREFIX)).then_some(*id)
+        });
     }
 }
 

@@ -9,10 +9,13 @@ mod single_run;
 
 use crate::failure::Exit;
 use groundhog_sim::figures::{ByName, Figure, LimitUse, Shape};
+use groundhog_sim::latency::Latency;
+use groundhog_sim::metrics::STEADY_LATENCY;
 use groundhog_sim::outcome::{Cut, Violation};
 use groundhog_sim::plan::Crypto;
 use groundhog_sim::plan::swarm::{Level, PerKind};
 use groundhog_sim::tested::Tested;
+use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize, Serializer};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -145,7 +148,7 @@ pub struct Totals {
     pub coverage: BTreeMap<&'static str, u64>,
     /// Messages lost, by cause.
     pub losses: BTreeMap<&'static str, u64>,
-    /// Faults that took effect, by kind.
+    /// Faults that struck, by kind.
     pub faults: BTreeMap<&'static str, u64>,
     /// All other metrics, by id.
     #[serde(serialize_with = "crate::compat::totals::serialize_figures")]
@@ -197,6 +200,17 @@ impl Totals {
         }
         limits.sort_by(|(_, left), (_, right)| right.cmp_share_used(left));
         limits
+    }
+
+    /// The latency of the delivered messages of all classes, from their intended send time. With steady traffic,
+    /// it excludes the warm-up.
+    pub(crate) fn pooled_latency(&self) -> Histogram<u64> {
+        let total = self.figures.get(STEADY_LATENCY).or_else(|| self.figures.get("latency"));
+        let mut all = Latency::default();
+        if let Some(Shape::Latency(classes)) = total.map(|total| &total.figure.shape) {
+            classes.values().for_each(|latency| all.add(latency));
+        }
+        all.from_intended
     }
 
     /// The result of all seeds, ignoring coverage.

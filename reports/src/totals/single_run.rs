@@ -3,7 +3,7 @@
 use super::{Cause, CutTotal, DeviationUse, FigureTotal, InvariantViolations, Totals, cut_id};
 use crate::format::hex;
 use groundhog_sim::figures::{Figure, Shape};
-use groundhog_sim::metrics::DISK_OPERATIONS;
+use groundhog_sim::metrics::{DISK_OPERATIONS, TIMELINE};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::swarm::Level;
 use groundhog_sim::plan::{Adjustment, FaultKind, Plan, traffic};
@@ -76,6 +76,7 @@ impl FigureTotal {
     /// metrics are summed, and belong to no single seed.
     fn for_seed(figure: &Figure, seed: u64) -> Option<Self> {
         let (shape, seed) = match &figure.shape {
+            Shape::Spans(_) if figure.unit == TIMELINE => return None,
             Shape::Rates(_) | Shape::Longest(_) => return None,
             Shape::Limit { used, .. } => (Shape::Limit { used: *used, over_time: Vec::new() }, Some(seed)),
             Shape::Spans(spans) => (Shape::Spans(spans.clone()), Some(seed)),
@@ -85,7 +86,7 @@ impl FigureTotal {
     }
 }
 
-/// The plan's adjustments, and one more if planned faults never took effect although the run completed.
+/// The plan's adjustments, and one more if planned faults never struck although the run completed.
 fn run_adjustments(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
     let mut adjustments = plan.adjustments();
     let effective_faults: BTreeSet<_> = outcome.fault_spans.iter().map(|span| span.fault).collect();
@@ -115,7 +116,7 @@ fn remedy_for_missed_faults(plan: &Plan, outcome: &Outcome, effective_faults: us
     remedy
 }
 
-/// The number of faults of each kind that took effect.
+/// The number of faults of each kind that struck.
 fn faults_by_kind(plan: &Plan, outcome: &Outcome) -> BTreeMap<&'static str, u64> {
     let mut faults = BTreeMap::new();
     for span in &outcome.fault_spans {

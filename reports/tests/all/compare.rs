@@ -342,3 +342,31 @@ fn a_missing_or_unsupported_summary_is_an_error() {
     fs::write(folder.path().join("summary.json"), "{\"format\": 2}").unwrap();
     assert!(error(folder.path()).ends_with("expected format 3, found 2"));
 }
+
+#[test]
+fn the_headline_and_the_brief_table_rest_on_the_same_rows() {
+    let before = measure_campaign(&[("a", &[passing_outcome(0)])]);
+    let raised = |key: &str, percent: u64| {
+        let mut after = before.clone();
+        after[0].may_rise_percent.insert("p50".to_owned(), 15);
+        after[0].fingerprints.values_mut().for_each(|fingerprint| fingerprint.push('0'));
+        let value = after[0].number(key).expect(key);
+        after[0].figures.insert(key.to_owned(), (value * (100 + percent) / 100).into());
+        // These changes are larger, and would fill the table.
+        for index in 0..12 {
+            after[0].figures.insert(format!("losses cause-{index}"), 1_000_000.into());
+        }
+        after[0].figures.insert("refusals stream-capacity-exceeded".to_owned(), 9_000_000.into());
+        compare(&before, &after).0.brief(200)
+    };
+    for (key, percent, headline, row) in [
+        ("latency e2e p50_ns", 20, "Slower: a latency e2e p50 rose", "latency e2e p50"),
+        ("latency e2e p50_ns", 2, "Slower: latency e2e p50 of a rose", "latency e2e p50"),
+        ("latency e2e max_ns", 2, "but latency e2e max of a rose", "latency e2e max"),
+    ] {
+        let text = raised(key, percent);
+        let (opening, table) = text.split_once("change\n").expect("a table");
+        assert!(opening.contains(headline) && table.trim_start().starts_with(row), "{text}");
+        assert!(table.contains("refusals stream-capacity-exceeded"), "{text}");
+    }
+}

@@ -181,8 +181,8 @@ fn the_html_report_starts_with_the_failure_and_is_self_contained() {
     assert!(page.contains("of &lt;record &amp; name&gt; was"), "the violation's text is escaped");
     assert!(page.contains("412 ms elapsed"), "real time is labelled as elapsed");
     let chart_count = page.matches("<svg role=\"img\"").count();
-    assert_eq!(chart_count, 2 * 6, "two latency plots, three over time and the faults, each for two widths");
-    assert_eq!(file_names(&folder.path().join("charts")).len(), 6, "each chart also has a file");
+    assert_eq!(chart_count, 2 * 5, "two latency plots and three over time, each for two widths");
+    assert_eq!(file_names(&folder.path().join("charts")).len(), 5, "each chart also has a file");
     for metric in outcome.figures.values() {
         assert!(page.contains(metric.title), "{} is missing", metric.title);
     }

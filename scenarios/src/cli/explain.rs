@@ -15,6 +15,7 @@ use crate::support::registration::REGISTERED;
 use crate::support::target::unknown_name_error;
 use clap::Args;
 use groundhog_reports::{Exit, table};
+use groundhog_sim::metrics::EFFECT_PREFIX;
 
 /// The column at which the text after a label starts.
 const LABEL_WIDTH: usize = 18;
@@ -48,6 +49,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     };
     // The key `deviations.NAME` bounds the tolerated deviation NAME, and shares its definition.
     let name = query.strip_prefix("deviations.").unwrap_or(&query);
+    // Likewise for the metric of a kind of fault.
+    let name = name.strip_prefix(EFFECT_PREFIX).unwrap_or(name);
     let mut definitions = look_up(crate::compat::invariant(name));
     if definitions.is_empty() {
         // The name of a nightly metric has several words, such as "latency control p99". Explain each.

@@ -15,6 +15,7 @@ use crate::support::print::text;
 use crate::support::simulate::RunSettings;
 use crate::support::target::Target;
 use groundhog_reports::{Exit, Failure, Measured, Totals, compare, counted, first_of};
+use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 /// The name of this check's phase in a nightly run.
@@ -31,6 +32,8 @@ pub type FixedSeeds = (usize, Vec<u64>);
 pub struct Measurements {
     /// The scenarios whose seeds all finished.
     pub finished: Vec<Measured>,
+    /// For each of them by name, the metrics that the trend of the nightly runs shows.
+    pub trends: BTreeMap<String, BTreeMap<String, u64>>,
     /// The names of the scenarios that violated an invariant.
     pub violating: Vec<String>,
     /// Violations, and runs that could not finish.
@@ -67,6 +70,8 @@ pub fn measure(
             target_results.totals.seeds == seeds.len() as u64 && target_results.totals.cuts.is_empty();
         if all_seeds_finished {
             measurements.finished.push(metrics_of(&targets[*index], &target_results.totals));
+            let totals = &target_results.totals;
+            measurements.trends.insert(totals.scenario.clone(), totals.trend_metrics());
         }
     }
     measurements

@@ -1,22 +1,22 @@
 //! The charts over time in the HTML report of each protection, and the timeline of a failure.
 
-use crate::common::{exit, groundhog_in, stderr, stdout};
+use crate::common::{exit, groundhog_in, single_spaced, stderr, stdout};
 use std::fs;
 
 #[test]
-fn every_report_starts_with_throughput_and_latency_and_names_the_node_of_each_fault() {
+fn every_report_starts_with_throughput_and_latency_and_has_a_row_for_each_kind_of_fault() {
     for protection in ["streams", "guard", "registry", "receipts"] {
         let folder = tempfile::tempdir().expect("a folder");
         // One process crash, and enough traffic for a median.
         let line = format!(
             "run steady-{protection} --out run --set traffic.warmup_ms=0 --set traffic.duration_ms=6000 \
-             --set crashes.at_time=1 --set crashes.power_per_mille=0"
+             --set traffic.rate_per_s=100 --set crashes.at_time=1 --set crashes.power_per_mille=0"
         );
         let output = groundhog_in(folder.path(), &line.split_whitespace().collect::<Vec<_>>());
         assert!(output.status.success(), "{}{}", stdout(&output), stderr(&output));
         let read = |name: &str| fs::read_to_string(folder.path().join("run").join(name)).expect(name);
         let plan: serde_json::Value = serde_json::from_str(&read("plan.json")).expect("a plan");
-        let crash_label = format!("process crash at the receiver n{}", plan["faults"][0]["node"]);
+        let crash_label = format!("node {}", plan["faults"][0]["node"]);
 
         let html = read("report.html");
         let sections = html.split("<h3>").skip(1);
@@ -27,12 +27,27 @@ fn every_report_starts_with_throughput_and_latency_and_names_the_node_of_each_fa
             "{protection}"
         );
         assert!(read("charts/latency-over-time.svg").contains("\np50\n"), "{protection}");
+        // The tooltips name the node.
         for chart in ["messages-per-second", "latency-over-time", "faults"] {
-            assert!(
-                read(&format!("charts/{chart}.svg")).contains(&crash_label),
-                "{protection}: no {crash_label} in {chart}"
-            );
+            assert!(read(&format!("charts/{chart}.svg")).contains(&crash_label), "{protection}: {chart}");
         }
+        assert!(read("charts/faults.svg").contains("\nCrash: "), "{protection}");
+    }
+}
+
+#[test]
+fn each_fault_of_the_starter_has_the_same_cost_in_the_terminal_the_table_and_the_chart() {
+    let folder = tempfile::tempdir().unwrap();
+    let terminal = single_spaced(&stdout(&groundhog_in(folder.path(), &["run", "starter", "--out", "run"])));
+    let read = |name: &str| fs::read_to_string(folder.path().join("run").join(name)).expect(name);
+    let (html, chart) = (read("report.html"), read("charts/faults.svg"));
+    let (header, _) = html.split_once("<nav").unwrap();
+    let (_, log) = html.rsplit_once("Fault log").unwrap();
+    for kind in ["Clock offset", "Crash", "Custody stall", "Flood", "Stalled channel"] {
+        let caption = chart.lines().find_map(|line| line.strip_prefix(kind)?.strip_prefix(": ")).expect(kind);
+        let cost = caption.trim_end_matches('\u{2026}');
+        assert!(header.contains(cost) && terminal.contains(cost), "{kind}: {cost}\n{terminal}");
+        assert!(log.contains(&kind.to_lowercase()), "{kind}");
     }
 }
 

@@ -46,30 +46,83 @@ fn follow_hints(protection: &str, key: &str, value: &str) -> (Settings, Value) {
     panic!("the hints for {key} do not end: {settings:?}");
 }
 
-/// Whether `key` changes what happens, with the other settings that its hints lead to.
-fn has_effect(protection: &str, key: &Key) -> bool {
+/// The summaries with and without `key`, both with the other settings that its hints lead to.
+fn with_and_without(protection: &str, key: &Key) -> [Value; 2] {
     let is_share_or_size = ["_per_mille", "_ms", "_ppm"].iter().any(|unit| key.path.ends_with(unit));
     let value = if is_share_or_size { 1_000 } else { key.default + 3 };
     let value = if value == key.default { 0 } else { value };
     let (mut settings, with_key) = follow_hints(protection, key.path, &value.to_string());
     settings.remove(key.path);
-    let without_key = run(protection, &settings);
-    ["faults", "events", "figures"].iter().any(|field| with_key[field] != without_key[field])
+    [with_key, run(protection, &settings)]
+}
+
+/// One column of the effect of each kind of fault, by the id of its metric.
+fn effect_column(summary: &Value, column: &str) -> BTreeMap<String, u64> {
+    let effects =
+        summary["figures"].as_object().unwrap().iter().filter(|(id, _)| id.starts_with("effect-of-"));
+    let cell = |table: &Value| {
+        let index = table["columns"].as_array().unwrap().iter().position(|name| name == column).unwrap();
+        table["rows"]["0"][index].as_u64().unwrap()
+    };
+    effects.map(|(id, figure)| (id.clone(), cell(&figure["table"]))).collect()
+}
+
+fn effect_total(summary: &Value, columns: &[&str]) -> u64 {
+    columns.iter().flat_map(|column| effect_column(summary, column).into_values()).sum()
+}
+
+/// Why the reported effects are untrue, if they are. `without` is the same run without one kind of fault.
+fn untrue_effect(with: &Value, without: &Value) -> Option<&'static str> {
+    const UNDELIVERED: [&str; 4] = ["refused", "lost", "unsent", "waiting"];
+    let undelivered = |run: &Value| run["intended"].as_u64().unwrap() - run["dispatched"].as_u64().unwrap();
+    let cost = |run| effect_total(run, &UNDELIVERED) + effect_total(run, &["delayed"]);
+    let is_same_traffic = with["dispatched"] == without["dispatched"]
+        && with["figures"]["latency"] == without["figures"]["latency"];
+    let is_same_load = with["intended"] == without["intended"];
+    let has_more_faults = effect_total(with, &["struck"]) > effect_total(without, &["struck"]);
+    let is_idle = has_more_faults && effect_total(with, &["met", "packets"]) == 0;
+    if effect_total(with, &UNDELIVERED) > undelivered(with) {
+        Some("more messages are traced than are missing")
+    } else if is_same_traffic && cost(with) > cost(without) {
+        Some("a cost is reported, but no delivery or latency changed")
+    } else if is_same_load && undelivered(with) > undelivered(without) && cost(with) == 0 {
+        Some("messages are missing, but no cost is reported")
+    } else if is_same_load && !is_same_traffic && is_idle {
+        Some("the traffic changed, but no message is reported to have met a fault")
+    } else {
+        None
+    }
 }
 
 #[test]
-fn every_fault_key_has_an_effect_once_its_hints_are_followed() {
-    let mut without_effect = Vec::new();
-    // The other protections share the generators of the guard, and keep no records on their disks.
-    for protection in
-        protection::all().iter().filter(|protection| ["streams", "guard"].contains(&protection.id()))
-    {
-        let fault_keys = protection.vocabulary().keys().filter(|key| key.kind.is_some());
-        without_effect.extend(
-            fault_keys.filter(|key| !has_effect(protection.id(), key)).map(|key| (protection.id(), key.path)),
-        );
+fn every_fault_key_has_an_effect_once_its_hints_are_followed_and_that_effect_is_reported() {
+    let mut problems = Vec::new();
+    for protection in protection::all() {
+        // The other protections share the generators of the guard, and keep no records on their disks.
+        let must_have_effect = ["streams", "guard"].contains(&protection.id());
+        for key in protection.vocabulary().keys().filter(|key| key.kind.is_some()) {
+            let [with, without] = with_and_without(protection.id(), key);
+            if must_have_effect
+                && ["faults", "events", "figures"].iter().all(|field| with[field] == without[field])
+            {
+                problems.push((protection.id(), key.path, "nothing changed"));
+            }
+            problems.extend(untrue_effect(&with, &without).map(|why| (protection.id(), key.path, why)));
+        }
     }
-    assert_eq!(without_effect, []);
+    assert_eq!(problems, []);
+}
+
+#[test]
+fn lanes_of_the_starter_overtake_each_other_only_because_of_its_stalls() {
+    for seed in ["0", "2", "7"] {
+        let run =
+            |stalls| stdout_json(&groundhog(&["run", "starter", "--json", "--seed", seed, "--set", stalls]));
+        let [with, without] = ["network.stalled_channels=10", "network.stalled_channels=0"].map(run);
+        assert!(effect_column(&with, "overtaken")["effect-of-stalled-channel"] > 0, "seed {seed}");
+        assert!(!effect_column(&without, "overtaken").contains_key("effect-of-stalled-channel"));
+        assert_eq!(untrue_effect(&with, &without), None, "seed {seed}");
+    }
 }
 
 #[test]
@@ -98,7 +151,8 @@ fn a_disk_fault_is_reported_if_the_protection_keeps_no_records() {
 #[test]
 fn a_fault_that_has_less_effect_than_expected_is_reported() {
     for (setting, hint) in [
-        ("adversaries.flood_keys=5", "reached no limit"),
+        ("adversaries.flood_keys=5", "raise adversaries.flood_keys from 5"),
+        ("adversaries.flood_keys=4000", "after the fault period had ended"),
         ("traffic.rate_per_s=10", "set clocks.target=any"),
         ("traffic.rate_per_s=10", "set network.target=any and load.target=any"),
         ("mail.drain_every_ms=1m", "set time.chaos_ms="),
@@ -106,6 +160,8 @@ fn a_fault_that_has_less_effect_than_expected_is_reported() {
         let text = single_spaced(&stdout(&groundhog(&["run", "starter", "--set", setting])));
         assert!(text.contains(hint) && !text.contains("try more seeds"), "{text}");
     }
+    let with_crashing_victim = stdout(&groundhog(&["run", "starter", "--set", "crashes.in_commit=80"]));
+    assert!(single_spaced(&with_crashing_victim).contains("400 keys are enough"), "{with_crashing_victim}");
     let without_flood = stdout(&groundhog(&["run", "hostile-peers", "--set", "crypto=keyed-hash"]));
     assert!(without_flood.starts_with("PASSED") && !without_flood.contains("no limit"), "{without_flood}");
 }
@@ -121,11 +177,11 @@ fn a_copy_of_the_starter_has_all_five_faults_and_needs_none_of_them() {
         single_spaced(&stdout(&output))
     };
     let effects = [
-        ("[clocks]", "clock-offset"),
-        ("[network]", "stalled-channel"),
-        ("[crashes]", "power-failure"),
-        ("[adversaries]", "shared-pool 100/100"),
-        ("[mail]", "custody stalls"),
+        ("[clocks]", "clock offset"),
+        ("[network]", "stalled channel"),
+        ("[crashes]", " crash "),
+        ("[adversaries]", "attackers opened"),
+        ("[mail]", "custody was full"),
     ];
     let whole = run(&starter);
     assert!(!whole.contains("adjusted") && whole.contains("add --out DIR"), "{whole}");

@@ -60,6 +60,8 @@ fn a_slowdown_fails_until_the_printed_command_accepts_it() {
     // Flushes become ten times as slow.
     write_scenario(folder, "a", 10 * FAST_FLUSH_US);
     let text = assert_exit(&run_line(folder, nightly), exit::METRIC_MISSED, "FAILED   slowdown");
+    let html = fs::read_to_string(folder.join("out/nightly/report.html")).unwrap();
+    assert!(html.contains("<b>FAILED</b>slowdown: "), "the verdict is not followed by the seeds that passed");
     assert_exit(&run_in_shell_at(folder, repeat_command(&text)), exit::METRIC_MISSED, "a latency ");
     let accept = text.lines().find_map(|line| line.trim().strip_prefix("keep")).unwrap();
     assert_exit(&run_in_shell_at(folder, accept), exit::SUCCESS, "wrote 1 baseline");
@@ -74,13 +76,13 @@ fn a_slowdown_fails_until_the_printed_command_accepts_it() {
 fn the_trend_names_the_commits_between_which_latency_changed() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    write_scenario(folder, "steady-a", FAST_FLUSH_US);
+    write_scenario(folder, "a", FAST_FLUSH_US);
     let update = "baseline update --scenario mine --baselines kept --reason first";
     assert_exit(&run_line(folder, update), exit::SUCCESS, "wrote 1 baseline");
     // Each run has other new seeds, which must not show as a step.
     for (commit, flush_us) in [("one", FAST_FLUSH_US), ("two", FAST_FLUSH_US), ("<three>", 2 * FAST_FLUSH_US)]
     {
-        write_scenario(folder, "steady-a", flush_us);
+        write_scenario(folder, "a", flush_us);
         run_line(
             folder,
             &format!("nightly mine --seeds 1 --baselines kept --history h.jsonl --commit {commit}"),
@@ -88,7 +90,7 @@ fn the_trend_names_the_commits_between_which_latency_changed() {
     }
     for name in ["report.html", "nightly.html"] {
         let html = fs::read_to_string(folder.join("out/nightly").join(name)).unwrap();
-        assert!(html.contains("Latency of steady-a") && html.contains("Throughput of steady-a"), "{name}");
+        assert!(html.contains("Latency of a") && html.contains("Throughput of a"), "{name}");
         assert!(html.contains("two..&lt;three&gt;") && !html.contains("one..two"), "{name}");
         assert!(!html.contains("<three>"), "{name}");
     }

@@ -1,13 +1,12 @@
-//! Lays out and draws what is above the plotting area of a chart: the title, the legend and the fault labels.
+//! Lays out and draws what is above the plotting area of a chart: the title, the legend and the flags.
 //! The built-in legend of plotters is not used, because it would cover data.
 //!
 //! All sizes are in pixels unless stated otherwise.
 
 use super::{
-    CHARACTER_WIDTH, Canvas, DrawResult, FAULT_LABEL_HEIGHT, HorizontalLayout, Layout, MARGIN, MARKER_RADIUS,
-    Pixel, draw_band, draw_marker, font, lines_within, stroke, text_width,
+    Canvas, DrawResult, FLAG_HEIGHT, FLAG_INSET, HorizontalLayout, Layout, MARGIN, MARKER_RADIUS, Pixel,
+    draw_band, draw_marker, font, lines_within, stroke, text_width,
 };
-use crate::plot::fault_labels::{self, PlacedLabel};
 use crate::plot::theme::INK;
 use crate::plot::{Band, Line, Plot};
 use plotters::coord::ranged1d::Ranged;
@@ -26,18 +25,26 @@ enum Swatch<'a> {
     Band(&'a Band),
 }
 
+/// A text above the plotting area, on a vertical line down to the point that it names.
+pub(super) struct Flag<'a> {
+    pub text: &'a str,
+    pub text_left: i32,
+    pub pole_x: i32,
+    /// Row 0 is next to the plotting area.
+    pub row: i32,
+}
+
 /// The content of a header with its positions. It grows downwards as content is added.
 pub(super) struct Header<'a> {
     texts: Vec<(Pixel, String)>,
     swatches: Vec<(Pixel, Swatch<'a>)>,
-    pub fault_labels: Vec<PlacedLabel>,
+    pub flags: Vec<Flag<'a>>,
     pub height: i32,
 }
 
 impl<'a> Header<'a> {
     pub fn new(plot: &'a Plot, layout: Layout) -> Self {
-        let mut header =
-            Self { texts: Vec::new(), swatches: Vec::new(), fault_labels: Vec::new(), height: MARGIN };
+        let mut header = Self { texts: Vec::new(), swatches: Vec::new(), flags: Vec::new(), height: MARGIN };
         let right = layout.width() - MARGIN;
         // Only a chart in a file of its own includes its title.
         if layout == Layout::File {
@@ -45,7 +52,7 @@ impl<'a> Header<'a> {
         }
         header.add_legend(plot, right);
         header.height += MARGIN;
-        header.add_fault_labels(plot, layout);
+        header.add_flags(plot, layout);
         header
     }
 
@@ -73,17 +80,21 @@ impl<'a> Header<'a> {
         }
     }
 
-    /// Places the fault labels, and grows the header to hold them. Their layout works in character columns.
-    fn add_fault_labels(&mut self, plot: &Plot, layout: Layout) {
-        let HorizontalLayout { left: left_margin, right: right_margin, x_axis } =
-            HorizontalLayout::new(plot, layout);
-        let axis_width = layout.width() - left_margin - right_margin;
-        let characters = |pixels: i32| f64::from(pixels) / f64::from(CHARACTER_WIDTH);
-        let column_of = |time_ns: f64| characters(x_axis.map(&time_ns, (0, axis_width)));
-        let width = characters(layout.width() - left_margin - MARGIN);
-        self.fault_labels = fault_labels::layout(&plot.fault_labels, column_of, width);
-        let rows = self.fault_labels.iter().map(|label| label.row as i32 + 1).max().unwrap_or(0);
-        self.height += rows * FAULT_LABEL_HEIGHT;
+    /// Puts each flag into the lowest row with room for it, and grows the header to hold them. The last comes
+    /// first, so that overlapping flags descend to the right and do not cover each other's poles.
+    fn add_flags(&mut self, plot: &'a Plot, layout: Layout) {
+        let HorizontalLayout { left, right, x_axis } = HorizontalLayout::new(plot, layout);
+        for (coordinate, text) in plot.flags.iter().rev() {
+            let pole_x = x_axis.map(coordinate, (left, layout.width() - right));
+            let text_left = (pole_x + FLAG_INSET).min(layout.width() - MARGIN - text_width(text));
+            let text_right = text_left + text_width(text) + MARGIN;
+            let mut row = 0;
+            while self.flags.iter().any(|other| other.row == row && other.text_left < text_right) {
+                row += 1;
+            }
+            self.flags.push(Flag { text, text_left, pole_x, row });
+        }
+        self.height += FLAG_HEIGHT * self.flags.iter().map(|flag| flag.row + 1).max().unwrap_or(0);
     }
 
     /// Adds text that wraps at `right`, and grows the header to hold it.

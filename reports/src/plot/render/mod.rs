@@ -10,11 +10,10 @@
 mod header;
 
 use super::axis::Axis;
-use super::fault_labels::PlacedLabel;
-use super::theme::{Colour, FAULT, GRID, LABEL, PAPER, style_sheet};
+use super::theme::{Colour, FAULT, GRID, INK, LABEL, PAPER, style_sheet};
 use super::{Band, Line, Marker, Plot, Point, to_f64};
 use crate::text::{replace_invalid_xml_characters, wrapped};
-use header::Header;
+use header::{Flag, Header};
 use maud::{Markup, PreEscaped, html};
 use plotters::coord::Shift;
 use plotters::prelude::*;
@@ -29,14 +28,14 @@ type Pixel = (i32, i32);
 const FONT_SIZE: f64 = 17.5;
 /// A generous estimate of a character's width, since the viewer chooses the font.
 const CHARACTER_WIDTH: i32 = 8;
-const FAULT_LABEL_HEIGHT: i32 = 17;
+const FLAG_HEIGHT: i32 = 17;
 const MARGIN: i32 = 8;
-/// The gap between a fault label and its *pointer*, the vertical line down to the start of the fault.
-const FAULT_LABEL_INSET: i32 = 3;
+/// The gap between the text of a [`Flag`] and its pole.
+const FLAG_INSET: i32 = 3;
 /// Some charts are divided into horizontal rows. These offset a row's caption from its top left corner.
 const CAPTION_INSET_X: i32 = 4;
 const CAPTION_INSET_Y: i32 = 6;
-const FAULT_POINTER_OPACITY: f64 = 0.6;
+const POLE_OPACITY: f64 = 0.6;
 /// The height below the plotting area, for the labels and the title of the horizontal axis.
 const X_LABEL_AREA: i32 = 50;
 /// Minimum room left and right of the plotting area. It aligns the charts of a report.
@@ -46,6 +45,8 @@ const MIN_RIGHT: i32 = 34;
 const FEW_MARKERS: usize = 20;
 const MARKER_RADIUS: i32 = 4;
 const SMALL_MARKER_RADIUS: i32 = 3;
+const SPECK_RADIUS: i32 = 2;
+const SPECK_OPACITY: f64 = 0.85;
 /// A ring is this much larger than a dot, so that it can surround one.
 const RING_EXTRA_RADIUS: i32 = 3;
 /// The range of the number of ticks on the horizontal axis.
@@ -120,24 +121,22 @@ fn draw(canvas: Canvas<'_>, plot: &Plot, header: &Header<'_>, layout: Layout) ->
         .x_desc(shortened(&plot.x_title, plot_width))
         .draw()?;
 
-    // Draw from back to front: bands, fault labels, row captions, series.
+    // Draw from back to front: bands, flags, row captions, series.
     let mut band_corners = Vec::new();
     for band in &plot.bands {
         let corners = corners_of(band, |point| chart.backend_coord(&point));
         draw_band(&canvas, band, corners)?;
         band_corners.push(corners);
     }
-    for label in &header.fault_labels {
-        let fault_start = chart.backend_coord(&(label.start_ns, plot.y_axis.until));
-        let (last_start_x, _) = chart.backend_coord(&(label.last_start_ns, plot.y_axis.until));
-        draw_fault_label(&canvas, label, fault_start, last_start_x, left)?;
+    for flag in &header.flags {
+        draw_flag(&canvas, flag, header.height)?;
     }
     for (row, caption) in plot.row_captions.iter().enumerate() {
         // In a chart with rows, a row's index is the vertical coordinate of its top edge.
         let (row_left, row_top) = chart.backend_coord(&(x_axis.from, to_f64(row as u64)));
         canvas.draw_text(
             &shortened(caption, plot_width),
-            &font(LABEL),
+            &font(INK),
             (row_left + CAPTION_INSET_X, row_top + CAPTION_INSET_Y),
         )?;
     }
@@ -198,27 +197,12 @@ fn corners_of(band: &Band, pixel_of: impl Fn(Point) -> Pixel) -> [Pixel; 2] {
     [(left, top), (right.max(left + 1), bottom)]
 }
 
-/// Draws a label above the plotting area, with a vertical line down to `fault_start`. That pixel is on the
-/// top edge of the plotting area, and `plot_left` is the area's left edge. A label for several faults is
-/// underlined up to the start of the last.
-fn draw_fault_label(
-    canvas: &Canvas<'_>,
-    label: &PlacedLabel,
-    fault_start: Pixel,
-    last_start_x: i32,
-    plot_left: i32,
-) -> DrawResult {
-    let (start_x, plot_top) = fault_start;
-    let label_top = plot_top - FAULT_LABEL_HEIGHT * (label.row as i32 + 1);
-    let label_bottom = label_top + FAULT_LABEL_HEIGHT - 2;
-    let pointer = [(start_x, label_top), fault_start];
-    let underline = [(start_x, label_bottom), (last_start_x, label_bottom)];
-    for path in [pointer, underline] {
-        canvas.draw(&PathElement::new(path, FAULT.rgb().mix(FAULT_POINTER_OPACITY)))?;
-    }
-    // `column` counts characters from the left edge of the plotting area.
-    let label_left = plot_left + (label.column * f64::from(CHARACTER_WIDTH)) as i32;
-    canvas.draw_text(&label.text, &font(LABEL), (label_left + FAULT_LABEL_INSET, label_top))
+/// `plot_top` is the top edge of the plotting area.
+fn draw_flag(canvas: &Canvas<'_>, flag: &Flag<'_>, plot_top: i32) -> DrawResult {
+    let top = plot_top - FLAG_HEIGHT * (flag.row + 1);
+    let pole = [(flag.pole_x, top), (flag.pole_x, plot_top)];
+    canvas.draw(&PathElement::new(pole, FAULT.rgb().mix(POLE_OPACITY)))?;
+    canvas.draw_text(flag.text, &font(LABEL), (flag.text_left, top))
 }
 
 fn draw_band(canvas: &Canvas<'_>, band: &Band, corners: [Pixel; 2]) -> DrawResult {
@@ -228,6 +212,9 @@ fn draw_band(canvas: &Canvas<'_>, band: &Band, corners: [Pixel; 2]) -> DrawResul
 fn draw_marker(canvas: &Canvas<'_>, line: &Line, centre: Pixel, radius: i32) -> DrawResult {
     match line.marker {
         Marker::Dot => canvas.draw(&Circle::new(centre, radius, line.colour.rgb().filled())),
+        Marker::Speck => {
+            canvas.draw(&Circle::new(centre, SPECK_RADIUS, line.colour.rgb().mix(SPECK_OPACITY).filled()))
+        }
         Marker::Ring => canvas.draw(&Circle::new(centre, radius + RING_EXTRA_RADIUS, stroke(line))),
         Marker::Cross => canvas.draw(&Cross::new(centre, radius, stroke(line))),
     }

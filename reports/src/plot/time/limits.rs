@@ -6,7 +6,7 @@ use super::{TimeWindow, has_data, staircase};
 use crate::plot::theme::{FAILED, SERIES};
 use crate::plot::{Axis, Band, Line, Marker, Plot, Y_TICKS, to_f64};
 use groundhog_sim::figures::Shape;
-use groundhog_sim::metrics::GAUGE_SAMPLES;
+use groundhog_sim::metrics::{GAUGE_SAMPLES, TIMELINE};
 use std::cmp::Reverse;
 
 /// The marks of periods such as stalls reach from this fraction of a chart's height to its top.
@@ -70,7 +70,7 @@ impl TimeWindow<'_> {
     /// Marks each period that a metric reports, such as a stall, with a thin band along the top.
     fn mark_periods(&self, plot: &mut Plot) {
         let top = plot.y_axis.until;
-        for figure in self.outcome.figures.values() {
+        for figure in self.outcome.figures.values().filter(|figure| figure.unit != TIMELINE) {
             let Shape::Spans(spans) = &figure.shape else { continue };
             plot.bands.extend(spans.iter().map(|span| Band {
                 colour: FAILED,

@@ -7,10 +7,11 @@ mod latency;
 mod limits;
 mod rates;
 
-use super::faults::Faults;
+use super::faults::{self, Faults};
 use super::theme::{Colour, LABEL, SERIES};
 use super::thresholds::Thresholds;
 use super::{Axis, Band, Line, Marker, Plot, Point, Tick, Y_TICKS, to_f64};
+use crate::effects::Effect;
 use crate::format::{count, round_duration};
 use crate::report::Run;
 use crate::requirement::{Charted, RequirementResult};
@@ -24,6 +25,10 @@ use groundhog_sim::units::SimTime;
 use std::ops::Range;
 
 const WARMUP_OPACITY: f64 = 0.14;
+
+/// The heights of the plotting areas in pixels. They are low, so that the faults below stay in view.
+const HEIGHT: u32 = 200;
+const BACKLOG_HEIGHT: u32 = 110;
 
 const NS_PER_S: u64 = 1_000_000_000;
 
@@ -42,7 +47,11 @@ pub(crate) struct TimeCharts {
 }
 
 /// Throughput, latency, backlog and faults, up to the last message or fault.
-pub(crate) fn messages_over_time(run: Run<'_>, requirements: &[RequirementResult]) -> TimeCharts {
+pub(crate) fn messages_over_time(
+    run: Run<'_>,
+    effects: &[Effect],
+    requirements: &[RequirementResult],
+) -> TimeCharts {
     let (_, outcome) = run;
     let throughput = outcome.figures.get(THROUGHPUT_OVER_TIME);
     let latency = outcome.figures.get(LATENCY_OVER_TIME);
@@ -50,11 +59,11 @@ pub(crate) fn messages_over_time(run: Run<'_>, requirements: &[RequirementResult
     let on = |quantity| Thresholds::on(quantity, requirements);
     let mut plots =
         throughput.map_or_else(Vec::new, |figure| window.charts(figure, &on(Charted::MessageRate)));
-    plots.extend(latency.into_iter().flat_map(|figure| window.latency_charts(figure, &on(Charted::Latency))));
+    plots.extend(latency.and_then(|figure| window.latency_chart(figure, &on(Charted::Latency))));
     if let Some(backlog) = outcome.figures.get(BACKLOG_OVER_TIME) {
         plots.extend(window.backlog_charts(backlog, &on(Charted::Backlog)));
     }
-    plots.extend(window.faults.chart(|y_axis| window.empty_chart("Faults", y_axis)));
+    plots.extend(window.faults.chart(effects, |y_axis| window.empty_chart("Faults", y_axis)));
     TimeCharts { plots, until_ns: window.until_ns }
 }
 
@@ -92,8 +101,7 @@ impl<'a> TimeWindow<'a> {
         // The width is 0 if the run recorded no time series.
         let slice_ns = outcome.slice_ns.max(1);
         let last_change_ns = figures.map(active_slices).max().unwrap_or(0).saturating_mul(slice_ns);
-        let last_fault_ns = outcome.fault_spans.iter().map(|span| span.until.0).max().unwrap_or(0);
-        let active_ns = last_change_ns.max(last_fault_ns);
+        let active_ns = last_change_ns.max(faults::last_change_ns(outcome));
         let run_length_ns = outcome.covered.0;
         let mut max_until_ns = run_length_ns;
         if outcome.slice_ns > 0 {
@@ -104,7 +112,7 @@ impl<'a> TimeWindow<'a> {
         let margin_ns = active_ns / END_MARGIN_DIVISOR;
         // The window has at least one slice, even if nothing happened.
         let until_ns = active_ns.saturating_add(margin_ns).min(max_until_ns).max(slice_ns);
-        let faults = Faults::new(plan, outcome, until_ns);
+        let faults = Faults::new(outcome, until_ns);
         Self { outcome, faults, warmup: traffic::warmup(plan), slice_ns, until_ns }
     }
 
@@ -130,7 +138,10 @@ impl<'a> TimeWindow<'a> {
         let y_axis = Axis::linear(levels().chain(thresholds.values()).max().unwrap_or(0), Y_TICKS, count);
         let line = Line::new("messages in flight", Colour::series(0), staircase(levels(), self.slice_ns));
         let mut plots = self.charts_with_lines(figure.title, &y_axis, vec![line]);
-        plots.iter_mut().for_each(|plot| plot.lines.extend(thresholds.lines(|messages| messages)));
+        for plot in &mut plots {
+            plot.height = BACKLOG_HEIGHT;
+            plot.lines.extend(thresholds.lines(|messages| messages));
+        }
         plots
     }
 
@@ -151,7 +162,7 @@ impl<'a> TimeWindow<'a> {
 
     /// A dot for each slice that has a value, on a logarithmic axis.
     fn duration_charts(&self, title: &str, series: &ByName<Vec<u64>>) -> Vec<Plot> {
-        let Some(y_axis) = self.duration_axis(series, &Thresholds::default()) else { return Vec::new() };
+        let Some(y_axis) = self.duration_axis(series) else { return Vec::new() };
         let dots = |(index, (name, values)): (usize, (&&str, &Vec<u64>))| {
             self.duration_dots(name, Colour::series(index), values)
         };
@@ -163,12 +174,10 @@ impl<'a> TimeWindow<'a> {
     }
 
     /// A logarithmic axis for the durations in the window, if there are any.
-    fn duration_axis(&self, series: &ByName<Vec<u64>>, thresholds: &Thresholds<'_>) -> Option<Axis> {
+    fn duration_axis(&self, series: &ByName<Vec<u64>>) -> Option<Axis> {
         let values =
             || series.values().flat_map(|values| values.iter().take(self.slices())).filter(|ns| **ns > 0);
-        let min_ns = thresholds.values().fold(*values().min()?, u64::min);
-        let max_ns = thresholds.values().fold(*values().max()?, u64::max);
-        Some(Axis::logarithmic(min_ns, max_ns, round_duration))
+        Some(Axis::logarithmic(*values().min()?, *values().max()?, round_duration))
     }
 
     fn duration_dots(&self, name: &str, colour: Colour, values_ns: &[u64]) -> Line {
@@ -201,7 +210,9 @@ impl<'a> TimeWindow<'a> {
 
     fn empty_chart(&self, title: &str, y_axis: Axis) -> Plot {
         let until_ns = self.until_ns;
-        Plot::new(title, "simulated time", move |max_ticks| time_axis(until_ns, max_ticks), y_axis)
+        let plot =
+            Plot::new(title, "simulated time", move |max_ticks| time_axis(until_ns, max_ticks), y_axis);
+        Plot { height: HEIGHT, ..plot }
     }
 }
 

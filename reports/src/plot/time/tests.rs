@@ -6,8 +6,8 @@
 use super::limits::per_million;
 use super::{NS_PER_S, TimeCharts, messages_over_time, metrics_over_time};
 use crate::report::Run;
-use groundhog_sim::figures::{Figure, LimitUse, Shape};
-use groundhog_sim::metrics::{GAUGE_SAMPLES, LATENCY_OVER_TIME, THROUGHPUT_OVER_TIME};
+use groundhog_sim::figures::{Figure, LimitUse, Shape, Span};
+use groundhog_sim::metrics::{GAUGE_SAMPLES, LATENCY_OVER_TIME, LATENCY_SAMPLES, THROUGHPUT_OVER_TIME};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Crypto;
 use groundhog_sim::streams::benchmark_plans;
@@ -73,7 +73,7 @@ fn a_low_steady_rate_is_level_and_the_idle_end_of_the_run_is_left_out() {
     let every_other_slice = (0..500).map(|slice| slice % 2).collect();
     let rates = Shape::Rates([("offered", every_other_slice)].into_iter().collect());
     let TimeCharts { plots, until_ns } =
-        charts(|run| messages_over_time(run, &[]), vec![(THROUGHPUT_OVER_TIME, rates)]);
+        charts(|run| messages_over_time(run, &[], &[]), vec![(THROUGHPUT_OVER_TIME, rates)]);
     // The chart ends 4 % after the last event.
     assert_eq!(until_ns, 52 * NS_PER_S);
     assert_eq!(plots[0].lines[0].points, [(0.0, 5_000.0), (50e9, 5_000.0), (50e9, 0.0), (52e9, 0.0)]);
@@ -89,9 +89,17 @@ fn any_use_of_a_limit_is_visible() {
 fn a_latency_percentile_is_a_line_that_stops_while_nothing_is_delivered() {
     let series = ["mean", "maximum", "p50"].map(|name| (name, vec![10, 0, 100]));
     let latency = Shape::Longest(series.into_iter().collect());
-    let plots = charts(|run| messages_over_time(run, &[]), vec![(LATENCY_OVER_TIME, latency)]).plots;
-    let [maximum, before, after] = &plots[0].lines[..] else { panic!("the mean is not drawn") };
-    assert_eq!((maximum.name.as_str(), maximum.dots.len()), ("maximum", 2));
+    let message = |(class, at_ns, latency_ns): (&str, u64, u64)| Span {
+        label: class.to_owned(),
+        from: SimTime(at_ns),
+        until: SimTime(at_ns + latency_ns),
+    };
+    let messages = Shape::Spans([("control", 0, 10), ("mail", 2 * SLICE_NS, 100)].map(message).into());
+    let figures = vec![(LATENCY_OVER_TIME, latency), (LATENCY_SAMPLES, messages)];
+    let plots = charts(|run| messages_over_time(run, &[], &[]), figures).plots;
+    let [control, mail, before, after] = &plots[0].lines[..] else { panic!("two classes and two steps") };
+    assert_eq!((control.name.as_str(), &control.dots[..]), ("control", &[(10.0, 1.0)][..]));
+    assert_ne!(control.colour, mail.colour);
     // The vertical coordinate is the logarithm of the latency.
     assert_eq!(before.points, [(0.0, 1.0), (1e8, 1.0)]);
     assert_eq!(after.points, [(2e8, 2.0), (3e8, 2.0)]);

@@ -6,6 +6,7 @@ use groundhog_engine::streams::key::Class;
 use groundhog_reports::{Failure, Report, ReportError, ScenarioFacts, Totals, exit, write};
 use groundhog_sim::figures::{ByName, Cell, Figure, LimitUse, Shape, Span};
 use groundhog_sim::latency::Latency;
+use groundhog_sim::metrics::TIMELINE;
 use groundhog_sim::outcome::{FaultSpan, Outcome, Violation};
 use groundhog_sim::plan::{
     Action, ClockPlan, Costs, Crypto, Death, DiskLatency, DiskProfile, Entry, FORMAT, Fault, FaultKind,
@@ -143,6 +144,9 @@ pub fn passing_outcome(seed: u64) -> Outcome {
         ("failed-batch", 9),
         ("refused", 5),
     ]);
+    let crash =
+        Span { label: "process crash, node 1".to_owned(), from: SimTime(300 * MS), until: SimTime(350 * MS) };
+    let crashes = ("groundhog-periods-of-crash", Figure::new("Faults", TIMELINE, Shape::Spans(vec![crash])));
     Outcome {
         fingerprint: std::array::from_fn(|index| (seed as u8).wrapping_mul(31).wrapping_add(index as u8 * 7)),
         checkpoints: vec![[1; 8]; 4],
@@ -161,7 +165,7 @@ pub fn passing_outcome(seed: u64) -> Outcome {
         losses,
         arrived: 18_324,
         slice_ns: SLICE_NS,
-        figures: [("traffic", traffic)].into_iter().chain(other_metrics(&mut rng)).collect(),
+        figures: [("traffic", traffic), crashes].into_iter().chain(other_metrics(&mut rng)).collect(),
         cut: None,
     }
 }

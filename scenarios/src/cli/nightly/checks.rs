@@ -149,9 +149,10 @@ impl BaselineChecks {
         let targets = worker.results.targets;
         let run_settings = RunSettings::default();
         let measure = || slowdowns::measure(targets, &seeds, worker.jobs(), &run_settings, worker.monitor);
-        let Measurements { finished, violating, failures } =
+        let Measurements { finished, trends, violating, failures } =
             worker.run_until(turn.deadline, &run_settings.stop, measure);
         self.measurements.finished.extend(finished);
+        self.measurements.trends.extend(trends);
         self.measurements.violating.extend(violating);
         self.measurements.failures.extend(failures);
     }
@@ -175,7 +176,7 @@ impl BaselineChecks {
         let is_skipped = |name: &String| measurements.finished.iter().all(|result| result.scenario != *name);
         let skipped = items.iter().map(|item| item.name.clone()).filter(is_skipped).collect();
         failures.extend(record_skipped(worker, slowdowns::PART, "baselines", skipped, items.len()));
-        worker.results.add_trend_metrics(&measurements.finished);
+        worker.results.add_trend_metrics(measurements.trends);
         let part = Part { what: slowdowns::PART, passed, of: total as u64, verdict: exit(&failures) };
         worker.results.add_part(part, failures);
         estimate

@@ -9,6 +9,7 @@ use crate::support::sizing::column::Selector;
 use crate::support::sizing::metrics::{Metric, Metrics};
 use groundhog_reports::{count, labelled};
 use groundhog_sim::cases::{CHECKED, SKIPPED};
+use groundhog_sim::metrics::EFFECT_PREFIX;
 
 const LABEL_WIDTH: usize = 32;
 
@@ -57,7 +58,7 @@ pub fn render(metrics: &Metrics) -> String {
     out.push('\n');
     let others = metrics.iter().map(|(name, _)| name).filter(|name| is_listed(metrics, name));
     out.extend(others.filter_map(|name| line(name, &describe(metrics, name, &glossary))));
-    out + "\nNot listed: further percentiles, table cells as NAME[ROW], and cases-checked.INVARIANT.\n"
+    out + "\nNot listed: further percentiles, table cells as NAME[ROW], cases-checked.INVARIANT,\nand what each kind of fault did, such as effect-of-crash.lost.\n"
 }
 
 /// Whether a metric belongs in the second part of the listing, which omits numerous details.
@@ -66,7 +67,8 @@ fn is_listed(metrics: &Metrics, name: &str) -> bool {
     let is_minor_percentile = metrics.is_percentile(name) && !name.ends_with(".p99");
     let is_invariant_case_count = [CHECKED, SKIPPED].iter().any(|id| name.starts_with(id));
     let is_main = MAIN_METRICS.iter().any(|(main, _)| *main == name);
-    !(is_table_cell || is_minor_percentile || is_invariant_case_count || is_main)
+    let is_effect = name.starts_with(EFFECT_PREFIX);
+    !(is_effect || is_table_cell || is_minor_percentile || is_invariant_case_count || is_main)
 }
 
 /// A metric's value with its unit, and for a gauge also its limit.

@@ -43,7 +43,7 @@ use failures::ShrinkResult;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::requirement::RequirementResult;
 use groundhog_reports::timeline::Timeline;
-use groundhog_reports::{Failure, Measured, Part, RunFolder};
+use groundhog_reports::{Failure, Part, RunFolder};
 use groundhog_sim::plan::Plan;
 use history::HistoryTarget;
 use run_identity::ShardSet;
@@ -281,13 +281,8 @@ impl<'a> Results<'a> {
     }
 
     /// Keeps the metrics of repeated baselines that the trend of the nightly runs shows.
-    pub fn add_trend_metrics(&self, baselines: &[Measured]) {
-        for baseline in baselines {
-            let metrics = baseline.trend_metrics();
-            if !metrics.is_empty() {
-                self.other_results().trend_metrics.insert(baseline.scenario.clone(), metrics);
-            }
-        }
+    pub fn add_trend_metrics(&self, by_scenario: TrendMetrics) {
+        self.other_results().trend_metrics.extend(by_scenario);
     }
 
     /// Records the number of seeds that it took to detect an injected bug.
