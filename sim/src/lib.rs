@@ -88,6 +88,8 @@ pub mod program;
 pub mod protection;
 pub mod protections;
 #[doc(hidden)]
+pub mod quantity;
+#[doc(hidden)]
 pub mod random;
 mod recovery;
 pub mod run;

@@ -4,9 +4,9 @@
 //! Each flag's parser is wrapped. If it rejects the text as not an integer, the wrapper converts the text to
 //! a plain integer in the flag's unit and calls the parser again.
 
-use crate::support::quantity::Unit;
 use clap::builder::ValueParser;
 use clap::{Arg, Command};
+use groundhog_sim::quantity::Unit;
 use std::any::TypeId;
 use std::error::Error;
 use std::num::ParseIntError;

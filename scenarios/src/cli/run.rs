@@ -34,7 +34,7 @@ use groundhog_sim::plan::Plan;
 use groundhog_sim::protection::detected_by;
 use groundhog_sim::run::Nondeterminism;
 use std::path::PathBuf;
-use std::sync::{Arc, Once};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 #[derive(Args)]
@@ -219,12 +219,15 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             let run_settings = RunSettings::stopped_by(campaign_stop);
             results.add_corpus(corpus::check_all(corpus, campaign.jobs, &run_settings, || {}));
         }
-        let runs = seeds.runs(campaign.shares());
-        let first_seed = Once::new();
+        // A mistyped requirement should not cost a whole campaign. `check_requirements` reports it.
+        let has_unknown_metric = OnceLock::new();
+        let runs = seeds.runs(campaign.shares()).take_while(|_| has_unknown_metric.get() != Some(&true));
         let cut_short = campaign.run(runs, &results.tally, &monitor, || {
-            if has_seed_range && campaign.targets.len() == 1 && !arguments.require.is_empty() {
-                first_seed
-                    .call_once(|| progress.suspend(|| results.warn_of_unknown_metrics(&arguments.require)));
+            if !arguments.require.is_empty()
+                && has_unknown_metric.get().is_none()
+                && let Some(answer) = results.has_unknown_metric(&arguments.require)
+            {
+                has_unknown_metric.get_or_init(|| answer);
             }
             progress.step(|| results.tally().failed_runs());
             results.write_so_far();

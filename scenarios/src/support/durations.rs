@@ -1,7 +1,6 @@
 //! Parses durations given on the command line.
 
-use super::quantity::{Number, Unit};
-use jiff::SignedDuration;
+use groundhog_sim::quantity::{QuantityError, Unit, parse_duration};
 use std::time::Duration;
 
 /// The longest time limit, which also applies if none is set.
@@ -9,34 +8,24 @@ pub const YEAR: Duration = Duration::from_secs(31_536_000);
 
 /// Parses a span of real time, such as a time limit. The unit is required.
 pub fn parse_real_time(text: &str) -> Result<Duration, String> {
-    let is_bare_number = Number::split(text).is_ok_and(|(_, suffix)| suffix.is_empty());
+    const EXPECTED: &str = "expected a time above 0 and up to 365d, with ms, s, m, h or d, such as 10m";
     match parse_duration(text) {
-        Some(time) if !is_bare_number && !time.is_zero() && time <= YEAR => Ok(time),
-        _ => Err("expected a time above 0 and up to 365d, with ms, s, m, h or d, such as 10m".to_owned()),
+        Ok(time) if !time.is_zero() && time <= YEAR => Ok(time),
+        Err(cause @ QuantityError::Comma) => Err(cause.to_string()),
+        _ => Err(EXPECTED.to_owned()),
     }
 }
 
 /// Parses a simulated time, by default in seconds. Returns microseconds.
 pub fn parse_simulated_us(text: &str) -> Result<u64, String> {
+    const MICROSECOND_DECIMALS: i32 = 6;
+    let parse = |text: &str| Unit::SECONDS.parse_fixed_point(text, MICROSECOND_DECIMALS);
     // Retry with a unit appended, so that `1m30` means `1m30s`.
-    let time = parse_duration(text).or_else(|| parse_duration(&format!("{text}s")));
-    let time = time.filter(|time| time.subsec_nanos() % 1_000 == 0);
-    let us = time.and_then(|time| u64::try_from(time.as_micros()).ok());
-    us.ok_or_else(|| {
-        "expected seconds, such as 8.214, or a time such as 10ms, in whole microseconds".to_owned()
-    })
-}
-
-/// Parses one quantity, such as `1_500ms`, or several, such as `1h 30m`.
-fn parse_duration(text: &str) -> Option<Duration> {
-    const NANOSECOND_DECIMALS: i32 = 9;
-    if let Ok(ns) = Unit::SECONDS.parse_fixed_point(text, NANOSECOND_DECIMALS)
-        && let Ok(ns) = u64::try_from(ns)
-    {
-        return Some(Duration::from_nanos(ns));
+    match parse(text).or_else(|_| parse(&format!("{text}s"))).map(u64::try_from) {
+        Ok(Ok(us)) => Ok(us),
+        Err(cause @ QuantityError::Comma) => Err(cause.to_string()),
+        _ => Err("expected seconds, such as 8.214, or a time such as 10ms, in whole microseconds".to_owned()),
     }
-    let compound: SignedDuration = text.parse().ok()?;
-    compound.try_into().ok()
 }
 
 #[cfg(test)]
@@ -77,6 +66,22 @@ mod tests {
         ] {
             assert_eq!(parse_simulated_us(text).ok(), us, "{text}");
         }
+    }
+
+    /// Plain numbers parse as they do in the standard library, and no unit's parser panics.
+    #[test]
+    fn fuzz_quantities() {
+        let samples = ["0x2a", "1_000", "1.5e3", "2 GB", "-1.5m", ".01%", "1MB/s", "1 day, 2,5h"];
+        crate::support::fuzz::check_text(&samples, |text| {
+            if let Ok(expected) = text.parse::<i64>() {
+                assert_eq!(Unit::Count.parse(text), Ok(expected.into()));
+            }
+            if let (Ok(value), Ok(expected)) = (Unit::Count.parse(text), text.parse::<f64>()) {
+                assert!((value as f64).partial_cmp(&expected).is_some_and(|order| order.is_eq()));
+            }
+            let units = [Unit::CountPerSecond, Unit::BytesPerSecond, Unit::Time(1), Unit::Fraction(1)];
+            units.map(|unit| unit.parse(text)).iter().any(Result::is_ok)
+        });
     }
 
     /// If both parsers accept a text, they agree.

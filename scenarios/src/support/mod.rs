@@ -11,7 +11,6 @@ pub mod invocation;
 pub mod keys;
 pub mod names;
 pub mod print;
-pub mod quantity;
 #[cfg(test)]
 mod reference_pages;
 pub mod registration;

@@ -38,14 +38,14 @@ fn a_setting_that_makes_a_plan_impossible_is_named_by_every_command() {
 }
 
 #[test]
-fn a_mistyped_requirement_is_named_after_the_first_seed() {
+fn a_mistyped_requirement_stops_the_command_after_the_first_seed() {
     let folder = tempfile::tempdir().expect("a folder");
-    let line =
-        "run steady-registry --seeds 2 --set traffic.duration_ms=1s --require godput>1/s --require p99<1s";
+    let line = "run steady-registry --seeds 9999 --jobs 1 --set traffic.duration_ms=1s --require godput>1/s --require throughput>1/s";
     let output = groundhog_in(folder.path(), &Vec::from_iter(line.split(' ')));
     assert_eq!(output.status.code(), Some(exit::ERROR));
-    assert_eq!(stderr(&output).matches("after the first seed").count(), 1, "{}", stderr(&output));
-    assert!(stderr(&output).contains("`goodput`"), "{}", stderr(&output));
+    let text = stdout(&output) + &stderr(&output);
+    assert!(text.contains("1 of 1 seed") && text.contains("`goodput`"), "{text}");
+    assert_eq!(text.matches("unknown metric").count(), 1, "{text}");
 }
 
 #[test]

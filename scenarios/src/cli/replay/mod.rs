@@ -24,7 +24,6 @@ use crate::support::durations::parse_simulated_us;
 use crate::support::external::with_program;
 use crate::support::invocation::{command, passed_options};
 use crate::support::print::text::{self, wrapped};
-use crate::support::quantity::Unit;
 use crate::support::simulate::{self, RunSettings};
 use crate::support::{Result, target};
 use clap::Args;
@@ -34,6 +33,7 @@ use groundhog_reports::{Exit, Failure, SequenceDiagram, count, counted, hex};
 use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Plan;
+use groundhog_sim::quantity::Unit;
 use pattern::StreamPattern;
 use printer::Printer;
 

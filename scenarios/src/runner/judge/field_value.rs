@@ -5,7 +5,7 @@
 //! conversions by deriving `Deserialize`.
 
 use super::{keywords, spellings};
-use crate::support::quantity::{Number, QuantityError, Unit};
+use groundhog_sim::quantity::{Number, QuantityError, Unit};
 use serde::de::{Deserializer, Error as _, IntoDeserializer, Visitor};
 use serde_json::{Error, Value};
 
@@ -91,7 +91,10 @@ impl FieldValue<'_> {
             // The name of any other field implies its unit.
             None => Unit::of(self.name),
         };
-        match (unit.parse(&spellings::plain_number(text)), unit_ms) {
+        let number = spellings::plain_number(text);
+        // In a timestamp, `01:30:00` is no duration.
+        let parsed = if unit_ms.is_some() { unit.parse_single(&number, 0) } else { unit.parse(&number) };
+        match (parsed, unit_ms) {
             (Ok(number), _) => Ok(number),
             (Err(error), None) => Err(self.error(error)),
             // Only a timestamp has further forms: a fraction, or a date and time.

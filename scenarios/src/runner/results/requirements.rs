@@ -12,14 +12,17 @@ use groundhog_reports::requirement::{Charted, RequirementResult};
 use groundhog_reports::{Exit, Failure, LADDER, Part, exit, one_line};
 
 impl Results<'_> {
-    /// Warns of each requirement that does not fit the metrics of the runs so far, so that a mistyped name does
-    /// not cost a whole campaign. It is no error yet, because a later seed may measure more metrics.
-    pub fn warn_of_unknown_metrics(&self, requirements: &[Requirement]) {
-        let metrics = Metrics::of(&self.tally().by_target[0].totals);
-        for why in requirements.iter().filter_map(|requirement| requirement.resolve(&[&metrics]).err()) {
-            let warning = format!("warning: after the first seed, --require {why}");
-            text::err(text::wrapped(&warning, text::width(), 0) + "\n");
+    /// Whether a requirement does not fit the metrics so far, and no later seed can change that. Returns `None`
+    /// until each scenario has completed a seed.
+    pub fn has_unknown_metric(&self, requirements: &[Requirement]) -> Option<bool> {
+        let tally = self.tally();
+        let all_totals = || tally.by_target.iter().map(|results| &results.totals);
+        if all_totals().any(|totals| totals.seeds == 0 || !totals.cuts.is_empty()) {
+            return None;
         }
+        let metrics = Vec::from_iter(all_totals().map(Metrics::of));
+        let runs = Vec::from_iter(&metrics);
+        Some(requirements.iter().any(|requirement| requirement.cannot_resolve(&runs)))
     }
 
     /// Adds a failure for each requirement that a scenario misses, and returns a description of each one that

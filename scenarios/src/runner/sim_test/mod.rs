@@ -10,13 +10,13 @@ mod minimal_case;
 pub use error::SimTestError;
 
 use crate::runner::results::failures;
-use crate::support::quantity::Unit;
 use crate::support::scenario_file::{self, Setting};
 use groundhog_reports::{Totals, adjustment_lines, count, counted, tested};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::{Plan, Scenario, generate, generate_swarm};
 use groundhog_sim::program::{Program, protected};
 use groundhog_sim::protection::Protected;
+use groundhog_sim::quantity::Unit;
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::tested::{Caller, listing};
 use std::fmt::Display;

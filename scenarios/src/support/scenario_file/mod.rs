@@ -15,12 +15,12 @@ mod values;
 pub use combinations::conflict;
 pub use reader::{ScenarioError, Setting, nearest};
 
-use super::quantity::Unit;
 use crate::support::registration::documented_protections;
 use combinations::{check_combinations, replace_traffic_amount};
 use groundhog_reports::threshold_names;
 use groundhog_sim::plan::{Crypto, DiskProfile, Key, MAX_NODES, Scenario, series};
 use groundhog_sim::protection::{self, Protected};
+use groundhog_sim::quantity::Unit;
 use reader::{Reader, Value, ValueError};
 use std::ops::RangeInclusive;
 use values::{choice, distribution, integer_in, keyword, quantity, string};

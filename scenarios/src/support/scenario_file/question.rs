@@ -3,9 +3,9 @@
 
 use super::reader::{Reader, ScenarioError, Setting, Value, ValueError, ValueResult};
 use super::values::{integer_in, quantity, string};
-use crate::support::quantity::Unit;
 use crate::support::sizing::axis::Axis;
 use crate::support::sizing::requirement::Requirement;
+use groundhog_sim::quantity::Unit;
 
 /// The most seeds per trial.
 pub const MAX_SEEDS: i64 = 100_000;

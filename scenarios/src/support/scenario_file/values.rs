@@ -4,8 +4,8 @@
 //! a quantity, as a decimal that is stored in millionths, or as a word that is stored as its index.
 
 use super::reader::{Value, ValueError, ValueResult, nearest, suggestion};
-use crate::support::quantity::{QuantityError, Unit};
 use groundhog_sim::plan::{Draw, Key, Notation};
+use groundhog_sim::quantity::{QuantityError, Unit};
 use std::ops::RangeInclusive;
 use toml::de::{DeTable, DeValue};
 

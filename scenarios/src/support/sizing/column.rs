@@ -9,6 +9,7 @@ use crate::support::names;
 use crate::support::registration::REGISTERED;
 use crate::support::scenario_file::nearest;
 use groundhog_reports::{duration, measurement, simulated};
+use groundhog_sim::metrics::EFFECT_PREFIX;
 use serde::Serialize;
 use std::collections::BTreeSet;
 
@@ -16,6 +17,10 @@ use std::collections::BTreeSet;
 const HOUR_NS: f64 = 3.6e12;
 
 const NS_PER_MS: f64 = 1e6;
+
+/// The figures that a run has only if its plan has a certain attack, fault or kind of traffic.
+const OPTIONAL_FIGURES: [&str; 6] =
+    ["attackers", "custody-stalls", "drained", "exits", "mail", "redeliveries"];
 
 /// The unit of a measured value or a threshold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -51,14 +56,30 @@ pub struct Selector {
 }
 
 impl Selector {
+    pub fn new(name: &str, unit: Option<Unit>) -> Self {
+        // Reports call the rate of deliveries the throughput.
+        let name = if name == "throughput" { "goodput" } else { name };
+        Self { name: name.to_owned(), unit }
+    }
+
     /// Parses `NAME`, `NAME%` or `NAME/s`.
     pub fn parse(text: &str) -> Self {
-        for (suffix, unit) in [("%", Unit::Percent), ("/s", Unit::PerSecond)] {
-            if let Some(name) = text.strip_suffix(suffix) {
-                return Self { name: name.to_owned(), unit: Some(unit) };
-            }
-        }
-        Self { name: text.to_owned(), unit: None }
+        let with_unit = |(suffix, unit)| Some((text.strip_suffix(suffix)?, Some(unit)));
+        let suffixes = [("%", Unit::Percent), ("/s", Unit::PerSecond)];
+        let (name, unit) = suffixes.into_iter().find_map(with_unit).unwrap_or((text, None));
+        Self::new(name, unit)
+    }
+
+    /// Whether another seed could measure this metric, although these runs lack it. That is so if it belongs to a
+    /// figure that only some plans produce.
+    pub fn may_appear_later(&self, runs: &[&Metrics]) -> bool {
+        let id = self.name.split('.').next().unwrap_or_default();
+        let is_known = |kind: &str| names::all_terms().iter().any(|term| term.name == kind);
+        let is_optional =
+            OPTIONAL_FIGURES.contains(&id) || id.strip_prefix(EFFECT_PREFIX).is_some_and(is_known);
+        let is_absent = runs.iter().all(|metrics| metrics.title(id).is_none());
+        // A third-party protection does not declare its figures.
+        is_absent && (is_optional || REGISTERED.get().is_some())
     }
 
     /// Checks the name and the unit against what some runs measured.

@@ -5,8 +5,8 @@
 
 use super::column::{Aggregate, Column, Selector, Unit};
 use super::metrics::Metrics;
-use crate::support::quantity::{self, Number};
 use groundhog_sim::metrics::UTILISATION;
+use groundhog_sim::quantity::{self, Number, QuantityError};
 use std::cmp::Ordering::{self, Equal, Greater, Less};
 
 /// Each operator with the orderings that satisfy it. `=` is another spelling of `==`. Longer operators come
@@ -67,6 +67,11 @@ pub struct Requirement {
 }
 
 impl Requirement {
+    /// Whether it does not fit the metrics of these runs, and would not fit those of further seeds either.
+    pub fn cannot_resolve(&self, runs: &[&Metrics]) -> bool {
+        self.resolve(runs).is_err() && !self.metric.may_appear_later(runs)
+    }
+
     /// Parses `METRIC OPERATOR THRESHOLD`.
     pub fn parse(text: &str) -> Result<Self, String> {
         const EXPECTED: &str =
@@ -78,7 +83,14 @@ impl Requirement {
         let (operator, accepted) =
             OPERATORS.into_iter().find(|(operator, _)| rest.starts_with(operator)).ok_or(EXPECTED)?;
         let no_number = || format!("expected a number from 0 after `{operator}`");
-        let (number, suffix) = Number::split(&rest[operator.len()..]).map_err(|_| no_number())?;
+        let written = &rest[operator.len()..];
+        // A time can have forms that are more than a number and a suffix.
+        let in_ns = quantity::parse_duration(written).map(|time| format!("{}ns", time.as_nanos()));
+        let (number, suffix) =
+            Number::split(in_ns.as_deref().unwrap_or(written)).map_err(|cause| match cause {
+                QuantityError::Comma => cause.to_string(),
+                _ => no_number(),
+            })?;
         let number = number.to_f64();
         let Some((unit, size)) = threshold_unit(name, suffix) else {
             return Err(format!(
@@ -92,7 +104,7 @@ impl Requirement {
         // A bare zero is the same in every unit, so it selects the metric's own unit.
         let has_unit = number > 0.0 || unit != Unit::Number;
         let unit = has_unit.then_some(unit);
-        let metric = Selector { name: name.trim().to_owned(), unit };
+        let metric = Selector::new(name.trim(), unit);
         Ok(Self { text: text.to_owned(), threshold, metric, accepted })
     }
 
@@ -197,6 +209,7 @@ mod tests {
             ("p99<100ms", 99_999_999.0, 1e8),
             (" p99.9 <= 1.5 s ", 1.5e9, f64::INFINITY),
             ("undelivered<=0.1%", 100.0 / 1_000.0, 0.11),
+            ("recovery<1 min 30 s", 89e9, 9e10),
             ("goodput>=50/s", 50.0, 49.9),
             ("refused==0", 0.0, 0.5),
             ("refused==1_000", 1e3, 1.0),

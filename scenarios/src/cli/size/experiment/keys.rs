@@ -2,10 +2,10 @@
 //!
 //! Scenarios store every value as an integer, including decimals and keywords.
 
-use crate::support::quantity::Unit;
 use crate::support::scenario_file::Setting;
 use groundhog_reports::count;
 use groundhog_sim::plan::{Draw, Key, Notation, Scenario};
+use groundhog_sim::quantity::Unit;
 
 /// The only numeric key outside any section.
 const NODES: &str = "nodes";

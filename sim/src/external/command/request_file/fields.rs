@@ -2,7 +2,7 @@
 //! an error has its line.
 
 use super::NO_RESPONSE;
-use jiff::{Span, SpanRelativeTo};
+use crate::quantity::{QuantityError, parse_duration};
 use serde::Deserialize;
 use std::time::Duration;
 use toml::Value;
@@ -160,14 +160,14 @@ impl TryFrom<Value> for Reasons {
 pub(super) struct Period(pub Duration);
 
 impl TryFrom<Value> for Period {
-    type Error = &'static str;
+    type Error = String;
 
     fn try_from(value: Value) -> Result<Self, Self::Error> {
-        let parse = |text: &str| {
-            let span: Span = text.trim().parse().ok()?;
-            Duration::try_from(span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?).ok()
-        };
-        let period = value.as_str().and_then(parse).filter(|period| period.subsec_nanos() % 1_000_000 == 0);
-        period.map(Self).ok_or("expected a time in quotes with ms, s, m, h or d, such as \"10s\" or \"3d\"")
+        const EXPECTED: &str = "expected a time in quotes with ms, s, m, h or d, such as \"10s\" or \"3d\"";
+        match parse_duration(value.as_str().ok_or(EXPECTED)?) {
+            Ok(period) if period.subsec_nanos() % 1_000_000 == 0 => Ok(Self(period)),
+            Ok(_) => Err(format!("{EXPECTED}: {}", QuantityError::TooPrecise)),
+            Err(cause) => Err(format!("{EXPECTED}: {cause}")),
+        }
     }
 }

@@ -162,6 +162,8 @@ fn the_times_of_a_sender_need_a_unit_and_an_acknowledgement() {
         ("acknowledged = 200\ntimeout = 3", "line 4: expected a time"),
         ("acknowledged = 200\ntimeout = '0s'", "from 1ms to 5m"),
         ("acknowledged = 200\nretries_for = '-1h'", "expected a time"),
+        ("acknowledged = 200\ntimeout = '3,000ms'", "a comma in a number is ambiguous"),
+        ("acknowledged = 200\nretries_for = '30.5d'", "at most 30d"),
         ("acknowledged = 200\nretries_for = '31d'", "at most 30d"),
     ] {
         let error = parse(&[LOG, lines]).unwrap_err();
