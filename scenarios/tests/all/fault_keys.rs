@@ -75,9 +75,11 @@ fn effect_total(summary: &Value, columns: &[&str]) -> u64 {
 fn untrue_effect(with: &Value, without: &Value) -> Option<&'static str> {
     const UNDELIVERED: [&str; 4] = ["refused", "lost", "unsent", "waiting"];
     let undelivered = |run: &Value| run["intended"].as_u64().unwrap() - run["dispatched"].as_u64().unwrap();
-    let cost = |run| effect_total(run, &UNDELIVERED) + effect_total(run, &["delayed"]);
-    let is_same_traffic = with["dispatched"] == without["dispatched"]
-        && with["figures"]["latency"] == without["figures"]["latency"];
+    // Under overload, messages are late without a fault, and can meet one by chance.
+    let delayed = |run| if undelivered(without) == 0 { effect_total(run, &["delayed"]) } else { 0 };
+    let cost = |run| effect_total(run, &UNDELIVERED) + delayed(run);
+    let is_same_traffic =
+        with["losses"] == without["losses"] && with["figures"]["latency"] == without["figures"]["latency"];
     let is_same_load = with["intended"] == without["intended"];
     let has_more_faults = effect_total(with, &["struck"]) > effect_total(without, &["struck"]);
     let is_idle = has_more_faults && effect_total(with, &["met", "packets"]) == 0;
@@ -85,7 +87,7 @@ fn untrue_effect(with: &Value, without: &Value) -> Option<&'static str> {
         Some("more messages are traced than are missing")
     } else if is_same_traffic && cost(with) > cost(without) {
         Some("a cost is reported, but no delivery or latency changed")
-    } else if is_same_load && undelivered(with) > undelivered(without) && cost(with) == 0 {
+    } else if has_more_faults && undelivered(without) == 0 && undelivered(with) > 0 && cost(with) == 0 {
         Some("messages are missing, but no cost is reported")
     } else if is_same_load && !is_same_traffic && is_idle {
         Some("the traffic changed, but no message is reported to have met a fault")

@@ -154,6 +154,12 @@ impl Metrics {
         self.messages.fail(self.now, message, Failure::Lost(None));
     }
 
+    /// Like [`lost`](Self::lost), for a message that its receiver's verdict did not dispatch.
+    #[cfg(feature = "streams")]
+    pub(crate) fn discarded(&mut self, message: MessageId) {
+        self.messages.fail(self.now, message, Failure::Discarded);
+    }
+
     /// Records that carriers hold a message until its receiver fetches it.
     #[cfg(feature = "streams")]
     pub(crate) fn held(&mut self, message: MessageId) {

@@ -37,6 +37,9 @@ pub(super) enum Failure {
     Refused(&'static str),
     /// The simulator knows the cause of its own losses, but not of those that a protection reports.
     Lost(Option<LossCause>),
+    /// Its receiver took it for a message that it had seen, or could not record it.
+    #[cfg(feature = "streams")]
+    Discarded,
 }
 
 /// What has happened to an undelivered message.
@@ -46,11 +49,18 @@ pub(super) struct Journey {
     failed_by: Option<PeriodIndex>,
     /// Whether its latest failure was that its sender was down.
     is_unsent: bool,
+    /// The reason of its latest failure, if that was a refusal which points to no family of faults.
+    general_refusal: Option<&'static str>,
 }
 
 impl Journey {
     pub fn new(offered_at: SimTime, sender: NodeId, receiver: NodeId) -> Self {
-        Self { route: Route::new(offered_at, sender, receiver), failed_by: None, is_unsent: false }
+        Self {
+            route: Route::new(offered_at, sender, receiver),
+            failed_by: None,
+            is_unsent: false,
+            general_refusal: None,
+        }
     }
 
     pub const fn offered_at(&self) -> SimTime {
@@ -101,6 +111,8 @@ pub(crate) struct FaultEffects {
     periods: Periods,
     /// The family of faults that each declared reason for a refusal points to.
     refusal_families: SortedMap<&'static str, Family>,
+    /// For each other reason, the refusals during a fault minus those without one.
+    refusal_balances: SortedMap<&'static str, i64>,
     usual: UsualLatency,
     /// For each sender and receiver, when the newest of the delivered messages was offered.
     newest_delivered: FxHashMap<(NodeId, NodeId), SimTime>,
@@ -120,6 +132,7 @@ impl FaultEffects {
             planned: plan.faults.iter().map(|fault| (fault.id, PlannedFault::new(plan, fault))).collect(),
             periods,
             refusal_families: SortedMap::new(),
+            refusal_balances: SortedMap::new(),
             usual: UsualLatency::new(),
             newest_delivered: FxHashMap::default(),
             costs: SortedMap::new(),
@@ -217,13 +230,31 @@ impl FaultEffects {
                 Some(family) => by_family(family).or_else(|| self.periods.latest_anywhere(route, family)),
                 None => by_any(),
             },
+            #[cfg(feature = "streams")]
+            Failure::Discarded => by_any().or_else(|| self.periods.latest_at_ends(route, Family::Storage)),
         };
-        if let Some(period) = period {
+        journey.general_refusal = match failure {
+            Failure::Refused(reason) if self.refusal_families.get(reason).is_none() => Some(reason),
+            _ => None,
+        };
+        if let Some(reason) = journey.general_refusal {
+            *self.refusal_balances.entry(reason).or_default() += if period.is_some() { 1 } else { -1 };
+        }
+        if let Some(period) = period
+            && !self.is_refused_anyway(journey)
+        {
             self.periods.record_cost(now, period);
         }
         journey.failed_by = period;
         journey.is_unsent =
             matches!(failure, Failure::Lost(Some(LossCause::NOT_READY | LossCause::SENDER_CRASH)));
+    }
+
+    /// Whether a message was last refused for a reason that mostly occurs without a fault, such as a rate limit
+    /// that the load exceeds. A fault that it met is then a coincidence.
+    fn is_refused_anyway(&self, journey: &Journey) -> bool {
+        let balance = journey.general_refusal.and_then(|reason| self.refusal_balances.get(reason));
+        balance.is_some_and(|balance| *balance < 0)
     }
 
     /// Traces the delay of a message that is delivered now, if it is late.
@@ -240,6 +271,7 @@ impl FaultEffects {
         let mut met = self.periods.met_by(route);
         let suspect = journey.failed_by.or_else(|| self.likeliest_delay(now, route, &met));
         match suspect {
+            _ if self.is_refused_anyway(journey) => {}
             None => self.usual.record(latency_ns),
             Some(period) if self.usual.is_late(latency_ns) => {
                 self.periods.record_delay(now, period, route.receiver);
@@ -261,6 +293,7 @@ impl FaultEffects {
             UndeliveredCause::InFlight => self.likeliest_delay(end, &journey.route, &met),
             UndeliveredCause::Refused | UndeliveredCause::Lost => journey.failed_by,
         };
+        let period = period.filter(|_| !self.is_refused_anyway(journey));
         met.extend(period);
         self.count_meetings(&met);
         let Some(period) = period else { return };

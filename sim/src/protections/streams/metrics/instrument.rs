@@ -97,7 +97,7 @@ impl StreamsInstrument {
             | Observed::Unverified { message: Some(message), reason, .. } => metrics.refused(message, reason),
             // Any other answer that does not dispatch the message loses it.
             Observed::Answered { message: Some(message), answer, .. } if !answer.dispatches() => {
-                metrics.lost(message)
+                metrics.discarded(message)
             }
             Observed::Mail { message: Some(message), step: MailStep::Held { .. }, .. } => {
                 metrics.held(message)
