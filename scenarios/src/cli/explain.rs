@@ -3,12 +3,11 @@
 //! A term can have a definition in several categories. For an injected bug that reproduces a published
 //! incident, the published and the simulated metrics are printed too.
 
-use super::exec::scenarios::{SERVER_SCENARIOS, TRACED_SCENARIOS, UNTRACED_SCENARIOS};
 use crate::runner::exit::print_answer;
 use crate::runner::incidents::{self, Comparison, Incident};
 use crate::support::Result;
 use crate::support::behaviours;
-use crate::support::catalogue::{CATALOGUE, plans, questions};
+use crate::support::catalogue::{CATALOGUE, other_exec_scenarios, plans, questions};
 use crate::support::names::{self, Term};
 use crate::support::print::text::{self, wrapped};
 use crate::support::registration::REGISTERED;
@@ -68,9 +67,13 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 }
 
 fn print_file(name: &str) -> Result<Exit> {
-    let built_in = CATALOGUE.iter().chain(plans()).chain(questions()).map(|entry| (entry.name, entry.text));
-    let of_exec = [TRACED_SCENARIOS, UNTRACED_SCENARIOS, SERVER_SCENARIOS].concat();
-    let files = Vec::from_iter(built_in.chain(of_exec));
+    let built_in = CATALOGUE
+        .iter()
+        .chain(plans())
+        .chain(questions())
+        .chain(other_exec_scenarios())
+        .map(|entry| (entry.name, entry.text));
+    let files = Vec::from_iter(built_in);
     match files.iter().find(|(known, _)| *known == name) {
         Some((_, text)) => print_answer(text),
         None => Err(unknown_name_error("scenario", name, files.iter().map(|(known, _)| *known)).into()),

@@ -3,7 +3,7 @@
 use crate::runner::exit::print_answer;
 use crate::support::Result;
 use crate::support::behaviours;
-use crate::support::catalogue::STARTER;
+use crate::support::catalogue::{STARTER, lacks_program};
 use crate::support::invocation::command;
 use crate::support::keys;
 use crate::support::names::{self, Kind, Term};
@@ -176,7 +176,10 @@ const fn note_and_details(kind: Kind) -> (&'static str, &'static [&'static str])
 fn topics_json(kinds: &[Kind]) -> String {
     let mut topics = serde_json::Map::new();
     for kind in kinds {
-        let entries = names::all(*kind).iter().map(|term| entry_json(*kind, term)).collect();
+        let mut terms = names::all(*kind);
+        // Scripts run every scenario that is listed.
+        terms.retain(|term| *kind != Kind::Scenarios || !lacks_program(term.name));
+        let entries = terms.iter().map(|term| entry_json(*kind, term)).collect();
         topics.insert(text::id(kind), entries);
     }
     crate::compat::command_line::add_old_topics(&mut topics);
@@ -226,7 +229,8 @@ mod tests {
         assert!((listed.lines().chain(overview.lines())).all(|line| line.chars().count() <= 80), "{listed}");
         let as_json = topics_json(&Kind::visible());
         for term in Kind::visible().into_iter().flat_map(names::all) {
-            assert!(listed.contains(term.name) && as_json.contains(term.name), "{}", term.name);
+            let is_in_json = as_json.contains(term.name) || lacks_program(term.name);
+            assert!(listed.contains(term.name) && is_in_json, "{}", term.name);
         }
     }
 }

@@ -103,6 +103,22 @@ pub fn scenario_of(bug: Bug) -> Result<&'static str, String> {
     scenario.ok_or_else(|| format!("no scenario detects {id}: add `detects = [\"{id}\"]` to one"))
 }
 
+/// The scenarios for an external program that `all` excludes, because they need other options or `-- COMMAND`. A
+/// third-party command has none.
+pub fn other_exec_scenarios() -> impl Iterator<Item = &'static Entry> {
+    let is_offered = REGISTERED.get().is_none_or(|own| own.protections.iter().any(|own| own.is_external()));
+    EXEC.iter().filter(move |entry| is_offered && CATALOGUE.iter().all(|listed| listed.name != entry.name))
+}
+
+/// Whether this is a scenario for an external program, and the command line names none.
+pub fn lacks_program(name: &str) -> bool {
+    REGISTERED.get().is_none() && EXEC.iter().any(|entry| entry.name == name)
+}
+
+const EXEC: &[Entry] = catalogue! { "exec" ".toml"
+    "exec", "exec-server", "exec-process-crashes", "exec-sweep", "steady-exec",
+};
+
 /// The built-in plans. `all` excludes them, and third-party commands have none.
 pub fn plans() -> &'static [Entry] {
     if REGISTERED.get().is_some() { &[] } else { PLANS }

@@ -3,7 +3,7 @@
 //! A [`Target`] is what a command runs: a scenario, which generates one plan per seed, or a fixed plan.
 
 use crate::compat;
-use crate::support::catalogue::{CATALOGUE, plans, questions};
+use crate::support::catalogue::{CATALOGUE, lacks_program, other_exec_scenarios, plans, questions};
 use crate::support::print::text;
 use crate::support::scenario_file::{self, Setting, nearest};
 use groundhog_engine::bugs::Bug;
@@ -199,8 +199,12 @@ pub fn read_plan(name: &str) -> Result<Plan, String> {
 pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
     let scenarios = CATALOGUE.iter().filter(|entry| name == "all" || entry.name == name);
     let sizing_questions = questions().iter().filter(|entry| entry.name == name);
+    let exec_scenario = other_exec_scenarios().find(|entry| entry.name == name);
+    if lacks_program(name) {
+        return Err(format!("{name} tests an external program; end the command with `-- COMMAND`"));
+    }
     let mut targets = Vec::new();
-    for entry in scenarios.chain(sizing_questions) {
+    for entry in scenarios.chain(sizing_questions).chain(exec_scenario) {
         let source = scenario_source(&format!("scenario {}", entry.name), entry.text, settings)?;
         targets.push(Target { pristine: settings.is_empty(), ..Target::new(entry.name, source) });
     }
@@ -215,7 +219,8 @@ pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
     } else if has_extension(path, "json") {
         plan_target(name, &read_current_or_archived(path)?, settings)?
     } else if path.extension().is_none() && !path.exists() {
-        let names = CATALOGUE.iter().chain(plans()).chain(questions()).map(|entry| entry.name).chain(["all"]);
+        let entries = CATALOGUE.iter().chain(plans()).chain(questions()).chain(other_exec_scenarios());
+        let names = entries.map(|entry| entry.name).chain(["all"]);
         return Err(unknown_name_error("scenario or file", name, names));
     } else {
         return Err(format!("{name} is neither a scenario (.toml) nor a plan (.json)"));

@@ -6,7 +6,7 @@
 //! from the parsed options.
 
 mod options;
-pub(super) mod scenarios;
+mod scenarios;
 
 use super::run;
 use crate::support::print::text;

@@ -3,7 +3,9 @@
 
 use super::coverage::{coverage_details, scenario_coverage};
 use super::{Kind, Term};
-use crate::support::catalogue::{CATALOGUE, Entry, SEEDS, plans, questions, scenario_of};
+use crate::support::catalogue::{
+    CATALOGUE, Entry, SEEDS, other_exec_scenarios, plans, questions, scenario_of,
+};
 use crate::support::invocation::command;
 use crate::support::registration::REGISTERED;
 use crate::support::{behaviours, keys, scenario_file};
@@ -22,7 +24,7 @@ pub fn all(kind: Kind) -> Vec<Term> {
             let scenario =
                 |entry: &Entry| new_term(entry.name, &entry.about(), scenario_coverage(entry.name));
             // The built-in plans, such as `group-commit`, are listed after the scenarios.
-            CATALOGUE.iter().chain(plans()).map(scenario).collect()
+            CATALOGUE.iter().chain(plans()).chain(other_exec_scenarios()).map(scenario).collect()
         }
         Kind::Questions => {
             let answered_by = |entry: &Entry| vec![("answered by", command(["size", entry.name]))];

@@ -118,3 +118,14 @@ fn a_group_guarantee_needs_packets_bound_to_their_receiver() {
         "PASSED",
     );
 }
+
+#[test]
+fn every_scenario_for_a_program_is_listed() {
+    let project = Project::new();
+    let listed = project.assert_run("list scenarios", exit::SUCCESS, "");
+    for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/exec")).unwrap() {
+        let name = file.unwrap().path().file_stem().unwrap().to_str().unwrap().to_owned();
+        assert!(listed.contains(&format!("  {name}\n")), "{name}");
+        project.assert_run(&format!("run {name}"), exit::ERROR, "end the command with `-- COMMAND`");
+    }
+}
