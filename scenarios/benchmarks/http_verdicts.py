@@ -24,6 +24,8 @@ LISTINGS = {
     "sqlite": "sqlite3 shop.db 'select event from charges'",
     "redis": "redis-cli -p {port} lrange charges 0 -1",
 }
+HOUR_S = 3_600
+RETRIES_FOR_S = 24 * HOUR_S
 EXIT_CODES = {"PASSED": 0, "FAILED": 1, "INCOMPLETE": 3, "NOTHING CHECKED": 3}
 
 
@@ -32,6 +34,8 @@ class Variant:
     store: str
     order: str
     runner: str
+    poll_s: float
+    ttl_s: int
     success: int
     duplicate: int
     # Empty if senders do not retry.
@@ -41,28 +45,33 @@ class Variant:
     def bugs(self) -> set[str]:
         """The invariants that it can violate."""
         bugs = set()
-        if self.store == "memory" or self.order == "charges-first":
+        has_worker = self.runner != "inline"
+        repeats_jobs = (self.order, self.runner) == ("queues-once", "finishes-last")
+        if self.store == "memory" or self.order == "charges-first" or repeats_jobs or self.ttl_s <= RETRIES_FOR_S:
             bugs.add("program/acted-once")
         if self.acknowledged and self.duplicate not in self.acknowledged:
             bugs.add("exec/acknowledged")
         has_orphaned_claims = self.order == "claims-first" and self.store != "memory"
-        hides_orphans = self.runner == "worker" or self.duplicate in self.acknowledged
-        has_volatile_work = self.order == "answers-first" or (self.store, self.runner) == ("memory", "worker")
+        hides_orphans = has_worker or self.duplicate in self.acknowledged
+        has_volatile_queue = self.runner == "takes-first" or (has_worker and self.store == "memory")
+        has_volatile_work = self.order == "answers-first" or has_volatile_queue
         if self.acknowledged and (has_volatile_work or (has_orphaned_claims and hides_orphans)):
             bugs.add("exec/not-lost")
         return bugs
 
     def kinds_of_acted(self) -> list[str]:
-        """A crash can separate a log line from its commit, so a log cannot show that no event is lost."""
-        return ["command"] if self.acknowledged else ["command", "log"]
+        """A crash can separate a log line from its commit, so a log can judge neither losses nor a worker."""
+        return ["command"] if self.acknowledged or self.runner != "inline" else ["command", "log"]
 
     def request_file(self, acted: str) -> str:
         evidence = LISTINGS[self.store] if acted == "command" else f"charged {self.placeholder}"
         text = f'request = "POST /{self.placeholder}"\nacted.{acted} = "{evidence}"\n'
-        return text + (f"acknowledged = {list(self.acknowledged)}\n" if self.acknowledged else "")
+        sender = f'acknowledged = {list(self.acknowledged)}\nretries_for = "{RETRIES_FOR_S}s"\n'
+        return text + (sender if self.acknowledged else "")
 
     def arguments(self) -> list[str]:
-        words = [self.store, self.order, self.runner, str(self.success), str(self.duplicate)]
+        words = [self.store, self.order, self.runner]
+        words += map(str, [self.poll_s, self.ttl_s, self.success, self.duplicate])
         service = ["--", sys.executable, "-S", str(SERVICE), "{listen}", *words]
         return ["--server", REDIS, *service, "{port}"] if self.store == "redis" else service
 
@@ -71,14 +80,21 @@ def random_variant(dice: random.Random) -> Variant:
     success = dice.choice([200, 201, 202, 302])
     duplicate = dice.choice([success, 200, 409])
     both = tuple(sorted({success, duplicate}))
+    acknowledged = dice.choice([(), (success,), both, both])
+    runner = dice.choice(["inline", "finishes-last", "finishes-last", "takes-first"])
+    orders = ["atomic", "claims-first", "charges-first", "answers-first", "queues-once"]
+    # Only a sender's retries test a TTL by default.
+    is_ttl_short = bool(acknowledged) and dice.random() < 0.25
     return Variant(
         # Every variant with its ids in memory is faulty.
         store=dice.choices(["memory", "sqlite", "redis"], [1, 2, 2])[0],
-        order=dice.choices(["atomic", "claims-first", "charges-first", "answers-first"], [2, 1, 1, 1])[0],
-        runner=dice.choice(["inline", "worker"]),
+        order=dice.choices(orders, [3, 1, 1, 1, 0 if runner == "inline" else 1])[0],
+        runner=runner,
+        poll_s=dice.choice([0.01, 0.1, 0.5, 1, 5, 20]),
+        ttl_s=dice.choice([300, HOUR_S, 23 * HOUR_S]) if is_ttl_short else 96 * HOUR_S,
         success=success,
         duplicate=duplicate,
-        acknowledged=dice.choice([(), (success,), both, both]),
+        acknowledged=acknowledged,
         placeholder=dice.choice(["{id}", "{uuid}"]),
     )
 

@@ -1,23 +1,26 @@
 """A webhook receiver whose bugs follow from its arguments. `http_verdicts.py` runs it.
 
-Usage: webhook_service.py LISTEN STORE ORDER inline|worker SUCCESS DUPLICATE [REDIS_PORT]
+Usage: webhook_service.py LISTEN STORE ORDER RUNNER POLL_S TTL_S SUCCESS DUPLICATE [REDIS_PORT]
 
 STORE is memory, sqlite or redis. Its charges are durable in any case, and each is logged after its commit. ORDER is:
 atomic         Commits the claim and the charge together, and then answers.
 claims-first   Commits the claim, and then the charge.
 charges-first  Commits the charge, and then the claim.
 answers-first  Answers, and then goes on like `atomic`.
+queues-once    Commits the claim together with a job, which only charges. It needs a worker.
 
-With `worker`, a request only queues its event, and the worker does the rest a little later.
+A claim expires after TTL_S. RUNNER is `inline`, or else a request only queues a job, and a worker polls every POLL_S:
+finishes-last  Removes a job from the queue after its work.
+takes-first    Removes it before.
 """
 
 import os
 import socket
 import sys
 import time
+from dataclasses import dataclass
 from typing import Protocol
 
-WORKER_DELAY_S = 0.02
 REDIS_TIMEOUT_S = 2
 
 
@@ -27,23 +30,26 @@ class Store(Protocol):
     def charge(self, event: str) -> None: ...
     def claim_and_charge(self, event: str) -> bool: ...
     def enqueue(self, event: str) -> None: ...
+    def claim_and_enqueue(self, event: str) -> bool: ...
     def next_job(self) -> str | None: ...
-    def dequeue(self, event: str) -> None: ...
+    def dequeue(self, event: str) -> bool: ...
 
 
 class Memory:
-    def __init__(self) -> None:
-        self.claims: set[str] = set()
+    def __init__(self, ttl_s: int) -> None:
+        self.ttl_s = ttl_s
+        self.expiries: dict[str, float] = {}
         self.queue: list[str] = []
         self.charges = os.open("charges", os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_SYNC)
         os.fsync(os.open(".", os.O_RDONLY))
 
     def is_claimed(self, event: str) -> bool:
-        return event in self.claims
+        return self.expiries.get(event, 0) > time.time()
 
     def claim(self, event: str) -> bool:
-        is_new = event not in self.claims
-        self.claims.add(event)
+        is_new = not self.is_claimed(event)
+        if is_new:
+            self.expiries[event] = time.time() + self.ttl_s
         return is_new
 
     def charge(self, event: str) -> None:
@@ -58,43 +64,61 @@ class Memory:
     def enqueue(self, event: str) -> None:
         self.queue.append(event)
 
+    def claim_and_enqueue(self, event: str) -> bool:
+        is_new = self.claim(event)
+        if is_new:
+            self.enqueue(event)
+        return is_new
+
     def next_job(self) -> str | None:
         return self.queue[0] if self.queue else None
 
-    def dequeue(self, event: str) -> None:
+    def dequeue(self, event: str) -> bool:
         self.queue.remove(event)
+        return True
 
 
 class Sqlite:
-    def __init__(self) -> None:
+    def __init__(self, ttl_s: int) -> None:
         # The other stores start faster without it.
         import sqlite3
 
+        self.ttl_s = ttl_s
         self.database = sqlite3.connect("shop.db", isolation_level=None)
         self.database.executescript(
             "PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL;"
-            "BEGIN; CREATE TABLE IF NOT EXISTS claims (event UNIQUE);"
+            "BEGIN; CREATE TABLE IF NOT EXISTS claims (event UNIQUE, expiry);"
             "CREATE TABLE IF NOT EXISTS charges (event); CREATE TABLE IF NOT EXISTS queue (event); COMMIT"
         )
         # A process crash may have left a commit that is visible but not durable.
         os.sync()
 
     def is_claimed(self, event: str) -> bool:
-        return bool(self.database.execute("SELECT 1 FROM claims WHERE event = ?", [event]).fetchall())
+        query = "SELECT 1 FROM claims WHERE event = ? AND expiry > ?"
+        return bool(self.database.execute(query, [event, time.time()]).fetchall())
 
     def claim(self, event: str) -> bool:
-        return self.database.execute("INSERT OR IGNORE INTO claims VALUES (?)", [event]).rowcount == 1
+        is_new = not self.is_claimed(event)
+        if is_new:
+            self.database.execute("REPLACE INTO claims VALUES (?, ?)", [event, time.time() + self.ttl_s])
+        return is_new
 
     def charge(self, event: str) -> None:
         self.database.execute("INSERT INTO charges VALUES (?)", [event])
 
-    def claim_and_charge(self, event: str) -> bool:
+    def claim_and_insert(self, table: str, event: str) -> bool:
         self.database.execute("BEGIN")
         is_new = self.claim(event)
         if is_new:
-            self.charge(event)
+            self.database.execute(f"INSERT INTO {table} VALUES (?)", [event])
         self.database.execute("COMMIT")
         return is_new
+
+    def claim_and_charge(self, event: str) -> bool:
+        return self.claim_and_insert("charges", event)
+
+    def claim_and_enqueue(self, event: str) -> bool:
+        return self.claim_and_insert("queue", event)
 
     def enqueue(self, event: str) -> None:
         self.database.execute("INSERT INTO queue VALUES (?)", [event])
@@ -103,13 +127,14 @@ class Sqlite:
         rows = self.database.execute("SELECT event FROM queue LIMIT 1").fetchall()
         return str(rows[0][0]) if rows else None
 
-    def dequeue(self, event: str) -> None:
-        self.database.execute("DELETE FROM queue WHERE event = ?", [event])
+    def dequeue(self, event: str) -> bool:
+        return self.database.execute("DELETE FROM queue WHERE event = ?", [event]).rowcount > 0
 
 
 class Redis:
-    def __init__(self, port: int) -> None:
+    def __init__(self, port: int, ttl_s: int) -> None:
         self.port = port
+        self.ttl_s = str(ttl_s)
         self.connection: socket.socket | None = None
 
     def call(self, *words: str) -> str | None:
@@ -133,14 +158,20 @@ class Redis:
         return self.call("GET", event) is not None
 
     def claim(self, event: str) -> bool:
-        return self.call("SET", event, "1", "NX") is not None
+        return self.call("SET", event, "1", "NX", "EX", self.ttl_s) is not None
 
     def charge(self, event: str) -> None:
         self.call("RPUSH", "charges", event)
 
+    def claim_and_push(self, name: str, event: str) -> bool:
+        script = "return redis.call('SET', KEYS[1], 1, 'NX', 'EX', ARGV[1]) and redis.call('RPUSH', KEYS[2], KEYS[1])"
+        return self.call("EVAL", script, "2", event, name, self.ttl_s) is not None
+
     def claim_and_charge(self, event: str) -> bool:
-        script = "return redis.call('SET', KEYS[1], 1, 'NX') and redis.call('RPUSH', 'charges', KEYS[1])"
-        return self.call("EVAL", script, "1", event) is not None
+        return self.claim_and_push("charges", event)
+
+    def claim_and_enqueue(self, event: str) -> bool:
+        return self.claim_and_push("queue", event)
 
     def enqueue(self, event: str) -> None:
         self.call("RPUSH", "queue", event)
@@ -148,22 +179,24 @@ class Redis:
     def next_job(self) -> str | None:
         return self.call("LINDEX", "queue", "0")
 
-    def dequeue(self, event: str) -> None:
-        self.call("LREM", "queue", "1", event)
+    def dequeue(self, event: str) -> bool:
+        return self.call("LREM", "queue", "1", event) != ":0"
 
 
+@dataclass
 class Service:
-    def __init__(self, store: Store, order: str, has_worker: bool, success: str, duplicate: str) -> None:
-        self.store = store
-        self.order = order
-        self.has_worker = has_worker
-        self.statuses = {True: success, False: duplicate}
-        # An earlier boot may have left jobs.
-        self.work_at = time.monotonic() if has_worker else None
+    store: Store
+    order: str
+    runner: str
+    poll_s: float
+    # By whether the event is new.
+    statuses: dict[bool, str]
 
     def process(self, event: str) -> bool:
         """Returns whether the event was new."""
-        if self.order == "claims-first":
+        if self.order == "queues-once":
+            is_new = True
+        elif self.order == "claims-first":
             is_new = self.store.claim(event)
         elif self.order == "charges-first":
             is_new = not self.store.is_claimed(event)
@@ -171,7 +204,7 @@ class Service:
             is_new = self.store.claim_and_charge(event)
         if not is_new:
             return False
-        if self.order in ("claims-first", "charges-first"):
+        if self.order in ("claims-first", "charges-first", "queues-once"):
             self.store.charge(event)
         print("charged", event)
         if self.order == "charges-first":
@@ -179,11 +212,12 @@ class Service:
         return True
 
     def take(self, event: str) -> bool:
-        if not self.has_worker:
+        if self.runner == "inline":
             return self.process(event)
+        if self.order == "queues-once":
+            return self.store.claim_and_enqueue(event)
         if self.store.is_claimed(event):
             return False
-        self.work_at = self.work_at or time.monotonic() + WORKER_DELAY_S
         self.store.enqueue(event)
         return True
 
@@ -205,18 +239,23 @@ class Service:
     def work(self) -> None:
         try:
             while event := self.store.next_job():
-                self.process(event)
-                self.store.dequeue(event)
-            self.work_at = None
-        except OSError:
-            self.work_at = time.monotonic() + WORKER_DELAY_S
+                if self.runner == "finishes-last":
+                    self.process(event)
+                    self.store.dequeue(event)
+                elif self.store.dequeue(event):
+                    self.process(event)
+        except OSError as error:
+            print("the worker waits for its next poll:", error)
 
     def serve(self, port: int) -> None:
         listener = socket.create_server(("127.0.0.1", port))
+        work_at = time.monotonic() + self.poll_s
         while True:
-            if self.work_at is not None and self.work_at <= time.monotonic():
-                self.work()
-            listener.settimeout(None if self.work_at is None else max(self.work_at - time.monotonic(), 0.001))
+            if self.runner != "inline":
+                if work_at <= time.monotonic():
+                    self.work()
+                    work_at = time.monotonic() + self.poll_s
+                listener.settimeout(max(work_at - time.monotonic(), 0.001))
             try:
                 client = listener.accept()[0]
             except TimeoutError:
@@ -227,9 +266,13 @@ class Service:
 
 
 def main() -> None:
-    listen, store_name, order, runner, success, duplicate = sys.argv[1:7]
-    store: Store = Redis(int(sys.argv[7])) if store_name == "redis" else Sqlite() if store_name == "sqlite" else Memory()
-    Service(store, order, runner == "worker", success, duplicate).serve(int(listen))
+    listen, store_name, order, runner, poll_s, ttl_s, success, duplicate = sys.argv[1:9]
+    store: Store
+    if store_name == "redis":
+        store = Redis(int(sys.argv[9]), int(ttl_s))
+    else:
+        store = Sqlite(int(ttl_s)) if store_name == "sqlite" else Memory(int(ttl_s))
+    Service(store, order, runner, float(poll_s), {True: success, False: duplicate}).serve(int(listen))
 
 
 if __name__ == "__main__":
