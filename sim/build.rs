@@ -2,15 +2,15 @@
 //!
 //! The simulator preloads this C library into their processes. Only the `external` feature needs it.
 
-const HEADER: &str = "src/external/preload/clock/preload.h";
+const HEADER: &str = "src/external/preload/preload.h";
 const SOURCES: [&str; 8] = [
     "src/external/preload/clock/aliases.c",
-    "src/external/preload/clock/disk_errors.c",
     "src/external/preload/clock/shared.c",
     "src/external/preload/clock/spins.c",
     "src/external/preload/clock/time.c",
     "src/external/preload/clock/timers.c",
     "src/external/preload/clock/waits.c",
+    "src/external/preload/disk_errors/preload.c",
     "src/external/preload/random/preload.c",
 ];
 

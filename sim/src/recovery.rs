@@ -29,7 +29,7 @@ pub(crate) const RESOURCES: About = About {
 pub(crate) struct NodeRecovery {
     /// When the node last became ready. `None` while it is not ready.
     pub ready_since: Option<SimTime>,
-    /// Restarts since all faults ended.
+    /// Restarts since the period with faults ended, apart from those that a later fault has caused.
     pub restarts: u32,
     /// Why the node last failed to start, unless it has been ready since.
     pub open_failure: Option<&'static str>,
@@ -81,10 +81,10 @@ impl Recovery {
                 node.open_failure = None;
             }
             Event::OpenFailed { node, reason, .. } => self.nodes[node.index()].open_failure = Some(reason),
-            Event::Died { node, .. } => {
+            Event::Died { node, fault, .. } => {
                 let node = &mut self.nodes[node.index()];
                 node.ready_since = None;
-                if self.quiesced_at.is_some() {
+                if self.quiesced_at.is_some() && fault.is_none() {
                     node.restarts += 1;
                 }
             }

@@ -218,12 +218,21 @@ impl Explanation {
     /// the cause if that fails too. Shrinking makes the same test.
     pub fn test_cause(&mut self, invariant: &str, run_settings: &RunSettings) {
         let Some(diagnosis) = &mut self.diagnosis else { return };
-        let SmallCases { plain_replay, without_faults, .. } = &self.small_cases;
+        let SmallCases { plain_replay, repeated_replay, without_faults, .. } = &self.small_cases;
+        let plain_cases = [
+            (plain_replay, "no race or fault is needed: a single message and a later replay of it fail too"),
+            (
+                repeated_replay,
+                "no race or fault is needed: a message, a refused replay and a second replay fail too",
+            ),
+        ];
+        let fails = |plan: &Plan| {
+            Self::best_effort(plan, invariant, run_settings).is_some_and(|plain| plain.is_plain_repetition)
+        };
         if diagnosis.blames_race_or_fault()
-            && let Some(plan) = plain_replay
-            && Self::best_effort(plan, invariant, run_settings).is_some_and(|plain| plain.is_plain_repetition)
+            && let Some((_, sentence)) =
+                plain_cases.into_iter().find(|(plan, _)| plan.as_ref().is_some_and(fails))
         {
-            let sentence = "no race or fault is needed: a single message and a later replay of it fail too";
             self.cause = std::iter::once(sentence.to_owned()).chain(diagnosis.describe_message()).collect();
             // What the crashes lost is beside the point.
             *diagnosis = Diagnosis::default();
@@ -235,6 +244,22 @@ impl Explanation {
             let sentence = "no fault is needed: the plan also violates this invariant without its faults";
             self.cause = std::iter::once(sentence.to_owned()).chain(diagnosis.describe_message()).collect();
         }
+    }
+
+    /// Corrects the cause of a plan that was shrunk only in part, so that it blames no fault without evidence.
+    pub fn test_cause_of_unfinished(&mut self, plan: &Plan, invariant: &str, run_settings: &RunSettings) {
+        let untested_cause = self.cause.clone();
+        self.test_cause(invariant, run_settings);
+        let Some(diagnosis) = &self.diagnosis else { return };
+        if self.cause != untested_cause || plan.faults.is_empty() {
+            return;
+        }
+        // `test_cause` has removed all faults together, which tests a fault only if it is alone.
+        let is_supported = !diagnosis.suspects_faults() || plan.faults.len() == 1;
+        self.cause = if is_supported { diagnosis.crashes.clone() } else { Vec::new() };
+        self.cause.extend(diagnosis.describe_message());
+        self.cause
+            .push("shrinking stopped before it had tested which faults of the plan are needed".to_owned());
     }
 
     /// Where shrinking should start.

@@ -155,6 +155,12 @@ fn measure_reproduction(shrunk: &mut Shrunk, run_settings: &RunSettings) -> Resu
             break;
         }
     }
+    if let Some(explanation) = &mut reproduction.explanation
+        && ran_out_of_time
+        && !signals::is_interrupted()
+    {
+        explanation.test_cause_of_unfinished(&shrunk.plan, shrunk.violation.invariant, run_settings);
+    }
     Ok(reproduction)
 }
 

@@ -213,7 +213,7 @@ fn the_model_of_streams_imports_no_invariant() {
 }
 
 /// The parts of `sim/src/external/`. Each may import only those before it.
-const EXTERNAL_PARTS: [&str; 11] = [
+const EXTERNAL_PARTS: [&str; 12] = [
     "system",
     "protocol",
     "files",
@@ -221,6 +221,7 @@ const EXTERNAL_PARTS: [&str; 11] = [
     "command",
     "process",
     "boot",
+    "work",
     "gate",
     "node",
     "diagnosis",

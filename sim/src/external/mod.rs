@@ -24,6 +24,7 @@
 //! | `command` | The command, its options and its request file |
 //! | `process` | Starting real processes, and running them in turns |
 //! | `boot` | One boot of a process on its node's simulated disk |
+//! | `work` | Faults that strike what a service does after its answers |
 //! | `gate` | A shared server |
 //! | `node` | A node that answers JSON lines or HTTP requests |
 //! | `diagnosis` | Invariants, and explaining their violations |
@@ -40,14 +41,17 @@ mod process;
 mod protection;
 mod protocol;
 mod system;
+mod work;
 
 pub use crate::compat::unmatched_answers::unmatched_answers;
 pub use boot::outside_server::outside_server_warning;
 pub use command::{ExternalProgram, SetupError};
 pub use diagnosis::invariants::NOT_TESTED_WITHOUT_TRACE;
 #[doc(hidden)]
-pub use diagnosis::service_invariants::{has_never_matched, with_short_wait};
+pub use diagnosis::service_invariants::with_short_wait;
 pub use diagnosis::{Diagnosis, Investigation, OperationLog, SmallCases, diagnose};
+#[doc(hidden)]
+pub use node::http::judge::has_never_matched;
 pub use process::stderr::split_abort_reason;
 pub use protection::protection;
 pub use system::workspace::shut_down;

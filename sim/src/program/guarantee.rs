@@ -9,7 +9,7 @@ use super::{Accepted, ActedOnce, Judge};
 use crate::invariants::About;
 use crate::plan::check::ensure;
 use crate::plan::keys::program::{GUARANTEE, GuaranteeKeys};
-use crate::plan::{Draft, Key, Plan, PlanError, Section};
+use crate::plan::{Draft, Key, Plan, PlanError, Section, is_default};
 use serde::{Deserialize, Serialize};
 
 /// The keys of `[guarantee]`. A program's scenarios offer only the keys that its invariants read: see
@@ -46,6 +46,15 @@ pub(super) enum NewPackets {
     AlwaysChallenge,
 }
 
+/// Whether a node must still refuse a replay after a restart.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Restarts {
+    #[default]
+    Remember,
+    Forget,
+}
+
 /// The guarantee of one plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -56,6 +65,8 @@ pub(super) struct Guarantee {
     pub horizon_from: HorizonStart,
     pub new_packets: NewPackets,
     pub max_refused_micropercent: i64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub restarts: Restarts,
 }
 
 impl Default for Guarantee {
@@ -76,6 +87,7 @@ impl Guarantee {
             horizon_from: [HorizonStart::Accept, HorizonStart::LastSeen][index(&GUARANTEE.horizon_from)],
             new_packets: [Accept, Challenge, MayRefuse, AlwaysChallenge][index(&GUARANTEE.new_packets)],
             max_refused_micropercent: value(&GUARANTEE.max_refused_percent),
+            restarts: [Restarts::Remember, Restarts::Forget][index(&GUARANTEE.restarts)],
         }
     }
 
@@ -106,6 +118,7 @@ impl Guarantee {
             (&GUARANTEE.horizon_from, guarantee.horizon_from as i64),
             (&GUARANTEE.new_packets, guarantee.new_packets as i64),
             (&GUARANTEE.max_refused_percent, guarantee.max_refused_micropercent),
+            (&GUARANTEE.restarts, guarantee.restarts as i64),
         ] {
             let max = key.format(*key.range.end());
             ensure(key.range.contains(&value), key.path, format_args!("expected a value from 0 to {max}"))?;
@@ -130,7 +143,7 @@ pub(super) fn section_for(invariants: &[About], other_sections: &[Section]) -> S
     let is_listed = |id| invariants.iter().any(|about| about.id == id);
     let mut keys = Vec::new();
     if is_listed(ActedOnce::ID) {
-        keys.extend([&GUARANTEE.scope, &GUARANTEE.horizon_ms, &GUARANTEE.horizon_from]);
+        keys.extend([&GUARANTEE.scope, &GUARANTEE.horizon_ms, &GUARANTEE.horizon_from, &GUARANTEE.restarts]);
     }
     if is_listed(Accepted::ID) {
         keys.extend([&GUARANTEE.new_packets, &GUARANTEE.max_refused_percent]);

@@ -34,6 +34,13 @@ pub(crate) struct PlanFields {
     /// Whether an effect that comes in that time is no violation.
     #[serde(skip_serializing_if = "is_default")]
     pub may_be_late: bool,
+    /// Whether a message that is due waits until its sending node is ready. The senders of an HTTP service are not
+    /// really part of it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub sends_wait: bool,
+    /// Whether a failed flush of an external program reaches the simulated disk.
+    #[serde(skip_serializing_if = "is_default")]
+    pub drops_failed_pages: bool,
 }
 
 impl PlanFields {

@@ -6,7 +6,7 @@
 use super::Peer;
 use super::attacks::forgeries::{Forgery, ForgeryStage, SignatureDefect};
 use super::attacks::history;
-use super::guarantee::{Guarantee, Scope};
+use super::guarantee::{Guarantee, Restarts, Scope};
 use super::service_events::{Fact, Finding, Response};
 use super::transport::{self, Transport, Verdict, replays};
 use super::work::{Message, Packet, Sent, Tampering, Work};
@@ -168,4 +168,9 @@ pub(crate) fn has_group_scope(plan: &Plan) -> bool {
 /// How long replays must be refused, or `None` if for ever.
 pub(crate) fn horizon_ms(plan: &Plan) -> Option<u64> {
     Some(Guarantee::of(plan).horizon_ms).filter(|horizon_ms| *horizon_ms > 0)
+}
+
+/// Whether a node may act on a message again after a restart.
+pub(crate) fn may_forget(plan: &Plan) -> bool {
+    Guarantee::of(plan).restarts == Restarts::Forget
 }

@@ -5,7 +5,7 @@
 //! the original.
 
 use super::CHALLENGE;
-use super::guarantee::Guarantee;
+use super::guarantee::{Guarantee, Restarts};
 use super::prelude::*;
 use super::work::{Packet, Tampering};
 use crate::invariants::{EffectCause, View};
@@ -71,6 +71,8 @@ pub(super) struct TestedTopics {
     is_signed: bool,
     /// The age beyond which a replay may be accepted, and so tests nothing. 0 if there is none.
     horizon_ms: u64,
+    /// Whether a replay after a restart may be accepted, and so tests nothing.
+    may_forget: bool,
     server: Option<NodeId>,
     nodes: Vec<NodeHistory>,
     /// When a node first accepted each message, and its history at that time.
@@ -91,8 +93,15 @@ impl TestedTopics {
         if plan.protection.is_external() && Guarantee::of(plan).horizon_ms > 0 {
             tested.rule_out(Topic::RealTimers);
         }
+        let may_forget = Guarantee::of(plan).restarts == Restarts::Forget;
+        if may_forget {
+            [Topic::Crashes, Topic::Durability, Topic::StrictDisk]
+                .into_iter()
+                .for_each(|topic| tested.stop_counting(topic));
+        }
         Self {
             server,
+            may_forget,
             is_disk_strict: plan.profile.disk == DiskProfile::Strict,
             is_signed: false,
             horizon_ms: Guarantee::of(plan).horizon_ms,
@@ -224,6 +233,9 @@ impl TestedTopics {
             return self.tested.count(Topic::OtherReceivers);
         }
         let at_replay = self.nodes[node.index()];
+        if self.may_forget && at_replay.crashes > at_accept.crashes {
+            return;
+        }
         let has_lost_power = at_replay.power_failures > at_accept.power_failures;
         self.tested.count(Topic::Replays);
         // The request to a service may have no place for the altered field.

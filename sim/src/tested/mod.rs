@@ -259,9 +259,12 @@ impl Tested {
             Topic::Forgeries if self.is_ruled_out(Topic::Signatures) => false,
             // One entry covers both.
             Topic::SharedObjects if self.is_untried(Topic::SharedKeys) => false,
-            Topic::LateRetries | Topic::SharedKeys | Topic::SharedObjects => {
-                self.tried.get(&topic) == Some(&0)
-            }
+            Topic::DroppedPages if self.is_untried(Topic::DiskErrors) => false,
+            Topic::Workers
+            | Topic::DroppedPages
+            | Topic::LateRetries
+            | Topic::SharedKeys
+            | Topic::SharedObjects => self.tried.get(&topic) == Some(&0),
             // The errors of a replica's own files say nothing about the server.
             Topic::DiskErrors if self.has_server() => true,
             _ if topic.is_counted() => self.tried.get(&topic) == Some(&0),

@@ -49,6 +49,8 @@ fn enabling_settings(topic: Topic) -> Vec<(&'static str, &'static str)> {
         Topic::Corruption => vec![(STORES.bit_rot.path, "2")],
         Topic::Backups => vec![(STORES.put_backs.path, "2")],
         Topic::DiskErrors => vec![(DISKS.errors.path, "4")],
+        Topic::DroppedPages => vec![(DISKS.failed_flushes.path, "3")],
+        Topic::Workers => vec![(CRASHES.at_operation.path, "5")],
         Topic::CpuTime => vec![(EXEC.cpu_us.path, "100")],
         Topic::Races => vec![(SERVER.races.path, "10")],
         Topic::Outages => vec![(SERVER.outages.path, "2")],
@@ -203,6 +205,7 @@ pub(super) fn for_available_topic(topic: Topic, caller: Caller, is_external: boo
             "needs `retries_for` in the request file, no steady traffic, and a seed that is a multiple of 4"
                 .to_owned()
         }
+        Topic::Workers => format!("needs `acted.command`, tracing and crashes, as with {keys}"),
         Topic::SharedKeys | Topic::SharedObjects => {
             "make a key of {number} and an object of {from}, as in docs/recipes.md".to_owned()
         }

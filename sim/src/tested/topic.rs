@@ -33,6 +33,7 @@ macro_rules! topics {
 }
 
 topics! {
+    Workers = "workers", "faults in the background work between an answer and its effect";
     OutsideServer = "outside-server", "everything that the server behind an allowed socket stores, which survives each crash and seed";
     Replays = "replays", "replays";
     Loss = "loss", "loss of acknowledged events";
@@ -56,6 +57,7 @@ topics! {
     BlockingForgeries = "blocking-forgeries", "whether a forgery blocks genuine packets, because refusals after forgeries were excused";
     AlteredReplays = "altered-replays", "altered replays";
     DiskErrors = "disk-errors", "disk errors";
+    DroppedPages = "dropped-pages", "the pages that a failed fsync drops";
     StrictDisk = "strict-disk", "a missing fsync of a directory";
     LongRuns = "long-runs", "replays after 1,000 newer messages";
     LongerRuns = "longer-runs", "replays after more messages";
@@ -94,6 +96,8 @@ impl Topic {
                 | Self::RealWaits
                 | Self::RealTimers
                 | Self::Signatures
+                | Self::Workers
+                | Self::DroppedPages
                 | Self::LateRetries
                 | Self::SharedKeys
                 | Self::SharedObjects

@@ -71,6 +71,12 @@ impl World {
         self.nodes[node.index()].fault_ended_by_boot = fault_index;
     }
 
+    /// Leaves a fault to the protection, so that it does not end with the others.
+    #[cfg(feature = "external")]
+    pub(crate) fn detach_fault(&mut self, fault_index: usize) {
+        self.faults.is_active[fault_index] = false;
+    }
+
     /// Sets whether a fault that has begun is still without effect. The outcome omits the faults that are
     /// without effect at the end.
     #[cfg(feature = "external")]

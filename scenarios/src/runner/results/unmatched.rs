@@ -1,6 +1,4 @@
-//! Withdraws the violations of an HTTP service if its `acted` has matched in no run.
-//!
-//! One run cannot tell a wrong `acted` from a service that has lost every message, so it reports the losses.
+//! Withdraws the violations of an HTTP service if [`has_never_matched`] finds that its `acted` is wrong.
 
 use super::Results;
 use groundhog_reports::{Exit, Failure};

@@ -36,8 +36,8 @@ fn a_fault_between_two_commits_is_shrunk_to_the_story_of_one_message() {
     let project = project(BY_FILE).with_file("charges", "");
     project.assert_run(&exec(&format!("{CRASHES} --seeds 2 --check"), ""), exit::SUCCESS, "PASSED");
     let run = exec("--seeds 2 --set crashes.at_time=6 --set crashes.down_us=20000", "");
-    let text = project.assert_run(&run, exit::SUCCESS, "never sent, because the sending node was down");
-    assert!(!text.contains("not delivered"), "{text}");
+    let text = project.assert_run(&run, exit::SUCCESS, "12 sent");
+    assert!(!text.contains("not delivered") && !text.contains("never sent"), "{text}");
     // A finished request is enough, so the order of its commits is not blamed.
     let run = exec("--set crashes.at_time=2 --set crashes.down_us=1000", "forgets");
     project.assert_run(&run, exit::FAILED, "restarted and it then accepted the");

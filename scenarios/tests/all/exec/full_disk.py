@@ -1,4 +1,4 @@
-"""Appends each id to a file. Its argument says what it does if that fails: accepts, refuses or exits."""
+"""Appends each id to a file. Its argument says what it does if that fails: accepts, refuses, exits or retries."""
 
 import json
 import os
@@ -22,6 +22,8 @@ def is_new(key: str) -> bool:
             raise
         if sys.argv[1] == "refuses":
             return False
+        if sys.argv[1] == "retries":
+            os.fsync(log)
     seen.add(key)
     return True
 

@@ -65,3 +65,12 @@ fn a_window_that_is_lost_at_reboot_needs_a_challenge() {
     project.assert_run(&format!("{RUN} -- python3 cache.py"), exit::FAILED, "program/acted-once");
     project.assert_run(&format!("{RUN} -- python3 cache.py challenges"), exit::SUCCESS, "PASSED");
 }
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_cache_may_forget_at_a_restart_if_its_guarantee_says_so() {
+    let project = project(&["load.messages = 2", "crashes.at_time = 3"]);
+    let setting = "guarantee.restarts=forget";
+    project.assert_run(&format!("{RUN} -- python3 cache.py"), exit::FAILED, setting);
+    project.assert_run(&format!("{RUN} --set {setting} -- python3 cache.py"), exit::SUCCESS, "PASSED");
+}

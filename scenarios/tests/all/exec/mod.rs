@@ -23,6 +23,7 @@ mod shared_server;
 mod starts;
 mod system_calls;
 mod test_suites;
+mod workers;
 
 use crate::common::{self, assert_exit, single_spaced};
 use std::path::PathBuf;

@@ -6,6 +6,7 @@ slow          answers after five seconds
 optional      accepts a request without a signature
 any-caller    stores an idempotency key without its caller
 latest-only   compares an event only with the latest one about its object
+joins-lines   joins repeated header lines, and so gets a new key
 never-spent   does not check whether a link has been used
 takes-25s     answers after 25 seconds, which is no bug
 hangs-once    never answers the first attempt, which is no bug
@@ -121,6 +122,8 @@ def serve(connection: socket.socket) -> None:
         if head:
             first, *lines = head.split("\r\n")
             headers = {name.lower(): value.strip() for name, _, value in (line.partition(":") for line in lines)}
+            if BUG == "joins-lines":
+                headers["idempotency-key"] = ", ".join(line for line in lines if line.startswith("Idempotency-Key"))
             status = status_for(Request(first.split()[1], headers, body))
             connection.sendall(f"HTTP/1.0 {status} X\r\n\r\n".encode())
 

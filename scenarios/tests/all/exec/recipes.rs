@@ -72,3 +72,9 @@ fn a_request_does_not_age_while_it_waits_for_its_turn() {
     let text = assert_recipe("Stripe", options, "takes-25s", exit::SUCCESS, "PASSED");
     assert!(!text.contains("status-400"), "{text}");
 }
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_retry_can_repeat_a_header_line() {
+    assert_recipe("Idempotency", "", "joins-lines", exit::FAILED, "a retry repeated a header line");
+}

@@ -110,3 +110,11 @@ fn shrinking_keeps_the_guarantee() {
     assert_eq!((plan.actions.len(), plan.nodes.len()), (2, 3), "{error}");
     assert_eq!(plan.own.fields()["guarantee"]["scope"], "group");
 }
+
+#[test]
+fn a_cache_may_forget_at_a_restart_but_not_before() {
+    assert_violates(&cache(), ACTED_ONCE, "set guarantee.restarts=forget");
+    let forgetful = cache().set("guarantee.restarts", "forget");
+    forgetful.run();
+    assert_violates(&forgetful.set("cache.ttl_ms", 100), ACTED_ONCE, "twice");
+}

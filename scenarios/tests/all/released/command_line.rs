@@ -4,7 +4,7 @@
 //! tolerated deviation a *limit*. Its `convict` command searched for a seed that detects an injected bug, and
 //! `keep` added a regression case.
 
-use super::{FIRST_RELEASE, Fixtures};
+use super::{FIRST_RELEASE, Fixtures, SIXTH_RELEASE};
 use crate::common::{exit, groundhog, stderr, stdout, stdout_json};
 
 #[test]
@@ -106,4 +106,16 @@ fn the_old_benchmarks_report_their_json_fields() {
     ]));
     assert_eq!(retained["rows"][1]["retained"], 200);
     assert_eq!(retained["rows"][1]["admissions"], 1_024);
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn exec_without_crashes_passes_a_cache_in_memory() {
+    let fixtures = Fixtures::copy_of(SIXTH_RELEASE);
+    std::fs::write(fixtures.path("cache.py"), include_str!("../exec/cache.py")).unwrap();
+    let exec = |options: &str| {
+        format!("exec --set crashes.at_time=0 --set crashes.at_operation=0 {options} -- python3 -S cache.py")
+    };
+    assert!(!stdout(&fixtures.run(&exec("--seeds 5"), exit::SUCCESS)).contains("power-failure"));
+    fixtures.run(&exec("--no-shrink --set disks.errors=2"), exit::FAILED);
 }

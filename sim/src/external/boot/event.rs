@@ -38,6 +38,8 @@ pub enum Step {
     Exited { status: ExitStatus, was_ready: bool, excuse: Option<Excuse>, stderr: Vec<String> },
     /// An injected error has failed a call of the program, which this describes.
     DiskError(String),
+    /// A fault strikes the node's [background work](crate::external::work).
+    WorkStruck,
     /// A service goes on without the process that had this command line.
     ProcessGone { command: String, stderr: Vec<String> },
     /// It has as many processes as before.
@@ -91,6 +93,8 @@ pub struct Chunk {
     pub text: String,
     /// The messages to an HTTP service that its bytes name.
     pub messages: Vec<MessageId>,
+    /// For each of those that a pipeline names after its first command: the command that does.
+    pub commands: Vec<(MessageId, String)>,
     /// Whether it shares a word with `acted.command`, such as the name of a table.
     pub names_effects: bool,
 }
@@ -151,6 +155,7 @@ impl ProgramEvent {
             Step::Numbered { .. } => (53, "number"),
             Step::Exited { .. } => (54, "exit"),
             Step::DiskError(_) => (77, "call"),
+            Step::WorkStruck => (78, "work"),
             Step::ProcessGone { .. } => (74, "exit"),
             Step::ProcessReplaced => (75, "start"),
             Step::Unmatched(_) => (76, "acted"),
@@ -207,6 +212,7 @@ impl Reported for ProgramEvent {
             Step::Exited { status, .. } => write!(out, "with {status}"),
             Step::DiskError(failure) => out.write_str(failure),
             Step::ProcessGone { command, .. } => write!(out, "of the process {command}"),
+            Step::WorkStruck => out.write_str("in the background meets a fault"),
             Step::ProcessReplaced => out.write_str("of another process"),
             Step::Unmatched(_) => out.write_str("has never matched"),
             Step::Listening => out.write_str("as the server"),
@@ -256,6 +262,7 @@ impl Observation for ProgramEvent {
             &Step::Asked { message, altered, .. } => Some(DiagramStep::Request { message, altered }),
             Step::ReplyLost { .. }
             | Step::DiskError(_)
+            | Step::WorkStruck
             | Step::ProcessGone { .. }
             | Step::ConnectionRefused { .. }
             | Step::Disconnected { .. }

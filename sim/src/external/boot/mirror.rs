@@ -13,13 +13,14 @@ use crate::external::files::losses::{RequestWork, relative_path};
 use crate::external::files::operation::{Operation, UNNAMED, is_within};
 use crate::external::files::real_file;
 use crate::external::files::trace::Batch;
+use crate::plan::DiskFault;
 use crate::program::Peer;
 use crate::program::tested_topics::TopicReport;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::tested::Topic;
 use crate::world::DATA_DIRECTORY;
 use crate::world::disk::Disk;
-use groundhog_engine::host::disk::{DiskError, DiskPath, FileHandle, OpenOptions};
+use groundhog_engine::host::disk::{DiskError, DiskPath, DiskRequest, FileHandle, OpenOptions};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -175,6 +176,7 @@ impl Mirror {
             Operation::Flush(path) => host.flush(self.open(path, WriteMode::Buffered).await?).await,
             Operation::FlushData(path) => host.flush_data(self.open(path, WriteMode::Buffered).await?).await,
             Operation::FlushRange { path, range } => self.flush_range(path, range).await,
+            Operation::FailedFlush(path) => self.fail_flush(path).await,
             // The call looks like a flush, but makes nothing durable.
             Operation::FalseFlush { .. } => Ok(()),
             Operation::Rename { from, to } => {
@@ -213,6 +215,25 @@ impl Mirror {
             Some(cached.read(within_file(range.start)..within_file(range.end)))
         });
         self.peer.host().write(file, range.start, bytes.unwrap_or_default()).await
+    }
+
+    /// Makes later flushes skip what this one should have made durable.
+    async fn fail_flush(&mut self, path: &str) -> Result<(), DiskError> {
+        let disk_path = self.disk_path(path);
+        let is_file = self.peer.inspect_disk(|disk| disk.visible_bytes(&disk_path).is_some());
+        let (request, fault) = if is_file {
+            (DiskRequest::Flush { file: self.open(path, WriteMode::Buffered).await? }, DiskFault::FailedFlush)
+        } else {
+            let fault = DiskFault::FailedDirectoryFlush { read_only: false };
+            (DiskRequest::FlushDirectory { path: disk_path }, fault)
+        };
+        // The program has already got the error.
+        let _ = with_world(&self.peer, |world| {
+            world.tamper_with_disk(self.peer.id(), None, |disk| disk.apply(&request, Some(&fault.into())))
+        });
+        // Another open handle would report it again.
+        self.close(path);
+        Ok(())
     }
 
     /// Returns the handle of a file, and opens it on first use.

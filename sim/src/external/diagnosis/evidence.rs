@@ -79,6 +79,8 @@ pub struct Diagnosis {
     pub(super) calls: Vec<SuspectCall>,
     pub(super) was_forged: bool,
     pub(super) was_retried_late: bool,
+    pub(super) was_work_struck: bool,
+    pub(super) had_repeated_header: bool,
     pub(super) was_altered: bool,
     pub(super) unmatched_sample: Vec<String>,
 }

@@ -95,6 +95,8 @@ pub fn explain_verdict(story: &Story<'_>, fact: Fact, is_log: bool) -> Account {
         suspect_crash: crash.and_then(|crash| crash.fault),
         was_forged: was_forged(story),
         was_retried_late: late_retry_us(story).is_some(),
+        was_work_struck: story.has_struck_work(),
+        had_repeated_header: story.requests.iter().any(Handling::repeats_headers),
         was_altered: story.requests.iter().any(|handling| handling.request.altered.is_some()),
         ..Diagnosis::default()
     };
@@ -137,7 +139,24 @@ fn explain_surplus(story: &Story<'_>, first: &Handling, second: &Handling, crash
     let effect_calls: Vec<&Call> = story.effect_calls().collect();
     let is_own_effect = |call: &&Call| effect_calls.iter().any(|effect| std::ptr::eq(*effect, *call));
     let is_single_actor = story.actors().len() == 1;
-    if story.background.iter().filter(is_own_effect).count() > 1
+    let late_retry_us = late_retry_us(story);
+    let has_repeated_header = !is_single_actor && (first.repeats_headers() || second.repeats_headers());
+    if has_repeated_header && crash.is_none() {
+        let alternative =
+            if late_retry_us.is_some() { ", or an id that expires before the retry" } else { "" };
+        return advice(&format!(
+            "a retry repeated a header line, so look for an id that is joined from both lines{alternative}"
+        ));
+    }
+    // Each copy of a message may queue a job, so a worker's two effects alone do not show that a job ran twice.
+    let has_rerun = story.requests.iter().filter(|handling| handling.writes() > 0).count() <= 1;
+    let is_workers_effect = story.background.iter().filter(is_own_effect).count() > 1;
+    if story.has_struck_work() && (has_rerun || (is_workers_effect && late_retry_us.is_none())) {
+        return advice(
+            "a fault struck the work after the answer, so look for a job that runs again although its effect is committed",
+        );
+    }
+    if (is_workers_effect && (has_rerun || late_retry_us.is_none()))
         || (story.requests.len() == 1 && !story.background.is_empty())
     {
         return advice("work on the message went on outside its requests, so look for a job that runs twice");
@@ -147,7 +166,7 @@ fn explain_surplus(story: &Story<'_>, first: &Handling, second: &Handling, crash
             "two requests were in progress at once, so look for a race between the check and the write",
         );
     }
-    if let Some(delay_us) = late_retry_us(story).filter(|_| crash.is_none()) {
+    if let Some(delay_us) = late_retry_us.filter(|_| crash.is_none() || is_workers_effect) {
         let delay = round_time(delay_us);
         return advice(&format!(
             "the sender retried after {delay}, so look for an id that expires while retries can still come"
@@ -252,6 +271,12 @@ fn explain_loss(
             );
         }
     }
+    if story.has_struck_work() {
+        return advice(
+            "a fault struck the work after the answer, so look for a job that is only in memory, or leaves its queue \
+             before its effect is committed",
+        );
+    }
     if was_forged(story) {
         return advice(FORGERY_ADVICE);
     }
@@ -272,14 +297,19 @@ fn explain_refusals(
         );
     }
     let mut sentences = Vec::new();
-    if has_effect {
+    // After an interrupted request, the status more likely means that the message is still marked as in progress.
+    let is_cut_short = story.requests.iter().any(|handling| {
+        handling.is_interrupted()
+            || handling.request.disk_error.is_some()
+            || handling.status() == Some(TIMED_OUT)
+    });
+    let may_mean_done = has_effect && (!is_cut_short || answers_duplicates_with(story.record, status));
+    if may_mean_done {
         sentences.push(format!(
             "the message had its effect, but {status} is not in `acknowledged`; add it if it means that the message is done"
         ));
     }
-    if interrupted.is_some_and(Handling::may_have_stored)
-        && !(has_effect && answers_duplicates_with(story.record, status))
-    {
+    if !may_mean_done && (has_effect || interrupted.is_some_and(Handling::may_have_stored)) {
         sentences.push(
             "a fault interrupted a request, so look for a claim or an error that outlives it".to_owned(),
         );

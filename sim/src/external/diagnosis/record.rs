@@ -141,6 +141,8 @@ pub struct Record {
     pub is_interleaved: bool,
     /// The connections on which a ready node has polled the server without a request.
     pub worker_connections: SortedSet<u64>,
+    /// When faults struck background work, and at which nodes.
+    pub struck_work: Vec<(NodeId, SimTime)>,
     pub has_seen_tls: bool,
     /// The requests in progress at each node, oldest first.
     open: SortedMap<NodeId, Vec<usize>>,
@@ -325,6 +327,7 @@ impl Record {
             Step::ProcessGone { command, stderr } => {
                 _ = self.exits.insert(node, Exit { at, command, stderr })
             }
+            Step::WorkStruck => self.struck_work.push((node, at)),
             Step::ProcessReplaced => _ = self.exits.remove(&node),
             _ => {}
         }

@@ -3,31 +3,17 @@
 use crate::external::boot::event::{ProgramEvent, Step};
 use crate::external::command::ExternalProgram;
 use crate::external::command::request_file::RequestFile;
+use crate::external::node::http::judge::{MATCHED, NOT_LOST, UNMATCHED};
 use crate::external::node::http::{Counted, Matched, TIMED_OUT};
 use crate::figures::Span;
 use crate::outcome::Violation;
 use crate::program::plan_fields::PlanFields;
 use crate::program::prelude::*;
 use crate::program::service_events::{Fact, Finding};
-use crate::program::{Accepted, ActedOnce, Delivers};
+use crate::program::{Accepted, ActedOnce};
 use crate::words::{counted, round_time, time};
 use std::any::Any;
 use std::time::Duration;
-
-/// The coverage points that count the runs in which `acted` has named a message, and those in which it should have.
-const MATCHED: &str = "acted-matched";
-const UNMATCHED: &str = "acted-unmatched";
-
-/// Whether runs with this coverage show only that `acted` is wrong: the service has acknowledged messages, no
-/// effect was ever found, and each of the `violated` invariants follows from that.
-pub fn has_never_matched<'i>(
-    coverage: &BTreeMap<&str, u64>,
-    mut violated: impl Iterator<Item = &'i str>,
-) -> bool {
-    coverage.contains_key(UNMATCHED)
-        && !coverage.contains_key(MATCHED)
-        && violated.all(|invariant| [NotLost::ID, Accepted::ID, Delivers::ID].contains(&invariant))
-}
 
 /// `plan` with no more overtime for its effects than the `observed` violation needs. Waiting is slow, but a plan
 /// without it may take a late effect for a lost one.
@@ -53,9 +39,9 @@ impl Judge for CommittedOnce {
     }
 
     fn observation(&mut self, _: NodeId, value: &dyn Any, found: &mut Found<'_>) {
-        let Some(&Counted { messages, beyond_horizon, .. }) = value.downcast_ref() else { return };
+        let Some(&Counted { messages, may_repeat, .. }) = value.downcast_ref() else { return };
         for index in 0..messages {
-            found.checked_if(index >= beyond_horizon);
+            found.checked_if(index >= may_repeat);
         }
     }
 }
@@ -63,7 +49,7 @@ impl Judge for CommittedOnce {
 pub struct NotLost;
 
 impl Judge for NotLost {
-    const ID: &'static str = "exec/not-lost";
+    const ID: &'static str = NOT_LOST;
     const STATES: &'static str = "Every message that an HTTP service has acknowledged has an effect. After \
         the acknowledgement and the last fault, Groundhog waits for server.recovery_ms plus two hours before \
         it reports the effect as lost.";

@@ -2,9 +2,12 @@
 //! and the crashes in between. It has only the calls that can be attributed to the message.
 
 use super::record::{Call, Crash, Decision, Ending, Record, Request};
+use crate::external::boot::event::Chunk;
 use crate::external::command::ExternalProgram;
+use crate::external::node::http::TIMED_OUT;
 use crate::plan::Death;
 use crate::units::{MessageId, REPLAYED, SimTime};
+use crate::words::counted;
 
 /// A sentence shows this many calls of a request at most. Those that made an effect are shown in any case.
 const MAX_CALLS: usize = 5;
@@ -75,16 +78,39 @@ impl<'r> Story<'r> {
     /// The index of the request for this message that made a call, if that can be told.
     fn owner_of(&self, call: &Call) -> Option<usize> {
         let record = self.record;
-        let mut own =
-            call.during.iter().copied().filter(|index| record.requests[*index].message == self.message);
+        let own = call.during.iter().copied().filter(|index| record.requests[*index].message == self.message);
         if !call.chunk.messages.is_empty() {
-            return own.next().filter(|_| call.chunk.messages.contains(&self.message));
+            return self
+                .choose_owner(own.collect(), call)
+                .filter(|_| call.chunk.messages.contains(&self.message));
         }
         if record.worker_connections.contains(&call.chunk.connection) {
             return None;
         }
         let is_certain = !record.is_interleaved || own.clone().count() == call.during.len();
-        own.next().filter(|owner| is_certain && *owner == call.during[0])
+        let is_oldest = own.clone().next() == call.during.first().copied();
+        self.choose_owner(own.collect(), call).filter(|_| is_certain && is_oldest)
+    }
+
+    /// Chooses among the requests for this message that are in progress. If the node serves them at once, they run
+    /// the same code, so a call belongs to the oldest that has not made it yet.
+    fn choose_owner(&self, candidates: Vec<usize>, call: &Call) -> Option<usize> {
+        let indices = &self.record.messages[&self.message].requests;
+        let times_made = |candidate: &usize| {
+            let handling = indices.iter().position(|index| index == candidate).map(|at| &self.requests[at]);
+            let calls = handling.into_iter().flat_map(|handling| &handling.calls);
+            calls.filter(|made| made.chunk.text == call.chunk.text && !made.is_reply_lost).count()
+        };
+        let served = if self.record.is_interleaved { candidates.len() } else { 1 };
+        candidates.into_iter().take(served).min_by_key(times_made)
+    }
+
+    /// Whether a fault struck background work that may have been for this message.
+    pub fn has_struck_work(&self) -> bool {
+        let first = &self.requests[0].request;
+        let mut faults = self.record.struck_work.iter();
+        faults
+            .any(|(node, at)| *at >= first.asked_at && (self.record.server.is_some() || *node == first.node))
     }
 
     pub fn calls(&self) -> impl Iterator<Item = &Call> {
@@ -133,7 +159,7 @@ impl<'r> Story<'r> {
         for call in self.most_telling(self.background.iter().collect(), MAX_BACKGROUND_CALLS) {
             lines.push((
                 call.at,
-                format!("t={}, {} outside a request: {}", call.at, call.node, call.describe()),
+                format!("t={}, {} outside a request: {}", call.at, call.node, call.describe(self.message)),
             ));
         }
         let span = self.requests[0].request.asked_at..self.requests[self.requests.len() - 1].request.asked_at;
@@ -142,7 +168,13 @@ impl<'r> Story<'r> {
             lines.push((crash.at, format!("t={}, {}", crash.at, crash.describe())));
         }
         lines.sort_by_key(|(at, _)| *at);
-        lines.into_iter().map(|(_, line)| line).collect()
+        let mut lines: Vec<String> = lines.into_iter().map(|(_, line)| line).collect();
+        let timeouts =
+            self.record.requests.iter().filter(|request| request.answer() == Some(TIMED_OUT)).count();
+        if timeouts > 0 {
+            lines.push(format!("{} of this run timed out", counted(timeouts as u64, "request")));
+        }
+        lines
     }
 
     /// At most `limit` of `calls`, in order of time.
@@ -163,7 +195,7 @@ impl<'r> Story<'r> {
             _ => "retry",
         };
         let calls = self.most_telling(handling.notable_calls().collect(), MAX_CALLS);
-        let mut steps: Vec<String> = calls.into_iter().map(Call::describe).collect();
+        let mut steps: Vec<String> = calls.into_iter().map(|call| call.describe(self.message)).collect();
         if let Some(index) = handling.failed_server
             && !handling.calls.iter().any(|call| call.is_reply_lost)
         {
@@ -182,7 +214,11 @@ impl<'r> Story<'r> {
             Some((_, Ending::Crashed(crash))) => crash.describe(),
             None => "no response yet".to_owned(),
         });
-        let change = request.altered.map(|field| format!(" with {field} changed")).unwrap_or_default();
+        let change = match request.altered {
+            Some(field) => format!(" with {field} changed"),
+            None if handling.repeats_headers() => " with a repeated header line".to_owned(),
+            None => String::new(),
+        };
         format!("t={}, {kind} to {}{change}: {}", request.asked_at, request.node, steps.join("; "))
     }
 }
@@ -190,6 +226,11 @@ impl<'r> Story<'r> {
 impl Handling {
     pub const fn is_interrupted(&self) -> bool {
         self.failed_server.is_some() || matches!(self.request.end, Some((_, Ending::Crashed(_))))
+    }
+
+    pub fn repeats_headers(&self) -> bool {
+        let copy = self.request.copy;
+        copy != REPLAYED && ExternalProgram::http().is_some_and(|file| file.repeats_headers(copy))
     }
 
     pub const fn status(&self) -> Option<&'static str> {
@@ -228,15 +269,20 @@ impl Call {
         self.reply.iter().chain([&self.chunk]).any(|chunk| chunk.messages.contains(&message))
     }
 
-    fn describe(&self) -> String {
+    /// Of a pipeline, this quotes the command that names `message`.
+    fn describe(&self, message: MessageId) -> String {
         let shortened = |text: &str| match text.char_indices().nth(MAX_CHARACTERS) {
             Some((end, _)) => format!("{}...", &text[..end]),
             None => text.to_owned(),
         };
-        let call = shortened(&self.chunk.text);
+        let quote = |chunk: &Chunk| match chunk.commands.iter().find(|(named, _)| *named == message) {
+            Some((_, command)) => format!("...; {}", shortened(command)),
+            None => shortened(&chunk.text),
+        };
+        let call = quote(&self.chunk);
         match &self.reply {
-            Some(reply) if self.is_reply_lost => format!("`{call}` -> `{}` is lost", shortened(&reply.text)),
-            Some(reply) => format!("`{call}` -> `{}`", shortened(&reply.text)),
+            Some(reply) if self.is_reply_lost => format!("`{call}` -> `{}` is lost", quote(reply)),
+            Some(reply) => format!("`{call}` -> `{}`", quote(reply)),
             None => format!("`{call}`"),
         }
     }
@@ -254,7 +300,7 @@ impl Crash {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::external::boot::event::{Chunk, Step};
+    use crate::external::boot::event::Step;
     use crate::units::{ActionId, NodeId};
 
     const REPLICA: NodeId = NodeId(0);
@@ -264,9 +310,9 @@ mod tests {
         MessageId { action: ActionId(0), ordinal }
     }
 
-    /// The calls of message 0. `?1` is a request for message 1, and `7>get:1` a call on connection 7 that names
+    /// `?1` is a request for message 1, and `7>get:1` a call on connection 7 that names
     /// that message. `7<ok` is the reply to the connection's only call.
-    fn attributed(steps: &str) -> Vec<String> {
+    fn record(steps: &str) -> Record {
         let mut record = Record::default();
         for step in steps.split(' ') {
             let (head, text) = step.split_once(['?', '>', '<']).unwrap();
@@ -276,6 +322,7 @@ mod tests {
                 number: 1,
                 text: text.to_owned(),
                 messages: Vec::from_iter(messages),
+                commands: Vec::new(),
                 names_effects: false,
             };
             let (node, step) = if head.is_empty() {
@@ -290,7 +337,23 @@ mod tests {
             };
             record.record_step(node, step, SimTime(0));
         }
-        Story::of(&record, message(0)).unwrap().calls().map(Call::describe).collect()
+        record
+    }
+
+    /// The calls of message 0.
+    fn attributed(steps: &str) -> Vec<String> {
+        Story::of(&record(steps), message(0)).unwrap().calls().map(|call| call.describe(message(0))).collect()
+    }
+
+    #[test]
+    fn overlapping_requests_for_one_message_share_its_calls() {
+        let record = record("?0 ?0 6>get:0 7>get:0 8>set:0 9>set:0");
+        for handling in Story::of(&record, message(0)).unwrap().requests {
+            assert_eq!(
+                Vec::from_iter(handling.calls.iter().map(|call| &call.chunk.text)),
+                ["get:0", "set:0"]
+            );
+        }
     }
 
     #[test]

@@ -105,6 +105,7 @@ impl Directory {
             | Operation::FlushData(_)
             | Operation::FlushRange { .. }
             | Operation::FalseFlush { .. }
+            | Operation::FailedFlush(_)
             | Operation::FlushDirectory(_) => {}
         }
         Ok(())

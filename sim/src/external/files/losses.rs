@@ -81,6 +81,10 @@ impl LossTracker {
             Operation::FalseFlush { path, call } => {
                 self.false_flushes.insert(path.clone(), FalseFlush { call, after_operation: number });
             }
+            Operation::FailedFlush(path) => {
+                let call = "an fsync after the one that failed";
+                self.false_flushes.insert(path.clone(), FalseFlush { call, after_operation: number });
+            }
             Operation::FlushRange { path, .. } => {
                 // This flush is real. If an earlier write is lost anyway, it was outside the flushed range.
                 let call = "msync of another range";

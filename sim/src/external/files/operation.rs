@@ -43,6 +43,8 @@ pub enum Operation {
         /// How reports name the call, such as `sync_file_range`.
         call: &'static str,
     },
+    /// A flush of a file or a directory that an injected error has failed.
+    FailedFlush(String),
     /// A rename of a file or a directory.
     Rename {
         from: String,
@@ -81,11 +83,23 @@ impl Operation {
             | Self::Create(path)
             | Self::Flush(path)
             | Self::FlushData(path)
+            | Self::FailedFlush(path)
             | Self::Remove(path)
             | Self::CreateDirectory(path)
             | Self::FlushDirectory(path)
             | Self::RemoveDirectory(path) => path,
         }
+    }
+
+    /// Whether it makes a file's content durable.
+    pub const fn is_durable(&self) -> bool {
+        matches!(
+            self,
+            Self::Flush(_)
+                | Self::FlushData(_)
+                | Self::FlushRange { .. }
+                | Self::Write { is_synchronous: true, .. }
+        )
     }
 
     /// The paths whose content or existence it changes.
@@ -94,6 +108,7 @@ impl Operation {
             Self::Rename { from, to } => vec![from, to],
             Self::Flush(_)
             | Self::FlushData(_)
+            | Self::FailedFlush(_)
             | Self::FlushRange { .. }
             | Self::FalseFlush { .. }
             | Self::FlushDirectory(_) => Vec::new(),
@@ -126,6 +141,7 @@ impl fmt::Display for Operation {
             Self::SetLength { path, length } => write!(f, "resize {path} to {length} B"),
             Self::Flush(path) => write!(f, "fsync {path}"),
             Self::FlushData(path) => write!(f, "fdatasync {path}"),
+            Self::FailedFlush(path) => write!(f, "failed fsync ./{path}"),
             Self::FlushRange { path, range } => {
                 write!(f, "msync {path} ({} B at {})", range.end - range.start, range.start)
             }

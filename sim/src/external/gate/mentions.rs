@@ -2,12 +2,12 @@
 //!
 //! This reads all of its bytes, because the text that reports show is cut short and has no headers.
 
-use super::ConnectionId;
-use crate::external::boot::event::Chunk;
+use super::{ConnectionId, wording};
+use crate::external::boot::event::{Chunk, printable};
 use crate::external::command::ExternalProgram;
 use crate::external::command::request_file::Acted;
 use crate::external::command::request_file::placeholders::{UUID_LENGTH, is_in_word};
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::MessageId;
 
 /// Shorter words of a command are options and numbers.
@@ -19,17 +19,44 @@ pub(super) struct Names(pub SortedMap<String, MessageId>);
 
 impl Names {
     pub fn chunk(&self, connection: ConnectionId, number: u64, bytes: &[u8], text: String) -> Chunk {
-        let mut chunk =
-            Chunk { connection: connection.number, number, text, messages: Vec::new(), names_effects: false };
+        let mut chunk = Chunk {
+            connection: connection.number,
+            number,
+            text,
+            messages: Vec::new(),
+            commands: Vec::new(),
+            names_effects: false,
+        };
         let Some(file) = ExternalProgram::http() else { return chunk };
         let content = String::from_utf8_lossy(bytes).to_lowercase();
         chunk.messages = self.messages_in(&content);
+        if !chunk.messages.is_empty() {
+            chunk.commands = self.later_commands(bytes);
+        }
         if let Acted::Command(command) = &file.acted {
             let mut arguments = command[1..].iter().flat_map(|argument| long_words(argument));
             chunk.names_effects = arguments
                 .any(|argument| long_words(&content).any(|word| word.eq_ignore_ascii_case(argument)));
         }
         chunk
+    }
+
+    pub fn are_in(&self, bytes: &[u8]) -> bool {
+        !self.messages_in(&String::from_utf8_lossy(bytes).to_lowercase()).is_empty()
+    }
+
+    /// For each message that the first command of a pipeline does not name, the first one that does.
+    fn later_commands(&self, bytes: &[u8]) -> Vec<(MessageId, String)> {
+        let mut seen = SortedSet::new();
+        let mut commands = Vec::new();
+        for (index, command) in wording::commands(bytes).iter().enumerate() {
+            for message in self.messages_in(&command.to_lowercase()) {
+                if seen.insert(message) && index > 0 {
+                    commands.push((message, printable(command.as_bytes())));
+                }
+            }
+        }
+        commands
     }
 
     fn messages_in(&self, content: &str) -> Vec<MessageId> {
@@ -57,6 +84,16 @@ fn long_words(text: &str) -> impl Iterator<Item = &str> {
 mod tests {
     use super::*;
     use crate::units::ActionId;
+
+    #[test]
+    fn a_message_is_found_behind_other_commands_of_a_pipeline() {
+        let message = MessageId { action: ActionId(0), ordinal: 0 };
+        let names = Names([("1-4".to_owned(), message)].into_iter().collect());
+        let get = |key: &str| format!("*2\r\n$3\r\nGET\r\n${}\r\n{key}\r\n", key.len());
+        let pipeline = get(&"other".repeat(40)) + &get("1-4");
+        assert_eq!(names.later_commands(pipeline.as_bytes()), [(message, "GET 1-4".to_owned())]);
+        assert_eq!(names.later_commands(get("1-4").repeat(2).as_bytes()), []);
+    }
 
     #[test]
     fn an_id_or_a_uuid_is_found_with_a_prefix_but_not_inside_another() {

@@ -37,6 +37,7 @@ use delays::{ReplicaDelays, ServerDelays};
 use faults::GateFault;
 use mailbox::Mailbox;
 use std::cell::RefCell;
+use std::time::Duration;
 
 /// The shortest latency is the longest divided by this.
 const LATENCY_SPREAD: u64 = 5;
@@ -108,6 +109,8 @@ struct Route {
     messages: Vec<MessageId>,
     /// Whether latencies are skipped. They are during a boot, unless `exec.timed_boots` is set.
     is_instant: bool,
+    /// The shortest jump of the replica's clocks while it is an idle service, and otherwise zero.
+    idle_jump: Duration,
     delays: ReplicaDelays,
 }
 
@@ -168,6 +171,7 @@ impl Gate {
             calls_in_flight: 0,
             messages: Vec::new(),
             is_instant: false,
+            idle_jump: Duration::ZERO,
             delays: ReplicaDelays::default(),
         };
         Self {
@@ -248,6 +252,14 @@ impl Gate {
         self.record_delay(replica, due);
     }
 
+    /// The shortest jump of the server's clocks that its replicas allow. Otherwise idle workers, whose blocking calls
+    /// time out every second, would need a turn for each second of a long wait. It is half of their jump, so that the
+    /// server's timeouts still come before those of its clients.
+    fn shortest_server_jump(&self) -> Duration {
+        let replicas = self.routes.iter().enumerate().filter(|(index, _)| *index != self.server.index());
+        replicas.map(|(_, route)| route.idle_jump).min().unwrap_or_default() / 2
+    }
+
     /// Whether the simulation still has a call or a reply of this replica to carry.
     fn has_traffic(&mut self, replica: NodeId) -> bool {
         let route = self.route(replica);
@@ -287,6 +299,7 @@ impl Gate {
             let route = self.route(node);
             route.replies = Mailbox::default();
             route.messages.clear();
+            route.idle_jump = Duration::ZERO;
         }
     }
 }

@@ -103,8 +103,14 @@ impl Replica {
             let route = gate.route(self.peer.id());
             route.messages.clone_from(&messages);
             route.is_instant = is_instant;
+            route.idle_jump = Duration::ZERO;
         });
         self.messages = messages;
+    }
+
+    /// Lets the server's clocks jump too, until the next request.
+    pub fn set_idle_jump(&self, shortest_jump: Duration) {
+        with_peer_gate(&self.peer, |gate| gate.route(self.peer.id()).idle_jump = shortest_jump);
     }
 
     /// Lets calls and replies name a message by these words.

@@ -19,6 +19,7 @@ use crate::external::process::pace;
 use crate::external::process::{Process, Turn, TurnEnd};
 use crate::external::system::port::{self, Port, Ports};
 use crate::external::system::socket::{Received, Socket};
+use crate::external::work::{self, Activity, WorkFault};
 use crate::program::attacks::races;
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Peer, ServerAccess};
@@ -38,6 +39,8 @@ struct Upstream {
     /// The port by which the server's trace identifies it.
     port: u16,
     call_count: u64,
+    /// Whether its latest call names a message.
+    names_message: bool,
 }
 
 /// A reply that waits for the simulated disk.
@@ -74,7 +77,8 @@ impl Server {
         self.become_ready()?;
         let mut called_at = self.boot.elapsed();
         loop {
-            let shortest_jump = pace::shortest_idle_jump(self.boot.elapsed() - called_at);
+            let allowed_jump = with_peer_gate(&self.boot.peer, |gate| gate.shortest_server_jump());
+            let shortest_jump = pace::shortest_idle_jump(self.boot.elapsed() - called_at).max(allowed_jump);
             let until_timer = self.boot.update_clock()?.map(|until_timer| until_timer.max(shortest_jump));
             let input = mailbox::receive_within(&self.boot.peer, until_timer, |gate| &mut gate.calls).await;
             with_peer_gate(&self.boot.peer, Gate::record_server_busy);
@@ -147,6 +151,7 @@ impl Server {
             return Ok(());
         }
         let from = connection.replica;
+        let mut names_message = false;
         if !bytes.is_empty() {
             let text = describe_call(connection.server_index, &bytes);
             let number = self.call_count(connection) + 1;
@@ -154,6 +159,7 @@ impl Server {
                 gate.record_call(connection, &text);
                 gate.names.chunk(connection, number, &bytes, text)
             });
+            names_message = !chunk.messages.is_empty();
             self.boot.report(Step::Called {
                 from,
                 server_index: connection.server_index,
@@ -178,6 +184,7 @@ impl Server {
         }
         if let Some(upstream) = self.upstreams.get_mut(&connection) {
             upstream.socket.send(&bytes, is_last);
+            upstream.names_message = names_message;
             upstream.call_count += u64::from(!bytes.is_empty());
         }
         self.take_turn().await?;
@@ -245,7 +252,9 @@ impl Server {
             let is_answered = !bytes.is_empty();
             self.boot.mirror.begin_request();
             self.boot.mirror.apply(&preceding, is_answered).await?;
-            self.reply(connection, bytes, is_last);
+            let has_written =
+                preceding.operations.iter().any(|operation| !operation.changed_paths().is_empty());
+            self.reply(connection, bytes, is_last, has_written);
         }
         // No reply follows the remaining operations.
         self.boot.mirror.apply(&batch, false).await?;
@@ -273,19 +282,40 @@ impl Server {
         replies
     }
 
+    /// Counts a reply as a step if its replica has no request in progress. Returns the fault that strikes it.
+    fn count_work(&self, connection: ConnectionId, reply: &[u8], has_written: bool) -> Option<WorkFault> {
+        let peer = &self.boot.peer;
+        let replica = connection.replica;
+        let is_idle = || with_peer_gate(peer, |gate| gate.route(replica).messages.is_empty());
+        if reply.is_empty() || !work::is_expected() || !is_idle() {
+            return None;
+        }
+        let names_message = self.upstreams.get(&connection).is_some_and(|upstream| upstream.names_message)
+            || with_peer_gate(peer, |gate| gate.names.are_in(reply));
+        let activity = Activity::Call { names_message, has_written };
+        with_world(peer, |world| {
+            work::notice(world, replica, activity);
+            work::count_step(world, replica, activity)
+        })
+    }
+
     /// Sends a reply to its replica, unless the connection is broken or a fault loses the reply.
-    fn reply(&self, connection: ConnectionId, bytes: Vec<u8>, is_last: bool) {
+    fn reply(&self, connection: ConnectionId, bytes: Vec<u8>, is_last: bool, has_written: bool) {
         let peer = &self.boot.peer;
         if !self.is_intact(connection) {
             return;
         }
         let to = connection.replica;
         let call_count = self.call_count(connection);
-        if !bytes.is_empty() && with_world(peer, |world| faults::loses_reply(world, connection)) {
+        let is_lost = !bytes.is_empty() && with_world(peer, |world| faults::loses_reply(world, connection));
+        // After a crash, the reply is lost too. The report shows what the worker never got.
+        if is_lost || self.count_work(connection, &bytes, has_written).is_some() {
             let text = describe_reply(connection.server_index, &bytes);
             let chunk = with_peer_gate(peer, |gate| gate.names.chunk(connection, call_count, &bytes, text));
             self.boot.report(Step::ReplyLost { to, chunk });
-            peer.observe(&TopicReport::Tried(Topic::LostReplies));
+            if self.is_intact(connection) {
+                peer.observe(&TopicReport::Tried(Topic::LostReplies));
+            }
             return with_peer_gate(peer, |gate| gate.break_connections(|other| other == connection));
         }
         let messages = with_peer_gate(peer, |gate| gate.route(to).messages.clone());
@@ -302,5 +332,10 @@ impl Server {
 
 fn connect(port: u16) -> io::Result<Upstream> {
     let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
-    Ok(Upstream { port: stream.local_addr()?.port(), socket: Socket::new(stream)?, call_count: 0 })
+    Ok(Upstream {
+        port: stream.local_addr()?.port(),
+        socket: Socket::new(stream)?,
+        call_count: 0,
+        names_message: false,
+    })
 }

@@ -15,6 +15,12 @@ pub(super) fn describe_reply(server_index: usize, bytes: &[u8]) -> String {
     describe(server_index, bytes, postgres_reply)
 }
 
+/// The commands of a pipeline, or the statements of a query, in full.
+pub(super) fn commands(bytes: &[u8]) -> Vec<String> {
+    let words = redis_words(bytes).or_else(|| postgres_words(bytes, postgres_call)).unwrap_or_default();
+    String::from_utf8_lossy(&without_secrets(&words)).split("; ").map(str::to_owned).collect()
+}
+
 /// Returns the text of a PostgreSQL message with this tag and body, if it is worth showing.
 type PostgresText = fn(u8, &[u8]) -> Option<Vec<u8>>;
 

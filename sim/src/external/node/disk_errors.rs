@@ -6,9 +6,10 @@
 use super::ProgramNode;
 use crate::external::boot::event::{Excuse, Step, printable};
 use crate::external::boot::with_world;
-use crate::external::preload::clock::disk_errors::{DiskCall, ErrorOrder, ErrorReport};
+use crate::external::preload::disk_errors::{DiskCall, ErrorOrder, ErrorReport};
 use crate::plan::DiskFault;
 use crate::program::ServerAccess;
+use crate::program::plan_fields::PlanFields;
 use crate::program::tested_topics::TopicReport;
 use crate::tested::Topic;
 use crate::world::CallErrors;
@@ -51,10 +52,14 @@ impl ProgramNode {
             let (call, error, ..) = failed_call(fault);
             let first = self.disk_errors.seen.calls.saturating_add(skip.into());
             let end = first.saturating_add(remaining.unwrap_or(u32::MAX).into());
-            ErrorOrder { error, call, numbers: first..end }
+            ErrorOrder { error, call, numbers: first..end, traces_flush: self.drops_failed_pages() }
         });
         self.boot
             .with_process(|process| process.with_library(|library| library.order_disk_errors(order.as_ref())))
+    }
+
+    fn drops_failed_pages(&self) -> bool {
+        with_world(&self.peer, |world| PlanFields::of(&world.plan).drops_failed_pages)
     }
 
     fn record_failures(&mut self, ordered: CallErrors) -> Result<(), String> {
@@ -68,6 +73,9 @@ impl ProgramNode {
             self.boot.excuse = Some(Excuse::DiskError);
             self.peer.observe(&ServerAccess::DiskError);
             self.peer.observe(&TopicReport::Tried(Topic::DiskErrors));
+            if ordered.fault == DiskFault::FailedFlush && self.drops_failed_pages() {
+                self.peer.observe(&TopicReport::Tried(Topic::DroppedPages));
+            }
             with_world(&self.peer, |world| {
                 world.record_failed_calls(self.peer.id(), ordered.index, failures)
             });

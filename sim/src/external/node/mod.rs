@@ -157,6 +157,7 @@ impl ProgramNode {
         for report in ExternalProgram::http().into_iter().flat_map(topic_reports) {
             self.peer.observe(&report);
         }
+        self.peer.observe(&TopicReport::Applies(Topic::DroppedPages));
         if !is_traced() {
             for topic in TOPICS_THAT_NEED_TRACING {
                 self.peer.observe(&TopicReport::Unavailable(topic));

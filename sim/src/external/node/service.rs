@@ -4,8 +4,8 @@
 //! without one is a refusal until a line comes. With `acted.command`, the first successful response counts as the
 //! act, and the counts of the effects show whether that was true.
 
-use super::http::deliveries::{self, Delivery, Named};
-use super::http::history::{Answer, AttemptState, Count, Moment};
+use super::http::deliveries::{self, Delivery, Forgery, Named};
+use super::http::history::{Answer, AttemptState, Count, History, Moment};
 use super::http::{Response, ServiceOutput, TIMED_OUT, counts, file_with_effects, provider};
 use super::requests::Task;
 use super::{ProgramNode, intern};
@@ -14,12 +14,13 @@ use crate::external::boot::sessions::Session;
 use crate::external::command::ExternalProgram;
 use crate::external::command::request_file::{Acted, NO_RESPONSE, RequestFile};
 use crate::external::protocol::Header;
+use crate::external::work;
 use crate::program::service::{self, Presumption};
 use crate::program::service_events::{Fact, Finding};
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Message, Packet};
 use crate::tested::Topic;
-use crate::units::{NodeId, REPLAYED};
+use crate::units::{NodeId, REPLAYED, SimTime};
 use crate::world::World;
 use bytes::Bytes;
 
@@ -57,7 +58,7 @@ impl ProgramNode {
         let node = self.peer.id();
         if let Some(file) = file_with_effects() {
             self.peer.node.alive(|world| {
-                record_names(file, header, &packet);
+                record_names(file, header, &packet, world.now());
                 deliveries::with(|deliveries| {
                     deliveries.receivers.insert(node);
                     if packet.is_authentic() {
@@ -139,7 +140,10 @@ impl ProgramNode {
         });
         match self.take_undecided(&copy) {
             Some(packet) => self.peer.act(packet),
-            None if copy.is_authentic() => self.peer.act_without_request(copy),
+            None if copy.is_authentic() => {
+                self.peer.node.alive(|world| work::record_worker(world, self.peer.id()));
+                self.peer.act_without_request(copy);
+            }
             None => self.peer.act(copy),
         }
         self.peer.node.alive(|world| counts::record_activity(world, file));
@@ -234,19 +238,22 @@ impl ProgramNode {
 }
 
 /// Lets lines of output name the packet. A genuine packet takes its names over from a forgery.
-fn record_names(file: &RequestFile, header: &Header, packet: &Packet) {
+fn record_names(file: &RequestFile, header: &Header, packet: &Packet, now: SimTime) {
     let names = match &file.acted {
         Acted::Log(pattern) => vec![pattern.id_of(header)],
         _ => file.names_of(header),
     };
     deliveries::with(|deliveries| {
-        for name in names {
-            if packet.is_authentic() {
-                deliveries.names.insert(name, Named::Genuine(packet.id()));
-            } else {
-                deliveries.names.entry(name).or_insert_with(|| Named::Forged(packet.extra_copy()));
-            }
+        if packet.is_authentic() {
+            return deliveries
+                .names
+                .extend(names.into_iter().map(|name| (name, Named::Genuine(packet.id()))));
         }
+        for name in names {
+            deliveries.names.entry(name).or_insert(Named::Forged(deliveries.forgeries.len()));
+        }
+        let history = History::new(packet.receiver(), now);
+        deliveries.forgeries.push(Forgery { packet: packet.extra_copy(), history, is_announced: false });
     });
 }
 
@@ -273,8 +280,8 @@ fn reaches_sender(world: &mut World, delivery: &mut Delivery, node: NodeId) -> b
     world.observe(node, &TopicReport::Tried(Topic::Retries));
     delivery.has_lost_acknowledgement = true;
     if provider::is_late(delay_us) {
-        let sent_at = delivery.history.attempts[0].began_at;
-        delivery.history.late_retry_at = Some(sent_at.plus_ns(delay_us * 1_000));
+        // The service has stored the id by now, so the retry outlasts a TTL of the same length.
+        delivery.history.late_retry_at = Some(world.now().plus_ns(delay_us * 1_000));
         delivery.is_retried = false;
     }
     false

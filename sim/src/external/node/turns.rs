@@ -4,14 +4,17 @@
 //! calls to the server leave after all of them.
 
 use super::ProgramNode;
-use super::http::ServiceOutput;
+use super::http::{Service, ServiceOutput};
 use super::requests::Task;
-use crate::external::boot::Stop;
+use crate::external::boot::{Stop, with_world};
 use crate::external::command::ExternalProgram;
+use crate::external::files::operation::Operation;
 use crate::external::files::trace::Batch;
 use crate::external::gate::replica::{Calls, Expectation, TurnFacts};
 use crate::external::process::{OutputLine, Turn, TurnEnd};
 use crate::external::system::port;
+use crate::external::work::{self, Activity};
+use crate::world::World;
 
 const NO_ANSWER_ADVICE: &str = "end each answer with a newline and flush it, or raise --answer-timeout";
 
@@ -78,6 +81,9 @@ impl ProgramNode {
                 Output::Service(output) => self.handle_service_output(output),
             }
         }
+        if self.pending.is_empty() && work::is_expected() {
+            self.apply_background_work(&mut batch).await?;
+        }
         self.boot.mirror.apply(&batch, false).await?;
         let is_woken = calls.has_woken_replica;
         if let Some(replica) = &self.replica {
@@ -87,12 +93,36 @@ impl ProgramNode {
             TurnEnd::Asleep if is_woken => Ok(true),
             TurnEnd::Asleep if self.service.is_some() && self.declarations.ready => {
                 self.boot.check_processes();
-                Ok(false)
+                self.service.as_mut().map_or(Ok(false), Service::connect_waiting).map_err(Stop::from)
             }
             TurnEnd::Asleep => self.open_service(),
             TurnEnd::Exited(status) => Err(Stop::Exited(status)),
             TurnEnd::TimedOut => Err(self.timeout_message()?.into()),
         }
+    }
+
+    /// Applies the operations of `batch` one at a time, so that a crash can strike between them.
+    async fn apply_background_work(&mut self, batch: &mut Batch) -> Result<(), String> {
+        let node = self.peer.id();
+        with_world(&self.peer, |world| {
+            batch
+                .operations
+                .iter()
+                .for_each(|operation| work::notice(world, node, Activity::File(operation)));
+        });
+        let mut follows_write = false;
+        while let Some(operation) = batch.operations.first() {
+            // Consecutive writes are one step, so that they do not hide the few operations that commit them.
+            let is_write = matches!(operation, Operation::Write { is_synchronous: false, .. });
+            let count = |world: &mut World| work::count_step(world, node, Activity::File(operation));
+            if !(is_write && follows_write) && with_world(&self.peer, count).is_some() {
+                // The crash drops this future.
+                return std::future::pending().await;
+            }
+            follows_write = is_write;
+            self.boot.mirror.apply(&batch.take_first(1), false).await?;
+        }
+        Ok(())
     }
 
     /// The outputs of a turn in order, each with the number of file operations that preceded it.
@@ -110,7 +140,7 @@ impl ProgramNode {
 
     /// Makes a service ready if it has begun to accept connections. Returns whether it has, in which case it
     /// needs a turn for the connection that showed this.
-    fn open_service(&mut self) -> Result<bool, Stop> {
+    pub(super) fn open_service(&mut self) -> Result<bool, Stop> {
         let Some(service) = &self.service else { return Ok(false) };
         let Some((&number, pending)) = self.pending.first_key_value() else { return Ok(false) };
         let is_booting = matches!(pending.task, Task::Open);

@@ -93,7 +93,11 @@ impl ProgramNode {
                 if replica.deliver(&mut self.boot, delivery) { self.take_turn().await } else { Ok(()) }
             }
             Input::Time if matches!(wait, Wait::Real(_)) => self.take_turn_after_real_wait().await,
-            Input::Time => self.run_timers().await,
+            Input::Time => {
+                self.run_timers().await?;
+                // A worker's blocking call gets no reply, so no turn shows that its traffic has ended.
+                if self.open_service()? { self.take_turn().await } else { Ok(()) }
+            }
         }
     }
 
@@ -130,11 +134,21 @@ impl ProgramNode {
         let until_timer = self.boot.update_clock()?;
         let Some(waited) = self.waited() else {
             let idle = self.elapsed() - self.answered_at;
-            // While effects are awaited, a worker needs its turns.
-            let is_at_rest =
-                self.service.is_some() && !deliveries::with(|deliveries| deliveries.is_count_scheduled);
-            let shortest_jump =
-                if is_at_rest { pace::shortest_resting_jump(idle) } else { pace::shortest_jump(idle) };
+            let shortest_jump = deliveries::with(|deliveries| {
+                if deliveries.seems_broken() {
+                    pace::shortest_idle_jump(idle)
+                } else if self.service.is_none() || deliveries.is_count_scheduled {
+                    // While effects are awaited, a worker needs its turns.
+                    pace::shortest_jump(idle)
+                } else if deliveries.recount_at.is_some() {
+                    pace::shortest_watching_jump(idle)
+                } else {
+                    pace::shortest_resting_jump(idle)
+                }
+            });
+            if let (Some(replica), Some(_)) = (&self.replica, &self.service) {
+                replica.set_idle_jump(shortest_jump);
+            }
             return Ok(until_timer.map_or(Wait::Forever, |time| Wait::Simulated(time.max(shortest_jump))));
         };
         // A replica that waits for its server as it starts may poll throughout an outage.

@@ -36,6 +36,12 @@ pub fn shortest_resting_jump(waited: Duration) -> Duration {
     if waited < Duration::from_secs(256) { shortest_jump(waited) } else { shortest_idle_jump(waited) }
 }
 
+/// The shortest jump for a service that has had no request for `waited`, and whose queue may still redeliver a job.
+/// Some queues look for such jobs only at every tenth tick of a timer.
+pub fn shortest_watching_jump(waited: Duration) -> Duration {
+    SHORTEST_STEP.max(waited / 32)
+}
+
 /// The step for a wait whose end is unknown, such as a wait in real time.
 pub fn step(waited: Duration) -> Duration {
     SHORTEST_STEP.max(waited / 8)

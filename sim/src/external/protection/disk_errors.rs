@@ -1,6 +1,10 @@
 //! Adapts the disk errors of a plan to an external program, whose writes and flushes are all that can fail.
 
-use crate::plan::{Action, Dice, DiskFault, DiskOperation, Draft, FaultKind, When};
+use crate::external::command::settings::{can_be_positive, sample};
+use crate::plan::keys::program::EXEC;
+use crate::plan::keys::{CRASHES, DISKS};
+use crate::plan::{Action, Dice, DiskFault, DiskOperation, Draft, Draw, FaultKind, Key, When};
+use crate::program::plan_fields::PlanFields;
 use crate::units::NodeId;
 
 /// A burst has few messages, so a fault that lets more calls pass would often strike none.
@@ -14,6 +18,28 @@ pub const fn failed_operation(fault: DiskFault) -> Option<DiskOperation> {
         DiskFault::FailedDirectoryFlush { read_only: false } => Some(DiskOperation::FlushDirectory),
         _ => None,
     }
+}
+
+/// Applies `exec.disk_errors`. Call this before the faults are sampled.
+///
+/// Many correct programs trust what they read after a restart, and so fail if a failed flush drops its pages. That
+/// happens only if the scenario asks for such flushes itself.
+pub fn add_defaults(draft: &mut Draft) {
+    let is_set = |key: &Key| can_be_positive(&draft.scenario, key);
+    let drops_failed_pages = is_set(&DISKS.failed_flushes) || is_set(&DISKS.failed_directory_flushes);
+    // Each error brings a crash, which a scenario without crashes must not get.
+    let has_crashes = [&CRASHES.at_time, &CRASHES.at_operation, &CRASHES.at_poll].into_iter().any(is_set);
+    if has_crashes && sample::<u8>(draft, &EXEC.disk_errors) == 1 {
+        let mut defaults = vec![(&DISKS.errors, 4), (&DISKS.no_space, 6)];
+        if !drops_failed_pages {
+            defaults.push((&DISKS.failed_flushes, 4));
+        }
+        for (key, one_in) in defaults {
+            let counts = (1..=one_in).map(|number| (i64::from(number == one_in), 1)).collect();
+            draft.scenario.draws.entry(key.path).or_insert(Draw::OneOf(counts));
+        }
+    }
+    draft.own.change(|fields: &mut PlanFields| fields.drops_failed_pages = drops_failed_pages);
 }
 
 /// Aims each error at a program's calls, and restarts its node when the fault ends. The restart shows what the

@@ -20,10 +20,11 @@ use crate::external::gate::{self, faults, generate, server};
 use crate::external::node::{self, http};
 use crate::external::protocol::NUMBER_BITS;
 use crate::external::protocol::wire;
+use crate::external::work::{self, WorkFault};
 use crate::invariants::InvariantSelection;
 use crate::metrics::Instrument;
 use crate::plan::keys::program::{EXEC, ExecKeys, ServerKeys};
-use crate::plan::{Draft, Fault, FaultDescription, PlanError, Scenario};
+use crate::plan::{Draft, Fault, FaultDescription, FaultKind, PlanError, Scenario, When};
 use crate::program::attacks::Attack;
 use crate::program::plan_fields::PlanFields;
 use crate::program::prelude::*;
@@ -113,8 +114,10 @@ impl Protection for Supervised {
             generate::add_server(draft);
         }
         service::record_time_limits(draft);
+        disk_errors::add_defaults(draft);
         self.inner.draw(draft);
         generate::add_attacks_and_faults(draft);
+        let work_faults = service::sample_work_faults(draft);
         disk_errors::adapt(draft);
         replays::generate(draft);
         service::vary_forgeries(draft);
@@ -123,17 +126,24 @@ impl Protection for Supervised {
         crash_times::spread(draft);
         crash_times::add_late_crashes(draft);
         generate::add_drills(draft);
+        for fault in work_faults {
+            draft.fault(When::Time { us: 0 }, None, FaultKind::Own(Entry::of(&fault)));
+        }
         let timed_boots: u8 = settings::sample(draft, &EXEC.timed_boots);
         // Unless the scenario gives boots a duration, the load and the faults wait until a node is ready.
         draft.own.change(|fields: &mut PlanFields| fields.instant_boots = timed_boots == 0);
-        // This key has become actions. In the configuration, a report would name it as part of a failure.
-        draft.config.change(|config: &mut Map<String, Value>| _ = config.shift_remove("overlaps"));
+        // These keys have become actions and faults. In the configuration, a report would name them as part of a
+        // failure.
+        for name in ["overlaps", "disk_errors"] {
+            draft.config.change(|config: &mut Map<String, Value>| _ = config.shift_remove(name));
+        }
     }
 
     fn check(&self, plan: &Plan) -> Result<(), PlanError> {
-        // The inner protection does not know the faults of the gate, so it checks the plan without them.
-        let without_gate_faults = restrictions::check_server(plan)?;
-        self.inner.check(without_gate_faults.as_ref().unwrap_or(plan))?;
+        // The inner protection knows neither the faults of work nor those of the gate, so it does not get them.
+        let without_work_faults = restrictions::check_work_faults(plan)?;
+        let without_gate_faults = restrictions::check_server(&without_work_faults)?;
+        self.inner.check(without_gate_faults.as_ref().unwrap_or(&without_work_faults))?;
         restrictions::check(plan)
     }
 
@@ -142,10 +152,19 @@ impl Protection for Supervised {
     }
 
     fn told_fault(&self, plan: &Plan, fault: &Fault, json: &Entry) -> FaultDescription {
+        if let Ok(fault) = json.read::<WorkFault>() {
+            return fault.describe();
+        }
         faults::describe(plan, json).unwrap_or_else(|| self.inner.told_fault(plan, fault, json))
     }
 
     fn begin_fault(&self, world: &mut World, index: usize) -> bool {
+        if let FaultKind::Own(entry) = &world.plan.faults[index].kind
+            && let Ok(fault) = entry.read()
+        {
+            work::arm(world, index, fault);
+            return false;
+        }
         faults::begin(world, index);
         // Returning true asks the world to call `end_fault` at the fault's planned end.
         true
@@ -171,6 +190,7 @@ impl Protection for Supervised {
     fn died(&self, world: &mut World, node: NodeId) {
         self.inner.died(world, node);
         http::record_crash(world, node);
+        work::record_crash(node);
         if settings::has_server() {
             gate::with_gate(world, |gate| gate.node_crashed(node));
         }
@@ -184,6 +204,7 @@ impl Protection for Supervised {
         self.inner.over(world);
         http::end_run(world);
         gate::remove();
+        work::remove();
         if let Err(cause) = sessions::take_all().try_for_each(|mut session| session.stop()) {
             world.abort(cause);
         }

@@ -6,7 +6,8 @@
 use super::disk_errors::failed_operation;
 use crate::external::command::settings::{can_be_positive, has_server, is_traced};
 use crate::external::gate::faults;
-use crate::plan::check::{ensure, ensure_in_range};
+use crate::external::work::WorkFault;
+use crate::plan::check::{MAX_RUN_US, ensure, ensure_in_range};
 use crate::plan::crash_model::Point;
 use crate::plan::keys::properties::{ExecSupport, NO_CASE_FOLDING, NO_DISK_ERRORS};
 use crate::plan::scenario::WAIT_US;
@@ -31,6 +32,25 @@ pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
         };
         Some((key.path, format!("must be 0: {reason}")))
     })
+}
+
+/// Checks the faults that strike background work, and returns the plan without them.
+pub fn check_work_faults(plan: &Plan) -> Result<Plan, PlanError> {
+    let mut remaining = Plan { faults: Vec::new(), ..plan.clone() };
+    for fault in &plan.faults {
+        let subject = format_args!("fault {}", fault.id.0);
+        match &fault.kind {
+            FaultKind::Own(entry) if WorkFault::is_named_by(entry) => {
+                ensure(is_traced(), subject, NEEDS_TRACE)?;
+                match entry.read().map_err(|error| PlanError::wrong(subject, error))? {
+                    WorkFault::Crash { down_us, .. } => ensure_in_range(subject, down_us, 0, MAX_RUN_US)?,
+                    WorkFault::LostReply { .. } => ensure(has_server(), subject, "it needs --server")?,
+                }
+            }
+            _ => remaining.faults.push(fault.clone()),
+        }
+    }
+    Ok(remaining)
 }
 
 /// Checks the server's node and the faults of its gate. Returns `None` if the plan has no server.
@@ -61,7 +81,6 @@ pub fn check_server(plan: &Plan) -> Result<Option<Plan>, PlanError> {
     without_gate_faults.faults.clear();
     for fault in &plan.faults {
         match &fault.kind {
-            // The only faults that `exec` defines itself are those of the gate.
             FaultKind::Own(entry) => faults::check(plan, fault, entry)?,
             _ => without_gate_faults.faults.push(fault.clone()),
         }

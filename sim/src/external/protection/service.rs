@@ -1,9 +1,11 @@
 //! Adapts a plan to an HTTP service whose effects are counted.
 
 use crate::external::command::ExternalProgram;
-use crate::external::command::request_file::RequestFile;
-use crate::external::command::settings::sample;
+use crate::external::command::request_file::{Acted, RequestFile};
+use crate::external::command::settings::{is_traced, sample};
+use crate::external::gate::faults::GateFault;
 use crate::external::node::http::file_with_effects;
+use crate::external::work::WorkFault;
 use crate::plan::keys::CRASHES;
 use crate::plan::keys::program::{GUARANTEE, SERVER};
 use crate::plan::{Draft, Draw, Entry, FaultKind};
@@ -18,7 +20,11 @@ const OVERTIME_MS: u64 = 2 * 3_600_000;
 /// Every seed that is a multiple of this has late retries. The others save the turns of the long wait.
 const LATE_RETRY_SEEDS: u64 = 4;
 
-/// A late retry comes before the end of its period by the period divided by this, which leaves time to repeat it.
+/// A fault strikes one of this many next steps of background work, with weights. A job takes from one step to
+/// dozens, depending on its queue.
+const STEPS_AHEAD: [(u64, u32); 2] = [(8, 1), (32, 1)];
+
+/// A late retry comes before the end of a horizon by the horizon divided by this, which leaves time to repeat it.
 const LATE_RETRY_MARGIN_DIVISOR: u64 = 32;
 
 /// The limit on that margin, because an id that is forgotten within it goes unnoticed.
@@ -38,6 +44,7 @@ pub fn record_time_limits(draft: &mut Draft) {
     let recovery_ms = sample(draft, &SERVER.recovery_ms);
     let may_be_late = !draft.scenario.draws.contains_key(SERVER.recovery_ms.path);
     draft.own.change(|fields: &mut PlanFields| {
+        fields.sends_wait = true;
         fields.overtime_ms = OVERTIME_MS;
         fields.may_be_late = may_be_late;
         fields.settle_ms = settle_ms;
@@ -63,6 +70,32 @@ pub fn keep_losses_visible(draft: &mut Draft) {
     }
 }
 
+/// Repeats each crash and each lost reply that the plan has so far as a fault of background work.
+///
+/// A crash can separate a line of a log from its commit, so only a command can judge such work.
+pub fn sample_work_faults(draft: &Draft) -> Vec<WorkFault> {
+    let is_listed = file_with_effects().is_some_and(|file| matches!(file.acted, Acted::Command(_)));
+    // Steady traffic measures the faults that were asked for, and no others.
+    if !is_listed || !is_traced() || draft.steady.is_some() {
+        return Vec::new();
+    }
+    let mut dice = draft.dice("work-faults", 0);
+    let mut faults = Vec::new();
+    for fault in &draft.faults {
+        let steps_ahead = dice.weighted(&STEPS_AHEAD);
+        let skip = dice.below(steps_ahead) as u32;
+        match fault.kind {
+            FaultKind::Crash { death, down_us, .. } => faults.push(WorkFault::Crash { skip, death, down_us }),
+            FaultKind::Own(ref entry) if matches!(entry.read(), Ok(GateFault::LostReply { .. })) => {
+                faults.push(WorkFault::LostReply { skip });
+            }
+            _ => {}
+        }
+    }
+    dice.shuffle(&mut faults);
+    faults
+}
+
 /// Lets the forgeries of a signed request take turns with their defects.
 pub fn vary_forgeries(draft: &mut Draft) {
     if !ExternalProgram::http().is_some_and(RequestFile::is_signed) {
@@ -77,7 +110,7 @@ pub fn vary_forgeries(draft: &mut Draft) {
     }
 }
 
-/// Delays the retries of lost acknowledgements until the sender is about to stop, or the horizon is about to end.
+/// Delays the retries of lost acknowledgements until the sender stops, or the horizon is about to end.
 /// All have the same delay, so they share one wait.
 pub fn delay_retries(draft: &mut Draft) {
     let Some(file) = ExternalProgram::http().filter(|file| file.is_retried()) else { return };
@@ -93,7 +126,9 @@ pub fn delay_retries(draft: &mut Draft) {
         let remedy = "in milliseconds; late retries end with the horizon, so raise guarantee.horizon_ms";
         draft.report_change("retries_for", retries_for_us / 1_000, period_us / 1_000, remedy);
     }
-    let after_us = period_us - (period_us / LATE_RETRY_MARGIN_DIVISOR).min(MAX_LATE_RETRY_MARGIN_US);
+    let margin_us = |horizon_us: u64| (horizon_us / LATE_RETRY_MARGIN_DIVISOR).min(MAX_LATE_RETRY_MARGIN_US);
+    let after_us =
+        horizon_us.map_or(period_us, |horizon_us| period_us.min(horizon_us - margin_us(horizon_us)));
     for action in &mut draft.actions {
         if let Ok(Attack::Retry { to, .. }) = action.act.read() {
             action.act = Entry::of(&Attack::Retry { to, after_us });

@@ -3,10 +3,16 @@
 //! The socket never blocks. The process at the other end runs only while Groundhog reads its trace, so it
 //! could not end the wait.
 
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::{Errno, retry_on_intr};
+use socket2::{Domain, Type};
 use std::io::{self, ErrorKind, Read, Write};
-use std::net::{Shutdown, TcpStream};
+use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpStream};
 #[cfg(target_os = "linux")]
 use std::os::linux::net::TcpStreamExt;
+
+/// A busy kernel may finish a handshake a moment after the call.
+const HANDSHAKE_TIME: Timespec = Timespec { tv_sec: 0, tv_nsec: 3_000_000 };
 
 /// What one read of a socket has returned.
 pub struct Received {
@@ -23,6 +29,24 @@ pub struct Socket {
     should_end_output: bool,
     /// Whether the other end will send nothing more.
     pub has_input_ended: bool,
+}
+
+/// Connects to a loopback port. That happens at once, unless the listener's queue is full: then the result is `None`.
+///
+/// The simulator stops the clock that `TcpStream::connect_timeout` reads.
+pub fn connect(port: u16) -> io::Result<Option<TcpStream>> {
+    let socket = socket2::Socket::new(Domain::IPV4, Type::STREAM, None)?;
+    socket.set_nonblocking(true)?;
+    if let Err(error) = socket.connect(&SocketAddr::from((Ipv4Addr::LOCALHOST, port)).into())
+        && Errno::from_io_error(&error) != Some(Errno::INPROGRESS)
+    {
+        return Err(error);
+    }
+    let mut polled = [PollFd::new(&socket, PollFlags::OUT)];
+    if retry_on_intr(|| poll(&mut polled, Some(&HANDSHAKE_TIME)))? == 0 {
+        return Ok(None);
+    }
+    socket.take_error()?.map_or_else(|| Ok(Some(socket.into())), Err)
 }
 
 impl Socket {

@@ -71,6 +71,8 @@ declare! {
         new_packets = 0, 0..=3, notation: Words(&["accept", "challenge", "may-refuse", "always-challenge"]);
         /// Maximum percentage of new messages that may be refused in one run, including reordered ones. Fractions are allowed.
         max_refused_percent = 100_000_000, 0..=HUNDRED_PERCENT, notation: Decimal;
+        /// With `remember`, replays must be refused across restarts. With `forget`, a node may act on a message again once it or its server has restarted.
+        restarts = 0, 0..=1, notation: Words(&["remember", "forget"]);
     }
 }
 
@@ -109,6 +111,8 @@ declare! {
         timed_boots = 0, 0..=1;
         /// Packets that a concurrent program or an HTTP service gets twice at the same time.
         overlaps = 0, COUNT;
+        /// If 1, about half of the seeds have a failed write or flush, and a crash after it. This applies only if the scenario has other crashes, and only to those of disks.errors, disks.no_space and disks.failed_flushes that it does not set.
+        disk_errors = 0, 0..=1, exec: IfTraced;
         /// Date on which the clocks of the program and its server start, at midnight UTC.
         start_date = 20_454, 10_957..=47_482, notation: Date;
     }

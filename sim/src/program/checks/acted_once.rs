@@ -4,7 +4,7 @@
 //! when the packet arrived too, because that narrows down the cause of a violation.
 
 use crate::program::event::TAKEN;
-use crate::program::guarantee::{Guarantee, HorizonStart, Scope};
+use crate::program::guarantee::{Guarantee, HorizonStart, Restarts, Scope};
 use crate::program::prelude::*;
 use crate::sorted::SortedMap;
 use crate::words::time;
@@ -25,6 +25,9 @@ pub struct ActedOnce {
     undecided: SortedMap<(NodeId, MessageId), Undecided>,
     /// The first arrival of each message that a node has not decided yet.
     arrivals: SortedMap<(NodeId, MessageId), Arrival>,
+    server: Option<NodeId>,
+    /// Whether some message was acted on twice without a restart in between.
+    has_repeated_in_one_boot: bool,
 }
 
 /// When a packet reached a node. The node can have recorded the message only with later disk operations.
@@ -51,6 +54,8 @@ struct LatestAct {
     horizon_start: SimTime,
     /// Whether a refused duplicate has restarted the horizon.
     is_renewed: bool,
+    /// Whether the node or its server has crashed since.
+    precedes_restart: bool,
 }
 
 impl LatestAct {
@@ -105,14 +110,16 @@ impl ActedOnce {
         let horizon_ms = self.guarantee.horizon_ms;
         let arrival = self.arrivals.remove(&(node, message)).unwrap_or_default();
         let horizon_start = self.release_packet(node, message, now);
-        let act = LatestAct { node, at: now, arrival, horizon_start, is_renewed: false };
+        let act =
+            LatestAct { node, at: now, arrival, horizon_start, is_renewed: false, precedes_restart: false };
         let Some(earlier) = self.acts.insert(self.act_key(node, message), act) else {
             found.checked();
             return;
         };
-        // A second act after the horizon is allowed.
-        let is_forbidden = earlier.is_within_horizon(horizon_ms, now);
+        let may_have_forgotten = earlier.precedes_restart && self.guarantee.restarts == Restarts::Forget;
+        let is_forbidden = earlier.is_within_horizon(horizon_ms, now) && !may_have_forgotten;
         if found.checked_if(is_forbidden) {
+            self.has_repeated_in_one_boot |= !earlier.precedes_restart;
             self.report_second_act(node, message, earlier, found);
         }
     }
@@ -130,6 +137,10 @@ impl ActedOnce {
         }
         if earlier.is_renewed {
             text += &format!(" that a duplicate renewed at t={}", earlier.horizon_start);
+        }
+        let is_in_memory = self.server.is_none() && found.view.disk_operations(earlier.node) == 0;
+        if is_in_memory && earlier.node == node && !self.has_repeated_in_one_boot {
+            text += "; if it forgets at a restart by design, set guarantee.restarts=forget";
         }
         // The violation is at this node, but its cause is whatever made the earlier node forget its act.
         found.did_wrong(node, text);
@@ -161,10 +172,11 @@ impl Judge for ActedOnce {
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A node acts on each message at most once, across crashes and restarts. If \
         guarantee.scope is `group`, only one of all nodes may act on it. If guarantee.horizon_ms is set, a \
-        node may act on it again after that time.";
+        node may act on it again after that time. If guarantee.restarts is `forget`, it may do so after a restart.";
 
     fn begin(&mut self, plan: &Plan) {
         self.guarantee = Guarantee::of(plan);
+        self.server = plan.protection.server(plan);
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
@@ -173,6 +185,9 @@ impl Judge for ActedOnce {
             Event::Died { node, .. } => {
                 self.undecided.retain(|(holder, _), _| *holder != node);
                 self.arrivals.retain(|(holder, _), _| *holder != node);
+                for act in self.acts.values_mut() {
+                    act.precedes_restart |= act.node == node || self.server == Some(node);
+                }
             }
             Event::FrameDelivered { message: Some(message), to, .. } => {
                 let arrival = Arrival { at: found.at, disk_operations: found.view.disk_operations(to) };

@@ -97,7 +97,7 @@ fn offer_message(world: &mut World, index: u32, ordinal: u32, burst: &Burst, ski
     }
     let id = MessageId { action, ordinal };
     world.record(&Event::Intended { message: id, node, to, lane: Lane(0) });
-    if !world.is_ready(node) {
+    if !world.is_ready(node) && !world.protection_state::<Transport>().sends_wait {
         return world.record(&Event::NotSent { message: id, node, cause: LossCause::NOT_READY });
     }
     let intended = world.now();

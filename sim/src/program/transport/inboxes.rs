@@ -138,8 +138,12 @@ pub(in crate::program) fn node_crashed(world: &mut World, node: NodeId) {
     world.protection_state_mut::<Transport>().late_crashes.record_crash(node);
     let Inbox { work, unsent_messages, undecided_packets, .. } = std::mem::take(inbox(world, node));
     let mut lost_packets = undecided_packets;
+    // After the faults, a node that never starts again must not keep the run going with its messages.
+    let keeps_sends =
+        world.protection_state::<Transport>().sends_wait && world.now().as_us() < world.plan.quiesce_us;
     for queued in work.waiting {
         match queued {
+            Work::Send(_) if keeps_sends => inbox(world, node).work.push(queued),
             Work::Send(message) => {
                 world.record(&Event::NotSent { message: message.id, node, cause: LossCause::SENDER_CRASH });
             }

@@ -78,6 +78,8 @@ pub(super) struct Transport {
     server: Option<NodeId>,
     /// Whether the guarantee has a time horizon, for which invariants must know when a packet was taken.
     has_horizon: bool,
+    /// See [`PlanFields::sends_wait`].
+    sends_wait: bool,
     /// Whether the run counts the [attacks and faults that reached the program](super::tested_topics).
     counts_topics: bool,
     alter: Alter,
@@ -133,6 +135,7 @@ impl Transport {
             accounts: SortedMap::new(),
             server: PlanFields::of(plan).server,
             has_horizon: Guarantee::of(plan).horizon_ms > 0,
+            sends_wait: PlanFields::of(plan).sends_wait,
             counts_topics,
             alter,
             abilities: vec![abilities.clone(); plan.nodes.len()],

@@ -27,6 +27,7 @@ impl RequestFile {
             );
         }
         self.check_sender()?;
+        self.check_repeated_headers()?;
         if self.is_retried() && !self.expected_refusals.0.is_empty() {
             return Err("with `acknowledged`, every other answer is retried; remove `expected_refusals`");
         }
@@ -43,6 +44,20 @@ impl RequestFile {
         } else {
             Ok(())
         }
+    }
+
+    fn check_repeated_headers(&self) -> Result<(), &'static str> {
+        for name in self.repeated_headers.iter() {
+            if !self.headers.keys().any(|header| header.0.eq_ignore_ascii_case(name)) {
+                return Err("each name in `repeated_headers` must be in `headers`");
+            }
+            if !self.is_retried() {
+                return Err(
+                    "`repeated_headers` changes retries, so it needs `acknowledged` and a sender that retries",
+                );
+            }
+        }
+        Ok(())
     }
 
     fn check_signature(&self, signature: &Signature) -> Result<(), &'static str> {

@@ -132,8 +132,37 @@ impl TryFrom<Value> for Statuses {
     type Error = &'static str;
 
     fn try_from(value: Value) -> Result<Self, Self::Error> {
-        let statuses = list_of(value, parse_status).filter(|statuses| !statuses.is_empty());
-        statuses.map(Self).ok_or("expected statuses from 200 to 599, such as [200, 204]")
+        let parse = |text: &str| match text.strip_suffix("xx") {
+            Some(class) => parse_status(&format!("{class}00")).map(|first| (first..first + 100).collect()),
+            None => parse_status(text).map(|status| vec![status]),
+        };
+        let statuses = list_of(value, parse).map(|lists: Vec<Vec<u16>>| lists.concat());
+        let statuses = statuses.filter(|statuses| !statuses.is_empty());
+        statuses.map(Self).ok_or("expected statuses from 200 to 599, such as [200, 204] or \"2xx\"")
+    }
+}
+
+/// The names of some headers.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(try_from = "Value")]
+pub(super) struct HeaderNames(Vec<String>);
+
+impl HeaderNames {
+    pub fn iter(&self) -> impl Iterator<Item = &String> {
+        self.0.iter()
+    }
+
+    pub fn contains(&self, name: &str) -> bool {
+        self.iter().any(|own| own.eq_ignore_ascii_case(name))
+    }
+}
+
+impl TryFrom<Value> for HeaderNames {
+    type Error = &'static str;
+
+    fn try_from(value: Value) -> Result<Self, Self::Error> {
+        let names = list_of(value, |text| is_token(text).then(|| text.to_owned()));
+        names.map(Self).ok_or("expected names of headers, such as [\"Idempotency-Key\"]")
     }
 }
 

@@ -14,7 +14,7 @@ pub(in crate::external) use acted::Acted;
 
 use crate::compat::request_file::is_request_file_of_0_1_4;
 use crate::external::protocol::Header;
-use fields::{Body, HeaderName, HeaderValue, Period, Reasons, RequestLine, Statuses};
+use fields::{Body, HeaderName, HeaderNames, HeaderValue, Period, Reasons, RequestLine, Statuses};
 use placeholders::{FROM, ID, NUMBER, UNSIGNED, UUID, uuid_for, words_around_ids, words_for};
 use serde::{Deserialize, Deserializer};
 use signature::Signature;
@@ -44,6 +44,8 @@ pub(crate) struct RequestFile {
     pub(in crate::external) acknowledged: Option<Vec<u16>>,
     timeout: Option<Period>,
     retries_for: Option<Period>,
+    #[serde(default)]
+    repeated_headers: HeaderNames,
     #[serde(default)]
     expected_refusals: Reasons,
     #[serde(skip)]
@@ -134,6 +136,12 @@ impl RequestFile {
     /// Whether a sender repeats an event that is not acknowledged.
     pub(in crate::external) fn is_retried(&self) -> bool {
         self.acknowledged.is_some() && self.retries_for() != Some(Duration::ZERO)
+    }
+
+    /// Whether this attempt has the lines of `repeated_headers` twice. Only every second one does, so that a
+    /// service may refuse such a request.
+    pub(in crate::external) fn repeats_headers(&self, attempt: u32) -> bool {
+        attempt % 2 == 1 && self.repeated_headers.iter().next().is_some()
     }
 
     /// What different events have in common.

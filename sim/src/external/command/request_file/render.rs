@@ -29,6 +29,10 @@ impl RequestFile {
                 *value = value.replace(SIGNATURE, &signature);
             }
         }
+        if self.repeats_headers(packet.http.attempt) {
+            let repeated = headers.iter().filter(|(name, _)| self.repeated_headers.contains(name));
+            headers.extend(Vec::from_iter(repeated.cloned()));
+        }
         let mut defaults = vec![
             ("Host", format!("127.0.0.1:{port}")),
             ("Connection", "close".to_owned()),

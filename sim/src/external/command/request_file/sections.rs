@@ -5,7 +5,7 @@ use super::fields::Period;
 use toml::de::{DeString, DeTable, DeValue};
 use toml::{Spanned, Value};
 
-const KEYS: [&str; 9] = [
+const KEYS: [&str; 10] = [
     "request",
     "headers",
     "body",
@@ -15,6 +15,7 @@ const KEYS: [&str; 9] = [
     "expected_refusals",
     "timeout",
     "retries_for",
+    "repeated_headers",
 ];
 
 /// The offset of the first such key in `text`, and its error. `file` is the parsed text.

@@ -188,3 +188,15 @@ fn only_a_word_of_its_own_is_shared_between_events() {
         assert_eq!((sharing.has_keys, sharing.has_objects), expected, "{body}");
     }
 }
+
+#[test]
+fn every_second_attempt_repeats_a_header_line() {
+    let lines = [LOG, "headers.Key = '{id}'", "repeated_headers = 'key'", "acknowledged = '2xx'"];
+    for (attempt, expected) in [(0, 1), (1, 2), (2, 1)] {
+        let retry = Header { http: HttpFields { attempt, ..packet().http }, ..packet() };
+        assert_eq!(render(&lines, &retry).matches("Key: 1-17\r\n").count(), expected);
+    }
+    assert_eq!(parse(&lines).unwrap().acknowledged, Some(Vec::from_iter(200..300)));
+    assert!(parse(&lines[..3]).unwrap_err().contains("needs `acknowledged`"));
+    assert!(parse(&[LOG, lines[2], lines[3]]).unwrap_err().contains("must be in `headers`"));
+}

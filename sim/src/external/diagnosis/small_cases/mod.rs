@@ -8,6 +8,7 @@
 //! Each case is only a guess until it has been run.
 
 mod interruptions;
+mod workers;
 
 use super::evidence::{Diagnosis, Incident, follows_fault, is_stall};
 use super::record::Decision;
@@ -38,7 +39,9 @@ pub struct SmallCases {
     /// The message and one later replay of it, with no race and no fault. `None` unless the message was
     /// accepted twice.
     pub plain_replay: Option<Plan>,
-    /// The whole plan without its faults. `None` if no fault preceded the violation.
+    /// The same with a second replay, because refusing the first may be what makes a program forget.
+    pub repeated_replay: Option<Plan>,
+    /// The whole plan without its faults, but with the replays that followed its crashes. `None` if no fault preceded the violation.
     pub without_faults: Option<Plan>,
     /// Where shrinking should start.
     pub hints: Hints,
@@ -51,6 +54,7 @@ impl SmallCases {
         if follows_fault(plan, outcome, violation.at) {
             let mut calm = without_faults(plan.clone());
             calm.actions.retain(|action| !is_stall(action));
+            keep_replays_of_crashes(&mut calm, plan, outcome);
             cases.without_faults = Some(calm);
         }
         cases.hints.may_end_early = !diagnosis.story.is_empty()
@@ -74,12 +78,30 @@ impl SmallCases {
         let message_cases = match incident.earlier {
             Some(earlier) => {
                 cases.plain_replay = Some(without_unused_nodes(&builder.plain_replay(earlier)));
+                cases.repeated_replay = Some(without_unused_nodes(&builder.repeated_replay(earlier)));
                 builder.repetition_cases(earlier)
             }
             None => builder.refusal_cases(),
         };
         cases.hints.small_cases.splice(..0, message_cases);
         cases
+    }
+}
+
+/// Adds to `calm` the replays that each crash of `plan` brought with it.
+fn keep_replays_of_crashes(calm: &mut Plan, plan: &Plan, outcome: &Outcome) {
+    let selection =
+        ReplaySelection { latest: plan.crash_model().recent_replays, older: false, altered: false };
+    for fault in &plan.faults {
+        if let FaultKind::Crash { node, .. } = fault.kind
+            && let Some(span) = outcome.fault_spans.iter().find(|span| span.fault == fault.id)
+            && selection.latest > 0
+            && plan.protection.server(plan) != Some(node)
+        {
+            let id = ActionId(calm.actions.iter().map(|action| action.id.0 + 1).max().unwrap_or(0));
+            let at_us = span.until.as_us().min(plan.end_us);
+            calm.actions.push(Action { id, at_us, node, act: Entry::of(&Attack::ReplayAccepted(selection)) });
+        }
     }
 }
 
@@ -197,6 +219,11 @@ impl<'a> CaseBuilder<'a> {
         if self.diagnosis.was_retried_late {
             cases.splice(..0, self.late_retry(earlier));
         }
+        if self.diagnosis.had_repeated_header {
+            cases.splice(..0, self.retry(earlier, 0));
+        }
+        cases.push(self.repeated_replay(earlier));
+        cases.extend(self.struck_work());
         if self.diagnosis.was_altered {
             cases.push(self.altered_replay(earlier));
         }
@@ -233,6 +260,7 @@ impl<'a> CaseBuilder<'a> {
         if self.diagnosis.was_forged {
             cases.extend(with_forgeries(&alone, 0));
         }
+        cases.extend(self.struck_work());
         cases.extend(self.interruptions(None));
         cases.extend(self.crashes_between(self.incident.violating, None));
         cases.push(self.with_original_attacks());
@@ -245,11 +273,24 @@ impl<'a> CaseBuilder<'a> {
         without_faults(self.case(Arrivals { original_us, copy }, Vec::new()))
     }
 
+    fn repeated_replay(&self, earlier: Decision) -> Plan {
+        let mut case = self.plain_replay(earlier);
+        let replay = case.actions[1].clone();
+        case.actions.push(Action { id: ActionId(2), at_us: replay.at_us + self.request_us, ..replay });
+        case.end_us += self.request_us;
+        case
+    }
+
     fn late_retry(&self, earlier: Decision) -> Option<Plan> {
         let after_us = self.plan.actions.iter().find_map(|action| match action.act.read() {
             Ok(Attack::Retry { after_us, .. }) => Some(after_us),
             _ => None,
         })?;
+        self.retry(earlier, after_us)
+    }
+
+    /// The message loses its acknowledgement.
+    fn retry(&self, earlier: Decision, after_us: u64) -> Option<Plan> {
         let arrivals = Arrivals { original_us: earlier.asked_at.as_us(), copy: None };
         with_attack(&without_faults(self.case(arrivals, Vec::new())), |to| Attack::Retry { to, after_us })
     }

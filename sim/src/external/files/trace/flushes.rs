@@ -16,6 +16,9 @@ use crate::world::disk::FILE_BYTES_MAX;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+/// The preloaded library marks a flush that it fails by a `sync_file_range` with this offset.
+const FAILED_FLUSH_OFFSET: u64 = 0x6772_6f75_6e64;
+
 /// The id of the file system that holds a path, or that held it before it was removed.
 fn file_system_id(path: &Path) -> Option<u64> {
     let mut ancestors = path.ancestors().filter(|path| path.is_absolute());
@@ -47,7 +50,7 @@ impl Recorder {
         if first_change.is_none() && !exists {
             return Err(format!("{path} was renamed or removed during its fsync, which is not modelled"));
         }
-        let is_real_flush = !matches!(flush, Operation::FalseFlush { .. });
+        let is_real_flush = !matches!(flush, Operation::FalseFlush { .. } | Operation::FailedFlush(_));
         if is_real_flush && let Some(file) = file {
             // A file that is both flushed and changed through a mapping ends the run, because the order of
             // the two is unknown.
@@ -97,6 +100,9 @@ impl Recorder {
         let flush = |path: String| match call.name {
             _ if is_path_only => {
                 Operation::FalseFlush { path, call: "a flush of an O_PATH descriptor (EBADF)" }
+            }
+            "sync_file_range" if call.argument(1).number() == Ok(FAILED_FLUSH_OFFSET) => {
+                Operation::FailedFlush(path)
             }
             "sync_file_range" => Operation::FalseFlush { path, call: "sync_file_range" },
             _ if self.directory.is_directory(&path) => Operation::FlushDirectory(path),

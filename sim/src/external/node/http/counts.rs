@@ -4,23 +4,25 @@
 //! request. If a promised effect is missing, the count is repeated, because a worker may still commit it.
 //! Attackers wait until then. The effects are also counted when a sender gives up, and when a run ends early.
 
-use super::deliveries::{self, Deliveries, Delivery, Named};
+use super::deliveries::{self, Deliveries, Delivery, Forgery, Named};
 use super::history::{Count, Moment};
-use super::judge::{NS_PER_MS, Rules, Verdict, judge};
+use super::judge::{NS_PER_MS, Rules, Verdict, is_forgery_accepted, judge};
 use super::listing;
 use crate::external::command::request_file::{Acted, RequestFile};
 use crate::external::gate;
+use crate::external::work::{self, Observed};
 use crate::program::plan_fields::PlanFields;
 use crate::program::service_events::Finding;
 use crate::program::{drills, service};
 use crate::sorted::{SortedMap, SortedSet};
-use crate::units::{MessageId, NodeId, SimTime};
+use crate::units::{NodeId, SimTime};
 use crate::world::World;
 use std::collections::BTreeMap;
 use std::mem::discriminant;
 
 /// The timers of a program's retries are below this one, and those of drills far above.
 pub const TIMER: u32 = 1 << 30;
+pub const RECOUNT_TIMER: u32 = TIMER + 1;
 
 /// For a plan that was not made for a service.
 const DEFAULT_SETTLE_MS: u64 = 200;
@@ -37,15 +39,15 @@ const OVERTIME_DIVISOR: u64 = 8;
 /// While a count must wait, it is tried again after the time since the last request divided by this.
 const BUSY_DIVISOR: u64 = 256;
 
-/// The number of effects of each message, by the node that has them.
-type Effects = SortedMap<MessageId, SortedMap<NodeId, u64>>;
+/// The number of effects of each message and each forgery, by the node that has them.
+type Effects = SortedMap<Named, SortedMap<NodeId, u64>>;
 
 /// An observation that a count has ended.
 pub struct Counted {
     /// The messages that have had a response.
     pub messages: u64,
-    /// Those whose effects are not compared, because their copies came more than a horizon apart.
-    pub beyond_horizon: u64,
+    /// Those whose effects are not compared, because the guarantee had ended before their last copy.
+    pub may_repeat: u64,
     /// Those that must have an effect.
     pub promised: u64,
     /// Those that were acknowledged, if senders wait for that.
@@ -66,6 +68,7 @@ pub fn record_activity(world: &mut World, file: &RequestFile) {
         deliveries.active_at = Some(now);
         std::mem::replace(&mut deliveries.is_count_scheduled, true)
     });
+    work::set_expected(true);
     let faults_end = SimTime::from_us(world.plan.quiesce_us);
     if !was_scheduled {
         world.due_at(faults_end, None, TIMER);
@@ -133,11 +136,41 @@ fn try_count(
         .any(|Delivery { history, .. }| history.effects() == 0 && rules.is_effect_owed(history));
     if std::mem::take(&mut deliveries.is_awaiting_effect) && !has_waited_in_vain {
         deliveries.slowest_effect_ns = deliveries.slowest_effect_ns.max(waited_ns);
+        work::record_worker(world, NodeId(0));
     }
+    if let Some(at) = end_of_repetitions(deliveries, &rules).filter(|at| *at > now) {
+        deliveries.recount_at = Some(at);
+        world.await_until(at);
+        world.due_at(at, None, RECOUNT_TIMER);
+    }
+    work::set_expected(false);
     world.observe(NodeId(0), &cases(deliveries, &rules));
     deliveries.active_at = None;
     deliveries.is_count_scheduled = false;
     Ok(None)
+}
+
+/// Until when a worker may still commit a second effect, which no count would await. A queue may redeliver a job
+/// that a fault has interrupted, and a late retry may have added one.
+fn end_of_repetitions(deliveries: &Deliveries, rules: &Rules) -> Option<SimTime> {
+    let Observed { has_worker, struck_at } = work::observed();
+    if !has_worker || !rules.is_listed {
+        return None;
+    }
+    let has_met_fault = struck_at.is_some() || !deliveries.crashed_at.is_empty();
+    // After the horizon, a service may act again.
+    let horizon_end = SimTime(rules.horizon_ms.map_or(u64::MAX, |horizon_ms| horizon_ms * NS_PER_MS));
+    let redelivered_by = has_met_fault.then(|| rules.end_of_wait(rules.calm_since).min(horizon_end));
+    let retried_at = deliveries.all.iter().filter_map(|delivery| delivery.resumed_at).max();
+    redelivered_by.max(retried_at.map(|at| rules.deadline(at)))
+}
+
+/// Schedules the count that [`end_of_repetitions`] has asked for, unless it has been postponed.
+pub fn recount(world: &mut World, file: &RequestFile) {
+    let now = world.now();
+    if deliveries::with(|deliveries| deliveries.recount_at.take_if(|at| *at <= now)).is_some() {
+        record_activity(world, file);
+    }
 }
 
 /// Counts although the service may be busy, and announces the verdicts.
@@ -165,7 +198,11 @@ fn count(
     });
     for delivery in &mut deliveries.all {
         let effects = listed.as_ref().map_or(delivery.history.effects(), |listed| {
-            let by_node = listed.get(&delivery.packet.id()).into_iter().flat_map(SortedMap::values).copied();
+            let by_node = listed
+                .get(&Named::Genuine(delivery.packet.id()))
+                .into_iter()
+                .flat_map(SortedMap::values)
+                .copied();
             if is_group { by_node.sum() } else { by_node.max().unwrap_or(0) }
         });
         let own_crash_at = || deliveries.crashed_at.get(&delivery.history.promise()?.node).copied();
@@ -177,11 +214,22 @@ fn count(
             service::record_unannounced_act(world, node, &delivery.packet);
         }
     }
+    for (index, Forgery { history, .. }) in deliveries.forgeries.iter_mut().enumerate() {
+        if let Some(by_node) = listed.as_ref().and_then(|listed| listed.get(&Named::Forged(index))) {
+            let effects = by_node.values().sum();
+            history.counts.push(Count { at: world.now(), effects, moment, last_fault_at: None });
+        }
+    }
     Ok(())
 }
 
 /// Records each new verdict as an event. Returns when each awaited effect is due, and when it is lost.
 fn announce(world: &mut World, deliveries: &mut Deliveries, rules: &Rules) -> Vec<(SimTime, SimTime)> {
+    for Forgery { packet, history, is_announced } in &mut deliveries.forgeries {
+        if is_forgery_accepted(history) && !std::mem::replace(is_announced, true) {
+            service::record_accepted_forgery(world, packet.receiver(), packet);
+        }
+    }
     let mut awaited = Vec::new();
     for Delivery { packet, history, announced, .. } in &mut deliveries.all {
         match judge(history, rules) {
@@ -204,14 +252,14 @@ fn announce(world: &mut World, deliveries: &mut Deliveries, rules: &Rules) -> Ve
 
 fn cases(deliveries: &Deliveries, rules: &Rules) -> Counted {
     let mut counted =
-        Counted { messages: 0, beyond_horizon: 0, promised: 0, acknowledged: 0, unacknowledged: None };
+        Counted { messages: 0, may_repeat: 0, promised: 0, acknowledged: 0, unacknowledged: None };
     if rules.is_acknowledged && rules.retry_ms.is_none() {
         counted.unacknowledged = Some(BTreeMap::new());
     }
     for Delivery { history, .. } in &deliveries.all {
         let is_owed = rules.is_effect_owed(history);
         counted.messages += u64::from(!history.answers.is_empty());
-        counted.beyond_horizon += u64::from(rules.is_beyond_horizon(history));
+        counted.may_repeat += u64::from(rules.may_repeat(history));
         counted.promised += u64::from(is_owed && rules.judges_loss());
         counted.acknowledged += u64::from(is_owed && rules.is_acknowledged);
         if let Some(unacknowledged) = counted.unacknowledged.as_mut().filter(|_| !is_owed) {
@@ -223,7 +271,7 @@ fn cases(deliveries: &Deliveries, rules: &Rules) -> Counted {
 }
 
 /// Runs the command, and attributes each line of its output.
-fn read_effects(world: &mut World, deliveries: &mut Deliveries) -> Result<Effects, String> {
+fn read_effects(world: &World, deliveries: &mut Deliveries) -> Result<Effects, String> {
     let nodes: SortedSet<NodeId> = match world.plan.protection.server(&world.plan) {
         Some(server) => [server].into(),
         None => deliveries.receivers.clone(),
@@ -236,16 +284,10 @@ fn read_effects(world: &mut World, deliveries: &mut Deliveries) -> Result<Effect
             deliveries.matching.record_output(|| output.lines().map(str::to_owned).collect());
         }
         for line in output.lines() {
-            match named_in(line, deliveries)? {
-                Some(Named::Genuine(message)) => {
-                    *effects.entry(*message).or_default().entry(node).or_default() += 1;
-                }
-                Some(Named::Forged(packet)) => {
-                    service::record_accepted_forgery(world, packet.receiver(), packet);
-                }
-                None => continue,
+            if let Some(named) = named_in(line, deliveries)? {
+                *effects.entry(*named).or_default().entry(node).or_default() += 1;
+                deliveries.matching.has_matched = true;
             }
-            deliveries.matching.has_matched = true;
         }
     }
     Ok(effects)

@@ -8,6 +8,7 @@ use super::judge::Rules;
 use super::matching::Matching;
 use crate::external::command::request_file::{Acted, RequestFile};
 use crate::external::protocol::numbering::Numbering;
+use crate::external::work;
 use crate::plan::keys::program::SERVER;
 use crate::program::Packet;
 use crate::program::plan_fields::PlanFields;
@@ -40,17 +41,26 @@ pub struct Delivery {
     pub announced: Option<Fact>,
 }
 
+pub struct Forgery {
+    pub packet: Packet,
+    pub history: History,
+    /// Whether its acceptance has entered the run as an event.
+    pub is_announced: bool,
+}
+
 /// What a name in a line of output refers to.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Named {
     Genuine(MessageId),
-    /// Only this forgery has had the name.
-    Forged(Packet),
+    /// Only the forgery at this index has had the name.
+    Forged(usize),
 }
 
 #[derive(Default)]
 pub struct Deliveries {
     /// In the order in which they were sent.
     pub all: Vec<Delivery>,
+    pub forgeries: Vec<Forgery>,
     indices: SortedMap<MessageId, usize>,
     /// The names of the packets that a service has got.
     pub names: SortedMap<String, Named>,
@@ -64,6 +74,8 @@ pub struct Deliveries {
     pub abandoned_at: Option<SimTime>,
     /// Whether real time has passed in vain for a request, so that waiting again would be wasted too.
     pub has_hung: bool,
+    /// Whether the service had no success within its time to recover.
+    pub has_long_failure: bool,
     /// The sender of the first genuine request with each number.
     pub senders_by_number: SortedMap<u64, u16>,
     /// The number of each sender's first genuine request.
@@ -71,6 +83,8 @@ pub struct Deliveries {
     /// The latest request, response or crash, unless the effects have been counted since.
     pub active_at: Option<SimTime>,
     pub is_count_scheduled: bool,
+    /// When the effects are counted once more, because a worker may still repeat one.
+    pub recount_at: Option<SimTime>,
     /// Whether the latest count missed an effect that may still come.
     pub is_awaiting_effect: bool,
     /// The longest wait for such an effect. A second effect may take as long, and nothing would await it.
@@ -114,6 +128,11 @@ impl Deliveries {
         &mut self.all[self.indices[&message]]
     }
 
+    /// Whether it will probably fail for as long as its senders retry, so that those days should take few turns.
+    pub const fn seems_broken(&self) -> bool {
+        self.has_long_failure && !self.matching.has_success
+    }
+
     pub fn rules(&self, world: &World, file: &RequestFile) -> Rules {
         let PlanFields { recovery_ms, overtime_ms, may_be_late, .. } = PlanFields::of(&world.plan);
         let recovery_ms =
@@ -124,15 +143,17 @@ impl Deliveries {
             // The user has set `server.recovery_ms`.
             Some(period_ms) => period_ms.min(recovery_ms),
         };
+        let disturbed_at = self.disturbed_at.max(work::observed().struck_at.unwrap_or_default());
         Rules {
             is_acknowledged: file.acknowledged.is_some(),
             retry_ms: file.is_retried().then_some(retry_ms),
             is_listed: matches!(file.acted, Acted::Command(_)),
-            calm_since: SimTime::from_us(world.plan.quiesce_us).max(self.disturbed_at),
+            calm_since: SimTime::from_us(world.plan.quiesce_us).max(disturbed_at),
             recovery_ms,
             overtime_ms,
             may_be_late,
             horizon_ms: service::horizon_ms(&world.plan),
+            may_forget: service::may_forget(&world.plan),
         }
     }
 

@@ -63,6 +63,8 @@ pub struct History {
     /// When the sender will retry, while it waits for a late retry.
     pub late_retry_at: Option<SimTime>,
     pub first_asked_at: Option<SimTime>,
+    /// The first crash since then of a node that may hold its id.
+    pub restarted_at: Option<SimTime>,
     pub answers: Vec<Answer>,
     pub counts: Vec<Count>,
 }
@@ -75,6 +77,7 @@ impl History {
             given_up: None,
             late_retry_at: None,
             first_asked_at: None,
+            restarted_at: None,
             answers: Vec::new(),
             counts: Vec::new(),
         }

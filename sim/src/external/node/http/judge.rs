@@ -1,9 +1,22 @@
-//! Turns the [`History`] of a message into its result. Nothing else decides what has become of a message.
+//! Turns the [`History`] of a message or a forgery into its result, and decides whether `acted` works at all.
+//!
+//! One rule is elsewhere. The lines of a log have times and nodes, like the acts of any program, so
+//! [`ActedOnce`](crate::program::ActedOnce) compares them.
 
 use super::TIMED_OUT;
 use super::history::{AttemptState, History, Moment};
+use super::matching::Matching;
 use crate::program::service_events::Fact;
+use crate::program::{Accepted, Delivers, Judge};
 use crate::units::SimTime;
+use std::collections::BTreeMap;
+
+/// The invariant that reports [`Fact::Lost`].
+pub const NOT_LOST: &str = "exec/not-lost";
+
+/// The coverage points that count the runs in which `acted` has named a message, and those in which it should have.
+pub const MATCHED: &str = "acted-matched";
+pub const UNMATCHED: &str = "acted-unmatched";
 
 pub const NS_PER_MS: u64 = 1_000_000;
 
@@ -24,6 +37,8 @@ pub struct Rules {
     pub overtime_ms: u64,
     pub may_be_late: bool,
     pub horizon_ms: Option<u64>,
+    /// Whether the guarantee ends at a restart.
+    pub may_forget: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -42,7 +57,7 @@ pub enum Verdict {
 
 pub fn judge(history: &History, rules: &Rules) -> Verdict {
     let effects = history.effects();
-    if effects > 1 && rules.is_listed && !rules.is_beyond_horizon(history) {
+    if effects > 1 && rules.is_listed && !rules.may_repeat(history) {
         return Verdict::Found(Fact::Repeated(effects));
     }
     let timed_out = || needless_timeout(history, rules).map(|status| (status, 0));
@@ -64,8 +79,15 @@ pub fn judge(history: &History, rules: &Rules) -> Verdict {
     };
     match count.moment {
         Moment::CutShort => return Verdict::Found(Fact::Excused),
-        Moment::Settled if count.at >= active_at && history.late_retry_at.is_none() => {}
+        Moment::Settled if count.at >= active_at => {}
         Moment::Settled | Moment::Busy => return Verdict::Open,
+    }
+    if history.late_retry_at.is_some() {
+        // The service has acknowledged it. If the effect stays missing, the sender retries early.
+        let began_at = history.latest_attempt().began_at;
+        let until = rules.end_of_wait(began_at);
+        let awaited = Verdict::Awaited { due: rules.deadline(began_at), until };
+        return if count.at < until { awaited } else { Verdict::Open };
     }
     let Some(promise) = history.promise() else {
         let is_refused = rules.retry_ms.is_none() && !history.answers.is_empty();
@@ -75,7 +97,7 @@ pub fn judge(history: &History, rules: &Rules) -> Verdict {
         return Verdict::Found(Fact::Excused);
     }
     let due = rules.deadline(promise.at);
-    let until = due.plus_ns(rules.overtime_ms * NS_PER_MS);
+    let until = rules.end_of_wait(promise.at);
     if count.at < until {
         Verdict::Awaited { due, until }
     } else if rules.judges_loss() {
@@ -86,6 +108,33 @@ pub fn judge(history: &History, rules: &Rules) -> Verdict {
     } else {
         Verdict::Found(Fact::Refused)
     }
+}
+
+/// A forgery may have no effect at any count.
+pub fn is_forgery_accepted(history: &History) -> bool {
+    history.counts.iter().any(|count| count.effects > 0)
+}
+
+/// Whether `acted` has named a message in a run. `None` if it had no reason to.
+pub fn has_acted_matched<'h>(
+    matching: &Matching,
+    mut histories: impl Iterator<Item = &'h History>,
+    is_listed: bool,
+) -> Option<bool> {
+    let has_looked = !is_listed || histories.any(|history| !history.counts.is_empty());
+    (matching.has_matched || (matching.has_success && has_looked)).then_some(matching.has_matched)
+}
+
+/// Whether runs with this coverage show only that `acted` is wrong: the service has acknowledged messages, no
+/// effect was ever found, and each of the `violated` invariants follows from that. One run cannot tell that from a
+/// service that has lost every message.
+pub fn has_never_matched<'i>(
+    coverage: &BTreeMap<&str, u64>,
+    mut violated: impl Iterator<Item = &'i str>,
+) -> bool {
+    coverage.contains_key(UNMATCHED)
+        && !coverage.contains_key(MATCHED)
+        && violated.all(|invariant| [NOT_LOST, Accepted::ID, Delivers::ID].contains(&invariant))
 }
 
 /// [`TIMED_OUT`], if the only attempt of a sender that never retries has timed out after the faults.
@@ -116,6 +165,11 @@ impl Rules {
         start.max(self.calm_since).plus_ns(self.recovery_ms * NS_PER_MS)
     }
 
+    /// When a queue has had the time to redeliver a job that began at `start`.
+    pub fn end_of_wait(&self, start: SimTime) -> SimTime {
+        self.deadline(start).plus_ns(self.overtime_ms * NS_PER_MS)
+    }
+
     /// With only a log, a success without a line may be the way in which a service refuses.
     pub const fn judges_loss(&self) -> bool {
         self.is_acknowledged || self.is_listed
@@ -128,7 +182,13 @@ impl Rules {
     }
 
     /// Whether the service was allowed to act again on some copy. A count cannot tell which copy an effect is from.
-    pub fn is_beyond_horizon(&self, history: &History) -> bool {
+    pub fn may_repeat(&self, history: &History) -> bool {
+        let answered_at = history.answers.last().map(|answer| answer.at);
+        let spans_restart = history.restarted_at.is_some_and(|at| Some(at) <= answered_at);
+        (self.may_forget && spans_restart) || self.is_beyond_horizon(history)
+    }
+
+    fn is_beyond_horizon(&self, history: &History) -> bool {
         let (Some(horizon_ms), Some(first), Some(last)) =
             (self.horizon_ms, history.first_asked_at, history.answers.last())
         else {
@@ -154,6 +214,7 @@ mod tests {
         overtime_ms: 100_000,
         may_be_late: true,
         horizon_ms: None,
+        may_forget: false,
     };
 
     /// Reads facts of the form `SECOND:WHAT`. A number is a settled count, and the message is first asked at 1 s.
@@ -174,6 +235,7 @@ mod tests {
                     let state = AttemptState::Answered(TIMED_OUT);
                     history.attempts[0] = Attempt { target: NodeId(0), began_at: at, state };
                 }
+                "restart" => history.restarted_at = Some(at),
                 "crash" => last_fault_at = Some(at),
                 "busy" => history.counts.push(count(0, Moment::Busy)),
                 "cut" => history.counts.push(count(0, Moment::CutShort)),
@@ -191,6 +253,7 @@ mod tests {
         let logged = Rules { is_listed: false, ..unretried };
         let stalled = Rules { calm_since: SimTime::from_us(100_000_000), ..RETRIED };
         let expiring = Rules { horizon_ms: Some(5_000), ..RETRIED };
+        let forgetful = Rules { may_forget: true, ..RETRIED };
         for (rules, facts, expected) in [
             (RETRIED, "1:ok", "Open"),
             (RETRIED, "1:ok 2:1", "Done"),
@@ -210,7 +273,11 @@ mod tests {
             (RETRIED, "1:ok 60:0 70:1", "Done"),
             (RETRIED, "1:ok 61:0 91:1 95:1", "waited_ms: 90000, is_allowed: true"),
             (strict, "1:ok 61:0 91:1", "waited_ms: 90000, is_allowed: false"),
-            (RETRIED, "1:error 900:waits 2:0", "Open"),
+            (RETRIED, "1:error 900:waits 2:0", "Awaited"),
+            (RETRIED, "1:error 900:waits 160:0", "Open"),
+            (RETRIED, "1:ok 2:restart 3:ok 4:2", "Repeated(2)"),
+            (forgetful, "1:ok 2:restart 3:ok 4:2", "Done"),
+            (forgetful, "1:ok 2:ok 3:restart 4:2", "Repeated(2)"),
             (sent_once, "1:ok 2:crash 161:0", "Lost"),
             (sent_once, "1:error 2:0", "Refused"),
             (sent_once, "0:timeout 20:1", "Done"),

@@ -7,7 +7,7 @@
 pub(super) mod counts;
 pub(super) mod deliveries;
 pub(super) mod history;
-mod judge;
+pub(in crate::external) mod judge;
 mod listing;
 mod matching;
 pub(in crate::external) mod provider;
@@ -24,13 +24,13 @@ use crate::external::files::trace::Batch;
 use crate::external::process::OutputLine;
 use crate::external::protocol::{Header, Opened};
 use crate::external::system::port::Port;
-use crate::external::system::socket::Socket;
+use crate::external::system::socket::{self, Socket};
 use crate::program::Packet;
 use crate::sorted::SortedMap;
 use deliveries::Named;
 use response::ResponseReader;
-use std::io;
-use std::net::{Ipv4Addr, TcpStream};
+use std::collections::VecDeque;
+use std::net::TcpStream;
 use std::ops::Range;
 
 /// Takes the place of a status if the sender has stopped waiting.
@@ -72,11 +72,13 @@ pub(in crate::external) struct Service {
     file: &'static RequestFile,
     port: Port,
     exchanges: SortedMap<u64, Exchange>,
+    /// The requests that wait for room in the service's queue of connections, oldest first.
+    unconnected: VecDeque<(u64, String)>,
 }
 
 impl Service {
     pub fn new(file: &'static RequestFile) -> Result<Self, String> {
-        Ok(Self { file, port: Port::reserve()?, exchanges: SortedMap::new() })
+        Ok(Self { file, port: Port::reserve()?, exchanges: SortedMap::new(), unconnected: VecDeque::new() })
     }
 
     /// The value of `{listen}`.
@@ -84,12 +86,8 @@ impl Service {
         self.port.number
     }
 
-    fn connect(&self) -> io::Result<TcpStream> {
-        TcpStream::connect((Ipv4Addr::LOCALHOST, self.port()))
-    }
-
     pub fn accepts_connections(&self) -> bool {
-        self.connect().and_then(Socket::new).is_ok()
+        socket::connect(self.port()).is_ok_and(|stream| stream.map(Socket::new).is_some())
     }
 
     pub fn declarations(&self) -> Opened {
@@ -104,6 +102,12 @@ impl Service {
     }
 
     pub fn send(&mut self, number: u64, text: &str) -> Result<(), String> {
+        self.unconnected.push_back((number, text.to_owned()));
+        self.connect_waiting().map(drop)
+    }
+
+    /// Sends the requests for which the service has room. Returns whether there were any.
+    pub fn connect_waiting(&mut self) -> Result<bool, String> {
         let open = |stream: TcpStream| {
             Ok(Exchange {
                 port: stream.local_addr()?.port(),
@@ -111,17 +115,24 @@ impl Service {
                 response: ResponseReader::new(),
             })
         };
-        let mut exchange = self.connect().and_then(open).map_err(|error| {
-            format!("the service no longer accepts connections on 127.0.0.1:{{listen}}: {error}")
-        })?;
-        exchange.socket.send(text.as_bytes(), false);
-        self.exchanges.insert(number, exchange);
-        Ok(())
+        let mut has_sent = false;
+        while let Some((number, text)) = self.unconnected.front() {
+            let connected = socket::connect(self.port()).and_then(|stream| stream.map(open).transpose());
+            let refused =
+                |error| format!("the service no longer accepts connections on 127.0.0.1:{{listen}}: {error}");
+            let Some(mut exchange) = connected.map_err(refused)? else { break };
+            exchange.socket.send(text.as_bytes(), false);
+            self.exchanges.insert(*number, exchange);
+            self.unconnected.pop_front();
+            has_sent = true;
+        }
+        Ok(has_sent)
     }
 
     /// Closes the connection of a request.
     pub fn close(&mut self, number: u64) {
         self.exchanges.remove(&number);
+        self.unconnected.retain(|(other, _)| *other != number);
     }
 
     /// The outputs of a turn in order, each with the number of file operations in `batch` that preceded it.
@@ -166,7 +177,7 @@ impl Service {
 fn packet_named(name: &str) -> Option<Packet> {
     deliveries::with(|deliveries| match *deliveries.names.get(name)? {
         Named::Genuine(message) => Some(deliveries.of(message).packet.frameless_copy()),
-        Named::Forged(ref packet) => Some(packet.extra_copy()),
+        Named::Forged(index) => Some(deliveries.forgeries[index].packet.extra_copy()),
     })
 }
 

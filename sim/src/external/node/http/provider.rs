@@ -16,7 +16,7 @@ use crate::units::{EPOCH_MS, NodeId, SimTime};
 use crate::world::World;
 
 /// The timer of a message is this plus the index of its delivery.
-pub const FIRST_TIMER: u32 = counts::TIMER + 1;
+pub const FIRST_TIMER: u32 = counts::RECOUNT_TIMER + 1;
 pub const TIMER_LIMIT: u32 = FIRST_TIMER + (1 << 29);
 
 /// The backoff doubles from this. It is short, so that the first retries meet the same faults as the original.
@@ -57,13 +57,14 @@ fn advance(
     index: usize,
 ) -> Option<SimTime> {
     let now = world.now();
+    let rules = deliveries.rules(world, file);
     let delivery = &mut deliveries.all[index];
     let began_at = delivery.history.latest_attempt().began_at;
     let later = now.plus_ns(FIRST_BACKOFF_NS.max((now.0 - began_at.0) / 4));
     if let Some(at) = delivery.history.late_retry_at {
-        // Attackers wait for a missing effect, so its retry must not be late.
-        let is_missing = |count: &Count| count.effects == 0 && count.at > began_at;
-        if now < at && !delivery.history.counts.last().is_some_and(is_missing) {
+        // Attackers wait for a missing effect, so its retry must not be late once no worker will commit it.
+        let is_lost = |count: &Count| count.effects == 0 && count.at >= rules.end_of_wait(began_at);
+        if now < at && !delivery.history.counts.last().is_some_and(is_lost) {
             world.await_until(at);
             return Some(if delivery.history.effects() > 0 { at } else { later.min(at) });
         }
@@ -75,16 +76,21 @@ fn advance(
         return None;
     }
     let Some(status) = failure_of(world, file, delivery) else { return Some(later) };
-    let rules = deliveries.rules(world, file);
     // If a service fails every request, one message shows that as well as thousands of retries would.
     let is_down = now >= rules.calm_since && !deliveries.matching.has_success;
     if is_down && deliveries.all[..index].iter().any(|earlier| earlier.is_retried) {
         deliveries.all[index].held_ns += later.0 - now.0;
         return Some(later);
     }
+    deliveries.has_long_failure |= is_down && now >= rules.deadline(SimTime(0));
+    let age_divisor = match file.retries_for() {
+        Some(_) if deliveries.seems_broken() => 1,
+        Some(_) => PATIENT_AGE_DIVISOR,
+        None => AGE_DIVISOR,
+    };
     let delivery = &mut deliveries.all[index];
     let sent_at = delivery.resumed_at.unwrap_or(delivery.history.attempts[0].began_at);
-    // A late retry is near the end of its sender's patience, so it gets only the time to recover.
+    // A late retry is at the end of its sender's patience, so it gets only the time to recover.
     let limit_ms = rules.retry_ms.filter(|_| delivery.resumed_at.is_none()).unwrap_or(rules.recovery_ms);
     let deadline = sent_at.max(rules.calm_since).plus_ns(limit_ms * NS_PER_MS + delivery.held_ns);
     let was_acknowledged = std::mem::take(&mut delivery.has_lost_acknowledgement);
@@ -97,7 +103,6 @@ fn advance(
     world.await_until(deadline);
     retry(world, delivery, index);
     let retries = delivery.history.attempts.len() as u32 - 1;
-    let age_divisor = if file.retries_for().is_some() { PATIENT_AGE_DIVISOR } else { AGE_DIVISOR };
     let backoff_ns = (FIRST_BACKOFF_NS << retries.min(MAX_DOUBLINGS)).max((now.0 - sent_at.0) / age_divisor);
     Some(now.plus_ns(backoff_ns).min(deadline).max(now.plus_ns(FIRST_BACKOFF_NS)))
 }

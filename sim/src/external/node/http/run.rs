@@ -1,7 +1,8 @@
 //! The calls with which the simulator drives the senders of a service and the counts of its effects.
 
+use super::deliveries::Delivery;
 use super::history::Moment;
-use super::{counts, deliveries, provider};
+use super::{counts, deliveries, judge, provider};
 use crate::compat::unmatched_answers;
 use crate::external::boot::event::{ProgramEvent, Step};
 use crate::external::command::ExternalProgram;
@@ -25,6 +26,7 @@ pub fn handle_timer(world: &mut World, timer: u32) -> bool {
     }
     match timer {
         counts::TIMER => counts::check(world, file),
+        counts::RECOUNT_TIMER => counts::recount(world, file),
         provider::FIRST_TIMER..provider::TIMER_LIMIT => provider::check(world, file, timer),
         _ => return false,
     }
@@ -34,6 +36,15 @@ pub fn handle_timer(world: &mut World, timer: u32) -> bool {
 pub fn record_crash(world: &mut World, node: NodeId) {
     let Some(file) = file_with_effects() else { return };
     deliveries::with(|deliveries| {
+        let is_server = world.plan.protection.server(&world.plan) == Some(node);
+        for Delivery { history, .. } in &mut deliveries.all {
+            let may_hold_id = is_server
+                || history.attempts.iter().any(|attempt| attempt.target == node)
+                || history.answers.iter().any(|answer| answer.node == node);
+            if may_hold_id && history.first_asked_at.is_some() {
+                history.restarted_at.get_or_insert(world.now());
+            }
+        }
         let previous = deliveries.crashed_at.insert(node, world.now());
         // Only one such crash gives the service more time, so that endless restarts cannot.
         if previous.is_none_or(|at| at.as_us() < world.plan.quiesce_us) {
@@ -50,13 +61,14 @@ pub fn end_run(world: &mut World) {
     if deliveries.active_at.is_some() {
         counts::count_unsettled(world, file, &mut deliveries, Moment::CutShort);
     }
-    let has_looked = !matches!(file.acted, Acted::Command(_))
-        || deliveries.all.iter().any(|delivery| !delivery.history.counts.is_empty());
+    let histories = deliveries.all.iter().map(|delivery| &delivery.history);
+    let is_listed = matches!(file.acted, Acted::Command(_));
+    let has_matched = judge::has_acted_matched(&deliveries.matching, histories, is_listed);
     // A minimal case may have only a lost message, but `acted` has matched in the run that it came from.
-    if deliveries.matching.has_matched || world.plan.shows.is_some() {
+    if has_matched == Some(true) || world.plan.shows.is_some() {
         unmatched_answers::record_run(None);
         world.observe(NodeId(0), &Matched);
-    } else if deliveries.matching.has_success && has_looked {
+    } else if has_matched == Some(false) {
         let sample = deliveries.matching.sample();
         unmatched_answers::record_run(Some(&sample));
         let node = NodeId(0);
@@ -76,6 +88,6 @@ pub fn unfinished_work(world: &World) -> u64 {
             .iter()
             .filter(|delivery| delivery.is_retried || delivery.history.late_retry_at.is_some())
             .count();
-        retried as u64 + u64::from(deliveries.is_count_scheduled)
+        retried as u64 + u64::from(deliveries.is_count_scheduled || deliveries.recount_at.is_some())
     })
 }

@@ -4,8 +4,7 @@
 //! library enters every deadline in that file, and then waits without a timeout. Groundhog reads the deadlines
 //! to learn when the program must run next, and sends a signal for each one that has passed.
 
-pub(in crate::external) mod disk_errors;
-mod table;
+pub(super) mod table;
 
 use super::library;
 use crate::external::system::threads;
@@ -61,7 +60,7 @@ impl ClockReading {
 
 /// The clocks that the processes of one boot see.
 pub struct SharedClock {
-    table: Table,
+    pub(super) table: Table,
     pub path: PathBuf,
     /// The node's latest reading.
     node: ClockReading,

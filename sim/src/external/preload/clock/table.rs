@@ -5,14 +5,15 @@
 use super::ClockReading;
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::time::Duration;
 
 pub const WORD_BYTES: usize = 8;
-pub const DISK_ERRORS_OFFSET: u64 = 6 * WORD_BYTES as u64;
-pub const PATH_BYTES: usize = 64;
-const HEADER_BYTES: usize = 12 * WORD_BYTES + PATH_BYTES;
+/// The part of the header that belongs to [`disk_errors`](crate::external::preload::disk_errors).
+pub const DISK_ERRORS: Range<usize> = 6 * WORD_BYTES..21 * WORD_BYTES;
+const HEADER_BYTES: usize = DISK_ERRORS.end;
 const USED_OFFSET: u64 = 4 * WORD_BYTES as u64;
 const ENTRY_BYTES: usize = 9 * WORD_BYTES;
 const INTERVAL_WORD: usize = 3;

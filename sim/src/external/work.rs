@@ -1,0 +1,182 @@
+//! Aims crashes and lost replies at *background work*: what a service does for an event after its answer.
+//!
+//! A plan cannot know when a worker runs, so these faults count its *steps* instead of time. They stay armed
+//! after the other faults have ended, and strike one after another while effects are still to be counted.
+//!
+//! A step is a file operation, or a server call that names a message or writes, made by a node that has no
+//! request in progress. Idle polls are therefore no steps. To leave out logs and the start of a worker too, the
+//! steps of a boot count only from the first that flushes a file or names a message.
+
+use crate::external::boot::event::{ProgramEvent, Step};
+use crate::external::files::operation::Operation;
+use crate::ledger::event::Event;
+use crate::plan::{Death, Entry, FaultDescription};
+use crate::program::drills;
+use crate::program::tested_topics::TopicReport;
+use crate::sorted::SortedSet;
+use crate::tested::Topic;
+use crate::units::{NodeId, SimTime};
+use crate::words::{nth, time};
+use crate::world::World;
+use serde::{Deserialize, Serialize};
+use std::cell::RefCell;
+use std::collections::VecDeque;
+
+thread_local! {
+    /// Every run has its own thread.
+    static WORK: RefCell<Work> = RefCell::default();
+}
+
+/// A fault that lets `skip` steps pass once the previous one has struck. A plan stores it in a `FaultKind::Own`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", deny_unknown_fields)]
+pub enum WorkFault {
+    /// Crashes the worker's node before a file operation, or after the server has run a call.
+    #[serde(rename = "work-crash")]
+    Crash { skip: u32, death: Death, down_us: u64 },
+    /// Counts only calls.
+    #[serde(rename = "work-lost-reply")]
+    LostReply { skip: u32 },
+}
+
+impl WorkFault {
+    /// Whether the `kind` of a plan's fault is one of these, even if its other fields are invalid.
+    pub fn is_named_by(fault: &Entry) -> bool {
+        fault.fields().get("kind").is_some_and(|kind| kind == "work-crash" || kind == "work-lost-reply")
+    }
+
+    pub const fn skip_mut(&mut self) -> &mut u32 {
+        let (Self::Crash { skip, .. } | Self::LostReply { skip }) = self;
+        skip
+    }
+
+    pub fn describe(mut self) -> FaultDescription {
+        let step = nth(u64::from(*self.skip_mut()) + 1);
+        let (kind, noun, downtime) = match self {
+            Self::Crash { death, down_us, .. } => {
+                let noun = if death == Death::Power { "power failure" } else { "process crash" };
+                (death.id(), noun, format!(", down {}", time(down_us)))
+            }
+            Self::LostReply { .. } => ("lost-reply", "lost reply", String::new()),
+        };
+        FaultDescription {
+            kind,
+            detail: String::new(),
+            whom: "background work".to_owned(),
+            what: format!("a {noun} is armed"),
+            more: format!(", and strikes the {step} step of background work{downtime}"),
+            lasts: false,
+        }
+    }
+}
+
+/// What a node does while it has no request in progress.
+#[derive(Clone, Copy)]
+pub enum Activity<'a> {
+    /// It is about to begin this operation.
+    File(&'a Operation),
+    /// The server has run its call, and is about to reply.
+    Call { names_message: bool, has_written: bool },
+}
+
+/// What has been observed of the background work of a run.
+#[derive(Clone, Copy, Default)]
+pub struct Observed {
+    pub has_worker: bool,
+    /// When the latest of these faults struck.
+    pub struck_at: Option<SimTime>,
+}
+
+#[derive(Default)]
+struct Work {
+    /// The faults that have not struck, each with its index in the plan.
+    armed: VecDeque<(usize, WorkFault)>,
+    is_expected: bool,
+    /// The nodes whose steps count.
+    working: SortedSet<NodeId>,
+    observed: Observed,
+}
+
+pub fn arm(world: &mut World, index: usize, fault: WorkFault) {
+    world.detach_fault(index);
+    WORK.with_borrow_mut(|work| work.armed.push_back((index, fault)));
+}
+
+/// Sets whether effects are still to be counted.
+pub fn set_expected(is_expected: bool) {
+    WORK.with_borrow_mut(|work| work.is_expected = is_expected);
+}
+
+pub fn is_expected() -> bool {
+    WORK.with_borrow(|work| work.is_expected)
+}
+
+pub fn observed() -> Observed {
+    WORK.with_borrow(|work| work.observed)
+}
+
+/// Records that effects can follow their answers, so that `not tested` names them unless a fault strikes.
+pub fn record_worker(world: &mut World, node: NodeId) {
+    WORK.with_borrow_mut(|work| work.observed.has_worker = true);
+    world.observe(node, &TopicReport::Applies(Topic::Workers));
+}
+
+pub fn record_crash(node: NodeId) {
+    WORK.with_borrow_mut(|work| work.working.remove(&node));
+}
+
+/// Call this at the end of a run.
+pub fn remove() {
+    WORK.take();
+}
+
+/// Makes the steps of `node` count if `activity` shows that it works on an event.
+pub fn notice(world: &mut World, node: NodeId, activity: Activity<'_>) {
+    let is_evidence = match activity {
+        Activity::File(operation) => operation.is_durable(),
+        Activity::Call { names_message, .. } => names_message,
+    };
+    let is_new = |work: &mut Work| work.is_expected && work.working.insert(node);
+    if is_evidence && world.is_ready(node) && WORK.with_borrow_mut(is_new) {
+        record_worker(world, node);
+    }
+}
+
+/// Counts `activity` if it is a step, and returns the fault that strikes it. A crash has then happened, and the
+/// caller must lose a reply.
+pub fn count_step(world: &mut World, node: NodeId, activity: Activity<'_>) -> Option<WorkFault> {
+    let is_step = match activity {
+        Activity::File(operation) => !matches!(operation, Operation::Write { is_mapped: true, .. }),
+        Activity::Call { names_message, has_written } => names_message || has_written,
+    };
+    // A stall tests what a replica does when it gives up, which a crash would prevent.
+    if !is_step || drills::current_stall(world).is_some() {
+        return None;
+    }
+    let (index, fault) = WORK.with_borrow_mut(|work| work.take_due(node, activity, world.now()))?;
+    world.record(&Event::FaultBegan { fault: world.plan.faults[index].id });
+    world.record_event(&ProgramEvent { node, life: world.life(node), step: Step::WorkStruck });
+    world.observe(node, &TopicReport::Tried(Topic::Workers));
+    if let WorkFault::Crash { death, down_us, .. } = fault {
+        world.crash_for_fault(index, node, death, down_us);
+    }
+    Some(fault)
+}
+
+impl Work {
+    fn take_due(&mut self, node: NodeId, activity: Activity<'_>, now: SimTime) -> Option<(usize, WorkFault)> {
+        if !self.is_expected || !self.working.contains(&node) {
+            return None;
+        }
+        let is_call = matches!(activity, Activity::Call { .. });
+        let next =
+            self.armed.iter().position(|(_, fault)| is_call || matches!(fault, WorkFault::Crash { .. }))?;
+        let skip = self.armed[next].1.skip_mut();
+        if *skip > 0 {
+            *skip -= 1;
+            return None;
+        }
+        self.observed.struck_at = Some(now);
+        self.armed.remove(next)
+    }
+}
