@@ -106,10 +106,10 @@ fn a_seed_runs_once_before_it_is_shrunk_or_passes() {
     std::fs::write(project.path("runs"), "").unwrap();
     assert_eq!(count_runs("--seed 0 --out one --set crashes.power_per_mille=0", exit::SUCCESS, "PASSED"), 1);
     assert!(project.path("one/trace.json").exists());
-    // The first seed fails, and the time for shrinking ends before the first candidate. The only other run is
-    // of one message and its replay, which tests whether the crash is needed.
+    // The first seed fails, and the time for shrinking ends before the first candidate. The only other runs are
+    // of one message with one replay and with two, which test whether the crash is needed.
     std::fs::write(project.path("runs"), "").unwrap();
-    assert_eq!(count_runs("--jobs 1 --shrink-for 1ns", exit::FAILED, "time ran out"), 1 + 1);
+    assert_eq!(count_runs("--jobs 1 --shrink-for 1ns", exit::FAILED, "time ran out"), 1 + 2);
 }
 
 #[test]
