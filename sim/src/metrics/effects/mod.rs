@@ -221,6 +221,10 @@ impl FaultEffects {
                 Some(Family::Clock) if self.usual.is_late(now.0 - route.offered_at.0) => {
                     by_any().or_else(|| self.periods.latest_at_ends(route, Family::Clock))
                 }
+                // A fault that damages a store while its node is stopped counts as a stall, because it lasts.
+                Some(Family::Storage) => by_family(Family::Storage)
+                    .or_else(|| self.periods.latest_at_ends(route, Family::Storage))
+                    .or_else(|| self.periods.latest_at_ends(route, Family::Stall)),
                 Some(&family) => by_family(family).or_else(|| self.periods.latest_at_ends(route, family)),
                 None => by_any(),
             },
