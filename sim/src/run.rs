@@ -15,6 +15,7 @@ use crate::invariants::Explanation;
 use crate::ledger::totals::cryptography_figure;
 use crate::outcome::Outcome;
 use crate::plan::{Plan, PlanError};
+use crate::world::history_probe::{HistoryProbe, Moments};
 use crate::world::nondeterminism::InjectedNondeterminism;
 #[doc(hidden)]
 pub use crate::world::nondeterminism::Nondeterminism;
@@ -50,7 +51,7 @@ pub type ProbedRun = Result<(Outcome, Probed), RunError>;
 /// # Errors
 /// See [`RunError`]. A violated invariant is not an error; it is reported in the outcome.
 pub fn run(plan: &Plan, options: RunOptions) -> Result<Outcome, RunError> {
-    run_with(plan, options, None, Logs::Ignored).map(|finished| finished.outcome)
+    run_with(plan, options, Probing::Nothing, Logs::Ignored).map(|finished| finished.outcome)
 }
 
 /// Like [`run`], and also passes the `tracing` events of node code to the ledger's sink. The outcome is the
@@ -59,7 +60,7 @@ pub fn run(plan: &Plan, options: RunOptions) -> Result<Outcome, RunError> {
 /// # Errors
 /// [`RunError`].
 pub fn run_with_logs(plan: &Plan, options: RunOptions) -> Result<Outcome, RunError> {
-    run_with(plan, options, None, Logs::Captured).map(|finished| finished.outcome)
+    run_with(plan, options, Probing::Nothing, Logs::Captured).map(|finished| finished.outcome)
 }
 
 /// Like [`run_with_logs`], and also returns one explanation for each violation, in the same order.
@@ -67,7 +68,8 @@ pub fn run_with_logs(plan: &Plan, options: RunOptions) -> Result<Outcome, RunErr
 /// # Errors
 /// [`RunError`].
 pub fn run_explained(plan: &Plan, options: RunOptions) -> Result<(Outcome, Vec<Explanation>), RunError> {
-    run_with(plan, options, None, Logs::Captured).map(|finished| (finished.outcome, finished.explanations))
+    run_with(plan, options, Probing::Nothing, Logs::Captured)
+        .map(|finished| (finished.outcome, finished.explanations))
 }
 
 /// Everything that a run produces. Each entry point returns a part of it.
@@ -75,6 +77,14 @@ struct FinishedRun {
     outcome: Outcome,
     explanations: Vec<Explanation>,
     probed: Probed,
+    moments: Moments,
+}
+
+/// What a sweep wants to learn from a run.
+enum Probing {
+    Nothing,
+    CrashPoints(Probe),
+    History(HistoryProbe),
 }
 
 /// Whether the `tracing` events of node code are added to the timeline.
@@ -90,16 +100,22 @@ enum Logs {
 /// See [`RunError`].
 #[doc(hidden)]
 pub fn run_probed(plan: &Plan, options: RunOptions, probe: Probe) -> ProbedRun {
-    run_with(plan, options, Some(probe), Logs::Ignored).map(|finished| (finished.outcome, finished.probed))
+    let finished = run_with(plan, options, Probing::CrashPoints(probe), Logs::Ignored)?;
+    Ok((finished.outcome, finished.probed))
+}
+
+/// Like [`run_probed`], for a sweep with disk errors.
+pub(crate) fn run_history(
+    plan: &Plan,
+    options: RunOptions,
+    probe: HistoryProbe,
+) -> Result<(Outcome, Probed, Moments), RunError> {
+    let finished = run_with(plan, options, Probing::History(probe), Logs::Ignored)?;
+    Ok((finished.outcome, finished.probed, finished.moments))
 }
 
 /// Validates the plan, and simulates it on a new thread.
-fn run_with(
-    plan: &Plan,
-    options: RunOptions,
-    probe: Option<Probe>,
-    logs: Logs,
-) -> Result<FinishedRun, RunError> {
+fn run_with(plan: &Plan, options: RunOptions, probing: Probing, logs: Logs) -> Result<FinishedRun, RunError> {
     plan.check()?;
     let plan = Arc::new(plan.clone());
     // Some kinds of injected nondeterminism imitate state that was created before the run, so they are set up
@@ -110,7 +126,7 @@ fn run_with(
     install_panic_hook();
     let spawned = thread.spawn(move || {
         let result = std::panic::catch_unwind(AssertUnwindSafe(|| {
-            simulate(plan, options, nondeterminism, probe, logs)
+            simulate(plan, options, nondeterminism, probing, logs)
         }));
         result.unwrap_or_else(|_| Err(RunError::Simulator(last_panic().to_string())))
     });
@@ -125,7 +141,7 @@ fn simulate(
     plan: Arc<Plan>,
     options: RunOptions,
     nondeterminism: Option<InjectedNondeterminism>,
-    probe: Option<Probe>,
+    probing: Probing,
     logs: Logs,
 ) -> Result<FinishedRun, RunError> {
     // All nodes run on this thread, so they can share the results of repeated cryptographic work.
@@ -133,7 +149,15 @@ fn simulate(
     let runtime = Runtime::new(plan.schedule_seed);
     let stop = Arc::clone(&options.stop);
     let reached_us = Arc::clone(&options.reached_us);
+    let (probe, history_probe) = match probing {
+        Probing::Nothing => (None, None),
+        Probing::CrashPoints(probe) => (Some(probe), None),
+        Probing::History(probe) => (Some(Probe::default()), Some(probe)),
+    };
     let world = World::begin(plan, runtime.handle(), options, nondeterminism, probe)?;
+    if let Some(probe) = history_probe {
+        world.with(|world| world.probe_history(probe));
+    }
     // Building the world is no cost of the nodes.
     TALLY.set(Tally::default());
     let driver = drive_to_outcome(world.clone(), stop, reached_us);
@@ -160,7 +184,8 @@ async fn drive_to_outcome(
         let cryptography = cryptography_figure(TALLY.get());
         let mut outcome = world.outcome(early_end_reason);
         outcome.figures.extend(cryptography);
-        FinishedRun { explanations: world.explain(&outcome), probed: world.probed(), outcome }
+        let moments = world.take_moments();
+        FinishedRun { explanations: world.explain(&outcome), probed: world.probed(), moments, outcome }
     });
     // The protection's final checks can still abort the run.
     let final_check = check_not_aborted(&shared);

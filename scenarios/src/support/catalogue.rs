@@ -135,6 +135,12 @@ const PLANS: &[Entry] = catalogue! { "plans" ".json"
     "A small plan for `groundhog sweep`: a guard creates its journal, appends to it and compacts it.",
     "journal-import"
     "A small plan for `groundhog sweep`: a guard imports its files after a crash, and is rolled back after the next one.",
+    "new-record" "A small plan for `groundhog sweep --errors`: a stream gets its first record.",
+    "overwrite" "A small plan for `groundhog sweep --errors`: the older of two records is overwritten.",
+    "retired-record" "A small plan for `groundhog sweep --errors`: a new stream retires a spent one.",
+    "full-budget" "A small plan for `groundhog sweep --errors`: a record grows into the bytes of retired ones.",
+    "guard-files" "A small plan for `groundhog sweep --errors`: a guard creates and overwrites a file.",
+    "guard-journal" "A small plan for `groundhog sweep --errors`: a guard appends to its journal and compacts it.",
     "slow-introduction"
     "A published incident: the handler of an introduction takes 20 s, twice the receipt window.",
     "restart-outage"

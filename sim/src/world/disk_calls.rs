@@ -108,6 +108,7 @@ impl World {
         let planned_crash = call.planned_crash;
         let is_stuck = call.effect.held_by_fault.is_some();
         let key = self.disk_calls.open(call);
+        self.track_disk_call(key);
         if self.crash_at_phase(key, planned_crash, Phase::Before) {
             return None;
         }

@@ -17,6 +17,7 @@ impl World {
         self.recovery.event(self.timeline.now(), event);
         if let Some(prober) = &mut self.prober {
             prober.event(self.timeline.now(), event);
+            self.track_history(event);
         }
         let view = DiskView::new(&self.disks, &self.nodes, &self.store_root)
             .with_fault_record(&self.link_delays, &self.explanations);

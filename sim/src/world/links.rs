@@ -115,6 +115,7 @@ impl World {
     pub fn send(&mut self, outgoing: Outgoing) -> Option<SimTime> {
         let Outgoing { from, to, lane, channel, message, copy, .. } = outgoing;
         let bytes = u32::try_from(outgoing.bytes.len()).expect("a frame is below 4 GiB");
+        self.track_frame(&outgoing.bytes);
         let (frame, sent) = self.network.send(self.timeline.now(), outgoing);
         self.record(&Event::FrameSent { frame, message, copy, from, to, lane, channel, bytes });
         if self.network.is_impaired(from, to) {

@@ -23,6 +23,7 @@ mod fault_triggers;
 mod faults;
 mod finish;
 mod footprint;
+pub(crate) mod history_probe;
 mod lifecycle;
 mod links;
 pub(crate) mod logs;

@@ -6,6 +6,7 @@
 use super::World;
 use super::completions::SlotKey;
 use super::disk::{CrashStates, Images, IsDeletedUnread, Request, State};
+use super::history_probe::{HistoryTracker, Moment};
 use super::lifecycle::Status;
 use super::probe::{CrashImages, ObservedCrash, Point, Probe, Probed, ProbedIncarnation};
 use super::survival::Survival;
@@ -22,18 +23,20 @@ use sha2::{Digest, Sha256};
 /// The numbers of the operations that a crash would interrupt, starting with the one that it strikes.
 type InterruptedOperations = Vec<u64>;
 
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(super) struct Prober {
     /// The incarnation whose crash points are listed, if any.
-    target: Option<ProbedIncarnation>,
+    pub(super) target: Option<ProbedIncarnation>,
+    /// Set in a sweep with disk errors, which gets the points instead of `results`.
+    pub(super) history: Option<HistoryTracker>,
     /// The kinds of event that others can observe, such as passing a message to the application.
-    visible_events: EventMask,
+    pub(super) visible_events: EventMask,
     results: Probed,
     is_running: bool,
     /// A hash chain over the incarnation's externally visible events so far.
     visible_events_digest: u128,
-    /// How often the engine has reached each step.
-    step_counts: SortedMap<Step, u32>,
+    /// How often each incarnation has reached each step.
+    step_counts: SortedMap<(NodeId, Life, Step), u32>,
     /// The states already reported for each kind of crash, if each is to be reported only once.
     reported_states: SortedSet<(Death, State)>,
     /// The states of the previous point. They are valid until the disk or the interrupted operations change.
@@ -98,7 +101,7 @@ impl Prober {
 }
 
 /// Whether a path is one of the store's temporary files, which the next boot deletes without reading.
-fn is_temporary_store_file(root: &DiskPath, path: &DiskPath) -> bool {
+pub(super) fn is_temporary_store_file(root: &DiskPath, path: &DiskPath) -> bool {
     let text = path.as_str();
     let is_in_store = text.rfind('/').is_some_and(|slash| text[..slash] == *root.as_str());
     let name = path.name();
@@ -129,14 +132,13 @@ impl World {
     /// Records a crash point at a step of the engine. `due_faults` holds the indices of the plan's faults
     /// that are due at it.
     pub(super) fn probe_step(&mut self, node: NodeId, life: Life, step: Step, due_faults: &[usize]) {
-        if !self.is_probed(node, life) {
-            return;
-        }
-        let prober = self.prober.as_mut().expect("a probe is active");
-        let count = prober.step_counts.entry(step).or_default();
+        let Some(prober) = &mut self.prober else { return };
+        let count = prober.step_counts.entry((node, life, step)).or_default();
         *count += 1;
         let at = When::Step { node, life, step, table: None, count: *count };
-        self.record_point(at, due_faults);
+        if self.is_probed(node, life) {
+            self.record_point(at, due_faults);
+        }
     }
 
     /// Records the disk state that a crash left, and how many unflushed changes it kept or lost. Does nothing
@@ -159,7 +161,7 @@ impl World {
     }
 
     /// Whether this incarnation's crash points are being listed now.
-    fn is_probed(&self, node: NodeId, life: Life) -> bool {
+    pub(super) fn is_probed(&self, node: NodeId, life: Life) -> bool {
         let Some(target) = self.prober.as_ref().and_then(|prober| prober.target.as_ref()) else {
             return false;
         };
@@ -172,8 +174,19 @@ impl World {
     /// Adds a crash point to the results. `due_faults` holds the indices of the plan's faults that are due at
     /// it.
     fn record_point(&mut self, at: When, due_faults: &[usize]) {
+        let tracker = self.prober.as_ref().and_then(|prober| prober.history.as_ref());
+        if tracker.is_some_and(|tracker| !tracker.lists_crashes_at(self.now())) {
+            return;
+        }
         let mut prober = self.prober.take().expect("a probe is active");
         let target = prober.target.clone().expect("an incarnation is being probed");
+        if let Some(context) = prober.history.as_ref().map(|tracker| self.context(tracker))
+            && std::mem::replace(&mut prober.visible_events_digest, context) != context
+        {
+            // The same disk image in another context is another state.
+            prober.reported_states.clear();
+            prober.cached_states = None;
+        }
         let faults = due_faults.iter().map(|index| &self.plan.faults[*index]);
         let planned_crashes = faults.filter(|fault| matches!(fault.kind, FaultKind::Crash { .. }));
         let mut point = Point {
@@ -193,7 +206,10 @@ impl World {
             point.process = prober.report_images(Death::Process, states.process, only_new);
             point.power = prober.report_images(Death::Power, states.power, only_new);
         }
-        prober.results.points.push(point);
+        match &mut prober.history {
+            Some(tracker) => tracker.moments.list.push(Moment::Crash(point)),
+            None => prober.results.points.push(point),
+        }
         self.prober = Some(prober);
     }
 
@@ -233,6 +249,12 @@ impl World {
         // An external program leaves too many unflushed changes to enumerate, so its states are sampled.
         let states = if self.protection().is_external() {
             disk.sampled_crash_states(&requests, is_deleted_unread, target.most_images)
+        } else if let Some(tracker) = &prober.history {
+            let is_known = |state| {
+                prober.reported_states.contains(&(Death::Process, state))
+                    || tracker.is_crash_explored(prober.visible_events_digest, state)
+            };
+            disk.new_crash_states(&requests, is_deleted_unread, target.most_images, &is_known)
         } else {
             disk.crash_states(&requests, is_deleted_unread, target.most_images)
         };

@@ -29,12 +29,12 @@ const SELF_TEST_PART: &str = "injected bugs detected";
 pub const SELF_TEST: &str = "self-test";
 
 /// Extrapolates the time that the `finished` items of a phase took to all of them, unless there are none.
-fn time_for_all(spent: Duration, finished: usize, total: usize) -> Option<Duration> {
+pub fn time_for_all(spent: Duration, finished: usize, total: usize) -> Option<Duration> {
     (finished > 0).then(|| spent.mul_f64(total as f64 / finished as f64))
 }
 
 /// Leaves the `skipped` items of a phase for the next run, and returns the failure that reports them.
-fn record_skipped(
+pub fn record_skipped(
     worker: &Worker<'_>,
     phase: &str,
     plural_noun: &str,

@@ -1,4 +1,4 @@
-//! `groundhog nightly`: runs regression cases, baselines, the self-test, random settings and new seeds.
+//! `groundhog nightly`: runs regression cases, baselines, the self-test, sweeps, random settings and new seeds.
 //!
 //! Every phase stops at its deadline, and required work that is left over is reported as incomplete. The
 //! worst phase determines the exit code.
@@ -12,6 +12,7 @@ mod list;
 mod phases;
 mod resume;
 mod seeds;
+mod sweeps;
 
 use crate::cli::corpus::Folders;
 use crate::runner::backlog::Backlog;
@@ -26,7 +27,7 @@ use crate::runner::results::saved::{self, Saved};
 use crate::runner::results::{Results, SummaryOptions};
 use crate::runner::seed_list::{self, SEEDS_PER_DAY, Shard};
 use crate::support::Result;
-use crate::support::catalogue::{CATALOGUE, scenario_of};
+use crate::support::catalogue::{CATALOGUE, plans, scenario_of};
 use crate::support::durations::parse_real_time;
 use crate::support::external::with_program;
 use crate::support::invocation::{command, current_command_line, passed_options};
@@ -145,7 +146,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         backlog.merge(backlog_in_output_folder);
     }
 
-    let ShardWork { corpus, self_test_bugs } = select_shard_work(arguments, &targets)?;
+    let work = select_shard_work(arguments, &targets)?;
 
     let monitor = Monitor::listen(arguments.limits)?;
     let repeat = |target: usize, seed: u64| repeat_command(&targets[target], seed, &bugs);
@@ -178,7 +179,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         monitor: &monitor,
     };
     let on_forced_exit = || results.finish_early(&monitor);
-    monitor.enforce_limits(&on_forced_exit, || worker.run(corpus, self_test_bugs));
+    monitor.enforce_limits(&on_forced_exit, || worker.run(work));
     Ok(results.finish(monitor.reason().as_ref()))
 }
 
@@ -231,10 +232,11 @@ fn time_limit(arguments: &Arguments, list: Option<&List>) -> Duration {
     arguments.time.or(listed).unwrap_or(DEFAULT_TIME)
 }
 
-/// This shard's part of the regression cases and of the self-test.
+/// This shard's part of the regression cases, the self-test and the sweeps.
 struct ShardWork {
     corpus: Corpus,
     self_test_bugs: Vec<Bug>,
+    swept_plans: Vec<&'static str>,
 }
 
 /// Selects the regression cases and injected bugs that belong to the scenarios in `targets` and to this
@@ -251,5 +253,7 @@ fn select_shard_work(arguments: &Arguments, targets: &[Target]) -> Result<ShardW
     let mut self_test_bugs = protection::bugs();
     // Keep bugs without a scenario, so that the self-test reports them.
     self_test_bugs.retain(|bug| scenario_of(*bug).ok().is_none_or(is_in_scope));
-    Ok(ShardWork { corpus, self_test_bugs: shard.select(&self_test_bugs) })
+    let has_plans = runs_whole_catalogue && !plans().is_empty();
+    let swept_plans = if has_plans { shard.select(&sweeps::PLANS) } else { Vec::new() };
+    Ok(ShardWork { corpus, self_test_bugs: shard.select(&self_test_bugs), swept_plans })
 }

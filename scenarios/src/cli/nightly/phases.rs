@@ -4,22 +4,22 @@
 //! then divide what it has left. Each must end by a fixed share of that time, so none can starve a later one.
 //! Unused time passes to the next.
 //!
-//! The phases with a fixed list of work are in `checks.rs`, and those that use new seeds in `seeds.rs`.
+//! The phases with a fixed list of work are in `checks.rs` and `sweeps.rs`, and those that use new seeds in `seeds.rs`.
 
-use super::Arguments;
 use super::checks::{BaselineChecks, RegressionCases, SELF_TEST, SelfTest};
 use super::costs::{Item, Pace};
 use super::seeds::FIRST_SEEDS;
+use super::sweeps::{SWEEPS, Sweeps};
+use super::{Arguments, ShardWork};
 use crate::runner::backlog::Backlog;
 use crate::runner::baselines::Baselines;
 use crate::runner::campaign::monitor::Monitor;
-use crate::runner::corpus::{self, Corpus};
+use crate::runner::corpus;
 use crate::runner::results::Results;
 use crate::runner::seed_list::NightlySpec;
 use crate::runner::slowdowns;
 use crate::support::durations::YEAR;
 use crate::support::simulate::RunSettings;
-use groundhog_engine::bugs::Bug;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
@@ -70,10 +70,11 @@ pub struct Worker<'a> {
 
 impl Worker<'_> {
     /// Runs all phases.
-    pub fn run(&self, corpus: Corpus, self_test_bugs: Vec<Bug>) {
+    pub(super) fn run(&self, ShardWork { corpus, self_test_bugs, swept_plans }: ShardWork) {
         let mut cases = RegressionCases::new(self, corpus);
         let mut baselines = BaselineChecks::new(self);
         let mut self_test = SelfTest::new(self, self_test_bugs);
+        let mut sweeps = Sweeps::new(self, swept_plans);
 
         let checks_end = self.deadline(SELF_TEST_END);
         let mut pace = self.pace_for_backlog(baselines.items());
@@ -84,6 +85,7 @@ impl Worker<'_> {
                 FIRST_SEEDS => self.run_skipped_first_seeds(turn, &mut pace),
                 slowdowns::PART => baselines.run(self, turn, pace),
                 SELF_TEST => self_test.run(self, turn),
+                SWEEPS => sweeps.run(self, turn),
                 // A later release has written the backlog.
                 _ => {}
             }
@@ -99,7 +101,10 @@ impl Worker<'_> {
         let baselines_time = baselines.report(self, pace);
         self_test.run(self, Turn::of_the_rest(checks_end));
         let self_test_time = self_test.report(self);
-        if let Some(estimate) = self.full_run_time(corpus_time, baselines_time, self_test_time, pace) {
+        // The sweeps share the time of the self-test.
+        sweeps.run(self, Turn::of_the_rest(checks_end));
+        let shared_time = self_test_time.zip(sweeps.report(self)).map(|(first, second)| first + second);
+        if let Some(estimate) = self.full_run_time(corpus_time, baselines_time, shared_time, pace) {
             self.results.set_full_run_time(estimate);
         }
         // This call does nothing without `--random-runs`. In that case `run_new_seeds` runs any random

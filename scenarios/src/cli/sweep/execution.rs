@@ -6,6 +6,7 @@ use crate::runner::campaign::pool;
 use crate::support::Result;
 use crate::support::target::error_with_path;
 use groundhog_reports::count;
+use groundhog_sim::explore::sweep::errors::{ErrorJob, ErrorSweep, ErrorTally};
 use groundhog_sim::explore::sweep::{self, Job, JobResult, Runner, Survey, Tally};
 use groundhog_sim::ledger::LedgerOptions;
 use groundhog_sim::run::{RunError, RunOptions};
@@ -40,6 +41,9 @@ impl Sweep<'_> {
         if survey.points() == 0 {
             return Err(self.nothing_to_sweep().into());
         }
+        if self.arguments.errors > 0 {
+            return Ok(self.run_with_errors(&survey));
+        }
         let (journal, journaled_parts) =
             open_journal(&self.journal_path).map_err(error_with_path(&self.journal_path))?;
         let next_point_by_node = self.resume(journaled_parts);
@@ -55,6 +59,31 @@ impl Sweep<'_> {
             }
         }
         Ok(true)
+    }
+
+    /// Runs the histories of each node. Returns whether the sweep is complete.
+    fn run_with_errors(&self, survey: &Survey) -> bool {
+        let mut sweep = ErrorSweep::new(&self.plan, survey, &self.settings, self.arguments.errors);
+        let mut runner = |mut jobs: Vec<ErrorJob>| {
+            jobs.iter_mut().for_each(|job| self.apply_downtime(&mut job.plan));
+            self.run_jobs(jobs, ErrorJob::run, |finished| &finished.result)
+        };
+        for node in &survey.nodes {
+            let mut on_progress = |tally: &ErrorTally| {
+                let mut state = self.state();
+                state.with_errors.clone_from(tally);
+                let tested = std::mem::take(&mut state.tested_in_part);
+                state.tested.add(&tested);
+                self.progress
+                    .set_position(state.runs, &format!("{}{}", node.node, state.violations_suffix()));
+            };
+            if let Err(stopped) = sweep.explore(node.node, &mut runner, &mut on_progress) {
+                self.state().stopped = Some(stopped);
+                return false;
+            }
+            self.state().finished_points += node.points.end - node.points.start;
+        }
+        true
     }
 
     /// Adds the parts that an earlier process finished. Returns the point at which each of their nodes
@@ -89,10 +118,7 @@ impl Sweep<'_> {
         let mut state = self.state();
         state.add(part);
         state.write_error = written.err().map(|error| error.to_string());
-        let violations = match state.violating_runs {
-            0 => String::new(),
-            runs => format!(", {runs} runs violated an invariant"),
-        };
+        let violations = state.violations_suffix();
         let message =
             format!("{} of {} points{violations}", count(state.finished_points), count(survey.points()));
         self.progress.set_position(state.runs, &message);
@@ -118,38 +144,53 @@ impl SweepState {
         self.tally.add(part.tally);
         self.tested.add(&part.tested);
     }
+
+    fn violations_suffix(&self) -> String {
+        match self.violating_runs {
+            0 => String::new(),
+            runs => format!(", {runs} runs violated an invariant"),
+        }
+    }
 }
 
-/// Executes the runs of a sweep in parallel. Returns `None` to end the sweep.
 impl Runner for &Sweep<'_> {
-    fn run(&mut self, jobs: Vec<Job>) -> Option<Vec<Result<JobResult, RunError>>> {
+    fn run(&mut self, mut jobs: Vec<Job>) -> Option<Vec<Result<JobResult, RunError>>> {
+        jobs.iter_mut().for_each(|job| self.apply_downtime(&mut job.plan));
+        self.run_jobs(jobs, Job::run_counting, |result| result)
+    }
+}
+
+impl Sweep<'_> {
+    /// Executes runs in parallel. Returns `None` to end the sweep.
+    fn run_jobs<J: Send, T: Send>(
+        &self,
+        jobs: Vec<J>,
+        run: fn(&J, RunOptions) -> Result<(T, Tested), RunError>,
+        result_of: fn(&T) -> &JobResult,
+    ) -> Option<Vec<Result<T, RunError>>> {
         if self.arguments.first && self.state().violating_runs > 0 {
             return None;
         }
-        let run_job = |worker, job: &Job| {
+        let run_job = |worker, job: &J| {
             let invariants = self.arguments.invariants.selection();
             // Events are not hashed, because a sweep needs no fingerprints.
             let ledger = LedgerOptions { invariants, unhashed: true, ..LedgerOptions::default() };
             let options =
                 RunOptions { ledger, stop: Arc::clone(&self.monitor.stop), ..RunOptions::default() };
-            self.monitor.track_run(worker, 0, job.plan.seed, || job.run_counting(options))
+            self.monitor.track_run(worker, 0, self.plan.seed, || run(job, options))
         };
-        let mut results: Vec<Result<(JobResult, Tested), RunError>> = Vec::with_capacity(jobs.len());
+        let mut results = Vec::with_capacity(jobs.len());
         let jobs = jobs.into_iter().take_while(|_| !self.monitor.is_stopped());
-        let jobs = jobs.map(|job| Job { plan: self.with_downtime(job.plan), ..job });
         pool::run(self.arguments.jobs.threads(), jobs, run_job, |_, result| results.push(result));
         if self.monitor.is_stopped() {
             return None;
         }
         let mut state = self.state();
-        for (_, tested) in results.iter().flatten() {
+        for (finished, tested) in results.iter().flatten() {
             state.tested_in_part.add(tested);
+            state.violating_runs += u64::from(!result_of(finished).violations.is_empty());
         }
-        let results: Vec<_> =
-            results.into_iter().map(|result| result.map(|(job_result, _)| job_result)).collect();
         state.runs += results.len() as u64;
-        let violating = results.iter().flatten().filter(|result| !result.violations.is_empty());
-        state.violating_runs += violating.count() as u64;
-        Some(results)
+        Some(results.into_iter().map(|result| result.map(|(finished, _)| finished)).collect())
     }
 }

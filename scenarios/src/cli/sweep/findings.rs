@@ -15,7 +15,7 @@ use crate::support::external::with_program;
 use crate::support::invocation::{command, current_command_line};
 use crate::support::simulate::{RunSettings, simulate};
 use groundhog_reports::{Exit, Failure, counted, write_files};
-use groundhog_sim::explore::sweep::{SweepFinding, struck};
+use groundhog_sim::explore::sweep::history::{Example, Findings};
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::protection;
@@ -37,8 +37,8 @@ struct Finding<'a> {
 enum Location<'a> {
     /// The swept plan fails without an added crash.
     Plan(&'a Violation),
-    /// It fails with the crashes of this point.
-    Point(&'a SweepFinding),
+    /// It fails with the faults that the sweep added.
+    Point(&'a Example),
 }
 
 /// The plan that shows a finding, and the texts of its failure.
@@ -46,7 +46,7 @@ struct FailingPlan {
     plan: Plan,
     /// The description of the violation.
     message: String,
-    /// The crashes with which the sweep first found the violation.
+    /// The faults with which the sweep first found the violation.
     first_found: String,
     /// The command that repeats the violation.
     repeat: String,
@@ -66,21 +66,22 @@ impl Sweep<'_> {
         // The most severe finding has the number 1. It goes last, because a list of failures ends with its
         // worst violation.
         let mut failures = Vec::new();
-        for (index, finding) in self.findings(state).iter().enumerate().rev() {
+        let problems = self.problems(state);
+        for (index, finding) in self.findings(state, &problems).iter().enumerate().rev() {
             failures.extend(self.report_finding(index + 1, finding, shrink_with, write_errors));
         }
         failures
     }
 
     /// The findings, most severe first. Points whose runs violate a common invariant are one finding.
-    fn findings<'a>(&self, state: &'a SweepState) -> Vec<Finding<'a>> {
+    fn findings<'a>(&self, state: &'a SweepState, problems: &'a Findings) -> Vec<Finding<'a>> {
         let mut locations = Vec::new();
         for invariant in protection::invariants().iter().map(|invariant| invariant.id) {
             let without_crash = state.survey.broken.iter().find(|violation| violation.invariant == invariant);
             if let Some(violation) = without_crash {
                 locations.push((invariant, Location::Plan(violation)));
             }
-            if let Some(point) = state.tally.broken.get(invariant) {
+            if let Some(point) = problems.broken.get(invariant) {
                 locations.push((invariant, Location::Point(point)));
             }
         }
@@ -90,7 +91,7 @@ impl Sweep<'_> {
                 Location::Plan(_) => state.survey.broken.clone(),
                 Location::Point(_) if self.monitor.is_stopped() => Vec::new(),
                 Location::Point(point) => {
-                    let outcome = simulate(&self.plan_with_crashes(point), &self.run_settings());
+                    let outcome = simulate(&self.plan_with_faults(point), &self.run_settings());
                     outcome.map(|outcome| outcome.violations).unwrap_or_default()
                 }
             };
@@ -108,10 +109,11 @@ impl Sweep<'_> {
         overlap::groups(locations, violated_invariants).into_iter().map(finding).collect()
     }
 
-    /// The swept plan with the crashes of a failing point.
-    fn plan_with_crashes(&self, point: &SweepFinding) -> Plan {
-        let crashing_plan = struck(&self.plan, &point.deaths);
-        self.with_downtime(crashing_plan)
+    /// The swept plan with the faults of a failing run.
+    fn plan_with_faults(&self, point: &Example) -> Plan {
+        let mut plan = point.history.added_to(&self.plan);
+        self.apply_downtime(&mut plan);
+        plan
     }
 
     fn run_settings(&self) -> RunSettings {
@@ -192,19 +194,13 @@ impl Sweep<'_> {
                 };
             }
         };
-        let plan = Plan { shows: Some(finding.invariant.to_owned()), ..self.plan_with_crashes(point) };
+        let plan = Plan { shows: Some(finding.invariant.to_owned()), ..self.plan_with_faults(point) };
         let written = write_files(self.folder.path(), &[(format!("sweep-{number}.json"), plan.to_json())]);
         let repeat = match write_errors.record(written) {
             Some(paths) => with_program(command(["replay", &paths[0].display().to_string()])),
             None => current_command_line(),
         };
-        let first_found = format!("{}; {}", describe_crashes(point), counted(point.runs, "run"));
+        let first_found = format!("{}; {}", point.history, counted(point.runs, "run"));
         FailingPlan { plan, message: point.saw.clone(), first_found, repeat }
     }
-}
-
-/// Describes the crashes of the first failing point.
-pub(super) fn describe_crashes(point: &SweepFinding) -> String {
-    let crashes: Vec<String> = point.deaths.iter().map(ToString::to_string).collect();
-    crashes.join(", then ")
 }

@@ -1,8 +1,9 @@
-//! `groundhog sweep`: tests every crash point of a plan.
+//! `groundhog sweep`: tests every crash point of a plan, and with `--errors` every disk call too.
 //!
 //! A [`Survey`] first runs the unmodified plan to list each node's crash points. The sweep then runs the plan
 //! once for each disk image of each point, and saves failing points as plans. It works in *parts* of a few
-//! points each, and appends each finished part to a *journal*.
+//! points each, and appends each finished part to a *journal*. A sweep with errors has neither, because it merges
+//! histories across all points.
 //!
 //! This file holds the options and the shared state. `execution` runs the sweep, `journal` lets it resume
 //! after the last finished part, and `report` prints the result with its `findings` and `statistics`.
@@ -24,6 +25,8 @@ use crate::support::simulate::Invariants;
 use crate::support::target::{Target, error_with_path};
 use clap::Args;
 use groundhog_reports::{Exit, RunFolder, moved};
+use groundhog_sim::explore::sweep::errors::ErrorTally;
+use groundhog_sim::explore::sweep::history::Findings;
 use groundhog_sim::explore::sweep::{self, MOST_DEPTH, Settings, Survey, SweepError, Tally};
 use groundhog_sim::plan::{Crypto, FaultKind, Plan};
 use groundhog_sim::tested::Tested;
@@ -37,6 +40,9 @@ use std::time::Duration;
 
 /// The real-time limit of one run, and the default memory limit of the process.
 const LIMITS: Limits = Limits { run_time: Duration::from_secs(300), memory_bytes: None };
+
+/// Each further error multiplies the number of runs by ten or more.
+const MAX_ERRORS: i64 = 4;
 
 #[derive(Args)]
 #[command(arg = crate::runner::options::shrink_for())]
@@ -55,9 +61,13 @@ pub struct Arguments {
     /// Check only invariants of one kind.
     #[arg(long, value_enum, default_value_t)]
     invariants: Invariants,
-    /// Number of nested crashes during recovery: 0 for none, 2 to also crash the second recovery.
-    #[arg(long, value_name = "N", default_value_t = MOST_DEPTH, value_parser = clap::value_parser!(u8).range(0..=i64::from(MOST_DEPTH)))]
-    depth: u8,
+    /// Number of crashes after the first. Without --errors, each strikes during the recovery from the previous one
+    /// [default: 2, or 1 with --errors]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(0..=i64::from(MOST_DEPTH)))]
+    depth: Option<u8>,
+    /// Also fail each disk call in turn, up to N in one run. Errors and crashes then strike in any order and at any time.
+    #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u8).range(0..=MAX_ERRORS))]
+    errors: u8,
     /// Test only crash points at or after this simulated time.
     #[arg(long, value_name = "SECONDS", value_parser = parse_simulated_us)]
     from: Option<u64>,
@@ -109,6 +119,8 @@ struct SweepState {
     survey: Survey,
     /// The counts and findings so far.
     tally: Tally,
+    /// The same for a sweep with errors.
+    with_errors: ErrorTally,
     /// The number of finished crash points.
     finished_points: u64,
     /// How many of those were read from the journal.
@@ -155,13 +167,19 @@ impl<'a> Sweep<'a> {
         target.check_scenario_option("--seed", arguments.seed.is_some())?;
         // A keyed hash is faster and produces the same verdicts.
         let plan = Plan { crypto: Crypto::KeyedHash, ..target.plan(seed, &plan_options.bug) };
+        if arguments.errors > 0 && plan.protection.is_external() {
+            let advice = "for random errors, use `exec --set disks.errors=N`";
+            return Err(
+                format!("--errors cannot fail the calls of an external program in turn; {advice}").into()
+            );
+        }
         let nodes: BTreeSet<NodeId> =
             arguments.node.iter().map(|node| plan_node(&plan, *node)).collect::<Result<_, _>>()?;
         let us_to_sim_time =
             |us: Option<u64>, default_ns| SimTime(us.map_or(default_ns, |us| us.saturating_mul(1_000)));
         let settings = Settings {
             nodes: nodes.into_iter().collect(),
-            depth: arguments.depth,
+            depth: arguments.depth.unwrap_or(if arguments.errors > 0 { 1 } else { MOST_DEPTH }),
             within: us_to_sim_time(arguments.from, 0)..us_to_sim_time(arguments.until, u64::MAX),
             most_images: arguments.most_images as usize,
         };
@@ -185,7 +203,7 @@ impl<'a> Sweep<'a> {
 
     /// Applies `--down-us` to the crashes that the sweep added to `crashing_plan`. They have the highest
     /// fault ids.
-    fn with_downtime(&self, mut crashing_plan: Plan) -> Plan {
+    fn apply_downtime(&self, crashing_plan: &mut Plan) {
         // This is `None` if the plan had no fault, and then every `Some(id)` is greater.
         let last_original_id = self.plan.faults.iter().map(|fault| fault.id).max();
         for fault in crashing_plan.faults.iter_mut().filter(|fault| Some(fault.id) > last_original_id) {
@@ -193,7 +211,14 @@ impl<'a> Sweep<'a> {
                 *down_us = self.arguments.down_us;
             }
         }
-        crashing_plan
+    }
+
+    fn problems(&self, state: &SweepState) -> Findings {
+        if self.arguments.errors > 0 {
+            state.with_errors.findings.clone()
+        } else {
+            Findings::of_tally(state.tally.clone())
+        }
     }
 
     fn state(&self) -> MutexGuard<'_, SweepState> {

@@ -2,7 +2,6 @@
 //!
 //! The sweep passes only if no run violates an invariant, and nothing left it incomplete.
 
-use super::findings::describe_crashes;
 use super::{Sweep, SweepState};
 use crate::runner::campaign::monitor::{OnForcedExit, Reason};
 use crate::runner::diagnosis;
@@ -11,7 +10,8 @@ use crate::support::external::with_program;
 use crate::support::invocation::{command, current_command_line, passed_options};
 use crate::support::print::text;
 use groundhog_reports::{Exit, Failure, count, counted, exit};
-use groundhog_sim::explore::sweep::{SweepError, SweepFinding};
+use groundhog_sim::explore::sweep::SweepError;
+use groundhog_sim::explore::sweep::history::Example;
 use groundhog_sim::tested::Caller;
 
 impl Sweep<'_> {
@@ -58,20 +58,20 @@ impl Sweep<'_> {
 
     /// The failures for everything that left the sweep incomplete.
     fn incomplete_failures(&self, state: &SweepState, reason: Option<&Reason>) -> Vec<Failure> {
-        let SweepState { survey, tally, .. } = state;
+        let problems = self.problems(state);
         let run_command = self.run_command();
         let mut failures = Vec::new();
         let mut add_incomplete = |subject: &str, message: String, repeat: &str| {
             failures.push(Failure::new(Exit::Incomplete, subject, message).repeat(repeat));
         };
         let sweep_command = current_command_line();
-        if let Some(aborted) = &tally.failed {
+        if let Some(aborted) = &problems.failed {
             add_incomplete(diagnosis::abort_subject(), describe_finding(aborted), &sweep_command);
         }
-        if let Some(cut_short) = &tally.cut {
+        if let Some(cut_short) = &problems.cut {
             add_incomplete("polls", describe_finding(cut_short), &sweep_command);
         }
-        let sampled_crashes: u64 = tally.levels.iter().map(|level| level.beyond).sum();
+        let sampled_crashes = state.sampled_crashes();
         if sampled_crashes > 0 && !self.arguments.allow_sampling {
             let max_images = count(self.settings.most_images as u64);
             let advice = "raise --most-images, or accept a sample with --allow-sampling";
@@ -89,8 +89,18 @@ impl Sweep<'_> {
             (Some(stopped @ (SweepError::Run(_) | SweepError::NoNode(_))), _) => {
                 add_incomplete(diagnosis::abort_subject(), stopped.to_string(), &run_command);
             }
+            (Some(SweepError::Interrupted) | None, Some(reason)) if self.arguments.errors > 0 => {
+                let done = counted(state.total_runs(), "run");
+                let (subject, message) = reason.describe(&done, |_| self.target.scenario_name());
+                add_incomplete(
+                    subject,
+                    format!("{message}; a sweep with errors cannot resume"),
+                    &sweep_command,
+                );
+            }
             (Some(SweepError::Interrupted) | None, Some(reason)) => {
-                let done = format!("{} of {} points", count(state.finished_points), count(survey.points()));
+                let done =
+                    format!("{} of {} points", count(state.finished_points), count(state.survey.points()));
                 let (subject, message) = reason.describe(&done, |_| self.target.scenario_name());
                 add_incomplete(subject, format!("{message}; repeat the command to resume"), &sweep_command);
             }
@@ -104,7 +114,7 @@ impl Sweep<'_> {
     }
 }
 
-/// Describes the first failure, its crashes and the number of failing runs.
-fn describe_finding(finding: &SweepFinding) -> String {
-    format!("{} ({}; {})", finding.saw, describe_crashes(finding), counted(finding.runs, "run"))
+/// Describes the first failure, its faults and the number of failing runs.
+fn describe_finding(finding: &Example) -> String {
+    format!("{} ({}; {})", finding.saw, finding.history, counted(finding.runs, "run"))
 }

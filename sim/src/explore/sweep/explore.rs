@@ -12,16 +12,15 @@
 //! In the field names of the public types, `death` means a crash, `life` an incarnation, `image` a disk state
 //! and `broken` violated.
 
-use super::crash::{SweptCrash, first_free_id, struck};
+use super::crash::SweptCrash;
+use super::history::{Findings, History};
 use super::survey::{Survey, probe_first_incarnation, require_complete};
-use super::{Job, JobResult, Probe, ProbedIncarnation, Runner, Settings, SweepError, SweepFinding, Tally};
-use crate::outcome::{Cut, Violation};
+use super::{Job, Probe, ProbedIncarnation, Runner, Settings, SweepError, Tally};
 use crate::plan::{Death, Plan};
-use crate::run::RunError;
 use crate::sorted::SortedSet;
-use crate::units::{FaultId, Life, NodeId};
+use crate::units::{Life, NodeId};
 use crate::world::disk::State;
-use crate::world::probe::{CrashImages, ObservedCrash, Point};
+use crate::world::probe::{CrashImages, Point};
 use std::ops::Range;
 
 /// The number of runs in one batch: enough for any number of cores, while bounding memory use.
@@ -35,14 +34,7 @@ struct Branch {
     /// A digest of the externally visible events between the first crash and the last, or 0 if there were
     /// none. Two branches with the same disk state can still differ in what other nodes have seen.
     output_digest: u128,
-    crashes: Vec<SweptCrash>,
-}
-
-impl Branch {
-    /// A finding that has this branch as its example, and has counted no run yet.
-    fn new_finding(&self, description: String) -> SweepFinding {
-        SweepFinding { runs: 0, deaths: self.crashes.clone(), saw: description }
-    }
+    history: History,
 }
 
 /// Branches with equal keys behave alike, so only one of them needs to run. The key includes the first point,
@@ -62,8 +54,9 @@ struct Explorer<'a> {
     settings: &'a Settings,
     runner: &'a mut dyn Runner,
     visited: SortedSet<BranchKey>,
-    /// The counts and findings of all runs.
+    /// The counts of all runs.
     tally: Tally,
+    findings: Findings,
 }
 
 /// Explores a range of the crash points that `survey` found in a node's first incarnation. If the sweep stops
@@ -76,10 +69,17 @@ pub fn explore(
     points: Range<u64>,
     runner: &mut dyn Runner,
 ) -> (Tally, Option<SweepError>) {
-    let mut explorer =
-        Explorer { plan, survey, settings, runner, visited: SortedSet::new(), tally: Tally::default() };
+    let mut explorer = Explorer {
+        plan,
+        survey,
+        settings,
+        runner,
+        visited: SortedSet::new(),
+        tally: Tally::default(),
+        findings: Findings::default(),
+    };
     let stopped = explorer.run_all_depths(node, points).err();
-    (explorer.tally, stopped)
+    (Tally { levels: explorer.tally.levels, ..explorer.findings.into_tally() }, stopped)
 }
 
 impl Explorer<'_> {
@@ -104,7 +104,7 @@ impl Explorer<'_> {
         let selected = all_points.into_iter().skip(points.start as usize).take(point_count);
         let mut branches = Vec::new();
         for (first_point, point) in selected.enumerate() {
-            let root = Branch { first_point, output_digest: 0, crashes: Vec::new() };
+            let root = Branch { first_point, output_digest: 0, history: History::default() };
             self.add_branches(0, &root, point, &mut branches);
         }
         Ok(branches)
@@ -118,7 +118,12 @@ impl Explorer<'_> {
             let results = self.runner.run(jobs).ok_or(SweepError::Interrupted)?;
             for (branch, result) in batch.iter().zip(results) {
                 self.tally.level_mut(depth).runs += 1;
-                for point in self.tally_run(depth, branch, result) {
+                let Some(result) = self.findings.add_run(self.plan, self.survey, &branch.history, result)
+                else {
+                    continue;
+                };
+                self.tally.level_mut(depth).late += u64::from(result.probed.late);
+                for point in result.probed.points {
                     self.add_branches(depth + 1, branch, point, &mut next);
                 }
             }
@@ -128,10 +133,10 @@ impl Explorer<'_> {
 
     /// The run of a branch. Unless it is at the last depth, it probes the recovery from its last crash.
     fn job(&self, depth: usize, branch: &Branch) -> Job {
-        let (node, Life(first_boot)) = branch.crashes[0].incarnation();
+        let (node, Life(first_boot)) = branch.history.crashes[0].incarnation();
         let recovery = ProbedIncarnation {
             // Each added crash starts one more incarnation.
-            life: Life(first_boot + branch.crashes.len() as u32),
+            life: Life(first_boot + branch.history.crashes.len() as u32),
             // List crash points only until the node has recovered.
             opening: true,
             // Report each disk state only at the first point that can leave it.
@@ -140,73 +145,7 @@ impl Explorer<'_> {
         };
         let has_next_depth = depth < usize::from(self.settings.depth);
         let probe = Probe { life: has_next_depth.then_some(recovery) };
-        let plan_with_crashes = struck(self.plan, &branch.crashes);
-        Job { plan: plan_with_crashes, probe }
-    }
-
-    /// Adds a run's result to the tally. Returns the crash points of its recovery, or none if the run failed,
-    /// was stopped early or violated an invariant. Such a branch gets no further crashes.
-    fn tally_run(
-        &mut self,
-        depth: usize,
-        branch: &Branch,
-        result: Result<JobResult, RunError>,
-    ) -> Vec<Point> {
-        let JobResult { violations, cut, probed } = match result {
-            Ok(result) => result,
-            Err(error) => {
-                self.tally.failed.get_or_insert_with(|| branch.new_finding(error.to_string())).runs += 1;
-                return Vec::new();
-            }
-        };
-        let is_mispredicted = !self.crashes_match_prediction(branch, &probed.deaths);
-        let has_new_violation = self.tally_violations(branch, &violations);
-        if let Some(cut) = cut {
-            self.tally.cut.get_or_insert_with(|| branch.new_finding(describe_cut(&cut))).runs += 1;
-            return Vec::new();
-        }
-        if is_mispredicted {
-            let description = "a planned crash did not occur, or left an unexpected disk image".to_owned();
-            self.tally.failed.get_or_insert_with(|| branch.new_finding(description)).runs += 1;
-            return Vec::new();
-        }
-        if has_new_violation {
-            return Vec::new();
-        }
-        self.tally.level_mut(depth).late += u64::from(probed.late);
-        probed.points
-    }
-
-    /// Counts a run once for each invariant that it violated, and returns whether there was one. Invariants
-    /// that the survey already violates are ignored, because the added crashes are not their cause.
-    fn tally_violations(&mut self, branch: &Branch, violations: &[Violation]) -> bool {
-        let mut counted = SortedSet::new();
-        for violation in violations {
-            if self.survey.breaks(violation.invariant) || !counted.insert(violation.invariant) {
-                continue;
-            }
-            let new_finding = || branch.new_finding(format!("{} at {}", violation.saw, violation.at));
-            self.tally.broken.entry(violation.invariant.to_owned()).or_insert_with(new_finding).runs += 1;
-        }
-        !counted.is_empty()
-    }
-
-    /// Whether every crash occurred and left the predicted state.
-    fn crashes_match_prediction(&self, branch: &Branch, observed: &[ObservedCrash]) -> bool {
-        // The added crashes have consecutive fault ids, above those of the plan's own faults.
-        let ids = (first_free_id(self.plan)..).map(FaultId);
-        let predicted = branch.crashes.iter().zip(ids).map(|(crash, fault)| {
-            let SweptCrash { survivors, state, .. } = crash;
-            ObservedCrash { fault, of: survivors.of, state: *state }
-        });
-        if self.plan.protection.is_external() {
-            // An external program's files may contain random bytes, so states cannot be compared between
-            // runs. Compare only the number of unflushed changes (`of`).
-            return predicted
-                .map(|crash| (crash.fault, crash.of))
-                .eq(observed.iter().map(|crash| (crash.fault, crash.of)));
-        }
-        predicted.eq(observed.iter().copied())
+        Job { plan: branch.history.added_to(self.plan), probe }
     }
 
     /// Adds a branch to `next` for each disk state that a crash at `point` can leave. Every first crash gets
@@ -231,23 +170,19 @@ impl Explorer<'_> {
                 // Keys of depth 0 are stored too, so that a recovery crash that changes nothing is skipped.
                 let is_new = self.visited.insert(key);
                 if depth == 0 || is_new {
-                    let mut crashes = parent.crashes.clone();
+                    let mut history = parent.history.clone();
                     // The added crash replaces any crash that the plan itself has at this point.
                     let instead_of = point.own.clone();
-                    crashes.push(SweptCrash { at: point.at, death: kind, survivors, state, instead_of });
-                    next.push(Branch { first_point, output_digest, crashes });
+                    history.crashes.push(SweptCrash {
+                        at: point.at,
+                        death: kind,
+                        survivors,
+                        state,
+                        instead_of,
+                    });
+                    next.push(Branch { first_point, output_digest, history });
                 }
             }
         }
-    }
-}
-
-fn describe_cut(cut: &Cut) -> String {
-    match cut {
-        Cut::Polls { limit, .. } => format!("a run used more than {limit} polls"),
-        Cut::Livelock { limit, .. } => format!("a run used more than {limit} polls at one instant"),
-        Cut::Memory { limit_bytes } => format!("the process held more than {limit_bytes} bytes"),
-        Cut::Watchdog { limit_ms } => format!("a run took more than {limit_ms} ms of real time"),
-        Cut::Interrupted => "it was interrupted".to_owned(),
     }
 }

@@ -26,7 +26,11 @@
 //! crashes are never skipped: every state of every point is run.
 
 mod crash;
+#[doc(hidden)]
+pub mod errors;
 mod explore;
+#[doc(hidden)]
+pub mod history;
 mod survey;
 mod tally;
 

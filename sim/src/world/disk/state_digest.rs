@@ -102,6 +102,19 @@ impl Disk {
     /// The digest of the state that the next boot would find if the process crashed now.
     pub fn state(&self, is_unread: IsDeletedUnread<'_>) -> State {
         let scope = Scope::new(self, is_unread);
+        let state = self.visible_state_in(&scope);
+        // Disks that read the same can still differ in what a later power failure loses, so the pending
+        // changes are part of the state.
+        let pending = PendingEncoder::encode(self, &scope);
+        if pending.is_empty() { state } else { state.plus_term(digest(b'p', &[&pending])) }
+    }
+
+    /// The digest of what a boot can read, whether or not it is durable.
+    pub(crate) fn visible_state(&self, is_unread: IsDeletedUnread<'_>) -> State {
+        self.visible_state_in(&Scope::new(self, is_unread))
+    }
+
+    fn visible_state_in(&self, scope: &Scope) -> State {
         let mut state = State::default();
         // These two sets find the directories in which every visible name is unread.
         let mut dirs_with_visible_read_names = SortedSet::new();
@@ -128,10 +141,7 @@ impl Disk {
             let path = self.path_of_directory(*directory, &|id| self.entries[id].visible);
             state = state.plus_term(unread_only_term(path));
         }
-        // Disks that read the same can still differ in what a later power failure loses, so the pending
-        // changes are part of the state.
-        let pending = PendingEncoder::encode(self, &scope);
-        if pending.is_empty() { state } else { state.plus_term(digest(b'p', &[&pending])) }
+        state
     }
 
     /// The directories that are reachable from the root. `lookup` returns the inode of an entry, and so

@@ -2,10 +2,10 @@
 //!
 //! In all those states, a node's lease must cover each sequence that it signs, and its record of a sender
 //! must cover each sequence that it accepts from that sender. Otherwise a power failure could make it reuse
-//! the sequence or accept it again.
+//! the sequence or accept it again. The same holds for the files that an open has restored.
 
 use super::records::{GuardRecord, peer_record_names};
-use crate::invariants::{Effect, EffectKind, RecordImage};
+use crate::invariants::{Effect, EffectKind, FileId, FileVersion, RecordImage, View};
 use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::protections::guard::{Config, Observed};
@@ -55,13 +55,60 @@ impl DurableFirst {
         found.checked_if(!is_excused);
         !is_excused
     }
+
+    /// Checks the files of a store that has just opened.
+    fn check_open(&self, node: NodeId, life: Life, found: &mut Found<'_>) {
+        for (name, has_marker) in found.view.visible_records(node) {
+            let Some(consequence) = possible_change(found.view, node, name, has_marker) else {
+                found.checked();
+                continue;
+            };
+            let files = [FileId::Record(name), FileId::Marker(name), FileId::Store];
+            let mut effects = files.into_iter().flat_map(|file| found.view.effects_on(node, file, life));
+            // A failed read changes no file.
+            let is_excused =
+                effects.any(|effect| effect.cause.is_unavoidable() && effect.kind != EffectKind::Unreadable);
+            if found.checked_if(!is_excused) {
+                let peer = (0..).map(NodeId).zip(&self.record_names).find(|(_, other)| **other == name);
+                let subject = match peer {
+                    Some((peer, _)) => GuardRecord::of_peer(node, peer, name).subject(found.view, SimTime(0)),
+                    None => ViolationSubject::new(node, format!("the store of {node}")),
+                };
+                let did =
+                    format!("opened its store, but a power failure now could {consequence} record {name}");
+                found.violation_about(subject, did);
+            }
+        }
+    }
+}
+
+/// Describes how a power failure could change a record or its marker, if it could.
+fn possible_change(
+    view: &dyn View,
+    node: NodeId,
+    name: RecordName,
+    has_marker: bool,
+) -> Option<&'static str> {
+    let survivors = view.surviving_images(node, name);
+    let loaded = view.loaded_record(node, name).image;
+    let is_served = matches!(loaded, RecordImage::Whole { .. });
+    if has_marker && survivors.contains(&RecordImage::Absent) {
+        Some("keep the marker and lose")
+    } else if is_served && survivors.iter().any(|survivor| *survivor != loaded) {
+        Some("roll back")
+    } else if is_served && view.surviving_versions(node, FileId::Marker(name)).contains(&FileVersion::Absent)
+    {
+        Some("lose the marker of")
+    } else {
+        None
+    }
 }
 
 impl Judge for DurableFirst {
     const ID: &'static str = "guard/durable-first";
-    const EVENT_KINDS: EventMask = event_kinds![Seen];
+    const EVENT_KINDS: EventMask = event_kinds![Seen, Ready];
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "A node sends a sequence number only after the lease that contains it is durable. It accepts one only after its record of the sender durably holds that number or a higher one.";
+    const STATES: &'static str = "A node sends a sequence number only after the lease that contains it is durable. It accepts one only after its record of the sender durably holds that number or a higher one. Once it has opened a store of files, a power failure can change no record that it has read, and separate none from its marker.";
 
     fn begin(&mut self, plan: &Plan) {
         self.record_names = peer_record_names(plan);
@@ -69,6 +116,11 @@ impl Judge for DurableFirst {
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        if let Event::Ready { node, life } = *event
+            && !self.config.has_journal(node, life)
+        {
+            return self.check_open(node, life, found);
+        }
         if let Some(Observed::Signed { message, node, life, sequence, stamped }) = event.seen::<Observed>() {
             let signed = SignedMessage { sender: node, sequence: sequence.0, stamped, signed_at: found.at };
             self.signed.insert(message, signed);

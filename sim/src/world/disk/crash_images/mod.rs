@@ -71,6 +71,18 @@ impl Disk {
         is_unread: IsDeletedUnread<'_>,
         max_images: usize,
     ) -> CrashStates {
+        self.new_crash_states(interrupted, is_unread, max_images, &|_| false)
+    }
+
+    /// Like [`Disk::crash_states`], but omits each state of a process crash that `is_known`, and the states that a
+    /// power failure could make of it.
+    pub(crate) fn new_crash_states(
+        &self,
+        interrupted: &[Request],
+        is_unread: IsDeletedUnread<'_>,
+        max_images: usize,
+        is_known: &dyn Fn(State) -> bool,
+    ) -> CrashStates {
         let Interruptions { branches, decided_count, complete } =
             interruption::enumerate(self, interrupted, is_unread);
         let mut process_images = SortedMap::new();
@@ -81,6 +93,10 @@ impl Disk {
             // A power failure is a process crash followed by the loss of unflushed changes, so both kinds of
             // image start from this disk.
             disk.process_crash();
+            let process_state = disk.state(is_unread);
+            if is_known(process_state) {
+                continue;
+            }
             let images = disk.images(is_unread, max_images);
             is_power_complete &= images.complete;
             for (state, power_survivors) in images.images {
@@ -92,13 +108,7 @@ impl Disk {
                     insert_smallest(&mut power_images, state, survivors, max_images, survivor_count);
             }
             let survivors = Survivors { of: decided_count, kept };
-            insert_smallest(
-                &mut process_images,
-                disk.state(is_unread),
-                survivors,
-                usize::MAX,
-                survivor_count,
-            );
+            insert_smallest(&mut process_images, process_state, survivors, usize::MAX, survivor_count);
         }
         CrashStates {
             process: Images { images: process_images.into_iter().collect(), complete },

@@ -1,0 +1,112 @@
+//! The phase of a nightly run that sweeps the stores' small plans with one disk error.
+
+use super::checks::{record_skipped, time_for_all};
+use super::phases::{Turn, Worker};
+use crate::runner::campaign::pool;
+use crate::support::invocation::command;
+use crate::support::print::progress::Progress;
+use crate::support::target::read_plan;
+use groundhog_reports::{Exit, Failure, Part, exit};
+use groundhog_sim::explore::sweep::errors::{ErrorJob, ErrorSweep};
+use groundhog_sim::explore::sweep::history::Findings;
+use groundhog_sim::explore::sweep::{Settings, Survey, SweepError};
+use groundhog_sim::ledger::LedgerOptions;
+use groundhog_sim::run::RunOptions;
+use groundhog_sim::units::NodeId;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+/// The name of the phase in the report, in failures and in the backlog.
+pub const SWEEPS: &str = "error sweeps";
+
+/// The built-in plans that are swept, the smallest first.
+pub const PLANS: [&str; 6] =
+    ["guard-files", "new-record", "retired-record", "overwrite", "guard-journal", "full-budget"];
+
+/// The node whose store these plans change.
+const RECEIVER: NodeId = NodeId(1);
+
+#[derive(Default)]
+pub struct Sweeps {
+    total: usize,
+    waiting: Vec<&'static str>,
+    skipped: Vec<String>,
+    /// At most one for each plan.
+    failures: Vec<Failure>,
+    spent: Duration,
+}
+
+impl Sweeps {
+    pub fn new(worker: &Worker<'_>, plans: Vec<&'static str>) -> Self {
+        if worker.results.has_part(SWEEPS) {
+            return Self::default();
+        }
+        Self { total: plans.len(), waiting: plans, ..Self::default() }
+    }
+
+    pub fn run(&mut self, worker: &Worker<'_>, turn: Turn<'_>) {
+        let plans = turn.take(&mut self.waiting, |name| name);
+        if plans.is_empty() {
+            return;
+        }
+        let began = Instant::now();
+        let stop = Arc::default();
+        let progress = Progress::new(Some(plans.len() as u64), SWEEPS);
+        worker.run_until(turn.deadline, &stop, || {
+            for name in plans {
+                match sweep(name, worker.jobs(), &stop) {
+                    Ok(findings) => self.failures.extend(first_failure(name, &findings)),
+                    Err(_) => self.skipped.push(name.to_owned()),
+                }
+                progress.step(/* failures */ || 0);
+            }
+        });
+        progress.finish();
+        self.spent += began.elapsed();
+    }
+
+    /// Adds the phase's row to the report, and estimates the time that all sweeps need.
+    pub fn report(self, worker: &Worker<'_>) -> Option<Duration> {
+        let Self { total, skipped, mut failures, spent, .. } = self;
+        if total == 0 {
+            return Some(Duration::ZERO);
+        }
+        let finished = total - skipped.len();
+        let passed = (finished - failures.len()) as u64;
+        failures.extend(record_skipped(worker, SWEEPS, "plans", skipped, total));
+        let part = Part { what: SWEEPS, passed, of: total as u64, verdict: exit(&failures) };
+        worker.results.add_part(part, failures);
+        time_for_all(spent, finished, total)
+    }
+}
+
+fn sweep(name: &str, threads: usize, stop: &Arc<AtomicBool>) -> Result<Findings, SweepError> {
+    let plan = read_plan(name).expect("a built-in plan is valid");
+    let settings = Settings { depth: 1, ..Settings::default() };
+    // With an empty survey, a violation of the plan itself counts too.
+    let survey = Survey::default();
+    let run = |_, job: &ErrorJob| {
+        let ledger = LedgerOptions { unhashed: true, ..LedgerOptions::default() };
+        let options = RunOptions { ledger, stop: Arc::clone(stop), ..RunOptions::default() };
+        job.run(options).map(|(finished, _)| finished)
+    };
+    let mut runner = |jobs: Vec<ErrorJob>| {
+        let mut results = Vec::new();
+        pool::run(threads, jobs.into_iter(), run, |_, result| results.push(result));
+        (!stop.load(Ordering::Relaxed)).then_some(results)
+    };
+    let mut sweep = ErrorSweep::new(&plan, &survey, &settings, /* errors */ 1);
+    sweep.explore(RECEIVER, &mut runner, &mut |_| {})?;
+    Ok(sweep.tally.findings)
+}
+
+fn first_failure(name: &str, findings: &Findings) -> Option<Failure> {
+    let violation = findings.broken.iter().next();
+    let violation = violation.map(|(invariant, example)| (Exit::Broken, invariant.as_str(), example));
+    let unfinished = findings.failed.as_ref().or(findings.cut.as_ref());
+    let (verdict, subject, example) =
+        violation.or(unfinished.map(|example| (Exit::Incomplete, SWEEPS, example)))?;
+    let repeat = command(["sweep", name, "--errors", "1", "--node", &RECEIVER.0.to_string(), "--first"]);
+    Some(Failure::new(verdict, subject, format!("{name}: {}", example.saw)).repeat(repeat))
+}
