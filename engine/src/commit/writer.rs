@@ -34,7 +34,6 @@ pub(super) async fn run<S: State>(mut writer: Writer<S>) {
     loop {
         let batch_and_phase = writer.shared.lock().map(|mut core| {
             let closed = core.close_gathering();
-            // The next open trusts the records of a failed batch once a later batch is durable.
             self_assert!(
                 closed.is_none()
                     || core.suspect_records.is_empty()

@@ -19,7 +19,7 @@ crate::bugs::list! { SHARED "docs/streams.md";
     MisfiledRecordServed "misfiled-record-served" "A complete record is used even if it has the file name of another stream.";
     ListingErrorSkipped "listing-error-skipped" "If the directory of the store cannot be listed, the engine starts as if the store were empty.";
     VanishedRootRecreated "vanished-root-recreated" "If the store's directory is missing, a write recreates it and continues.";
-    UnmarkedRecordTrusted "unmarked-record-trusted" "An open assumes that a record which a failed batch has left is durable, because a later batch is.";
-    DurableBatchMarkersTrusted "durable-batch-markers-trusted" "An open assumes that the markers of a durable batch are durable, although they are created after its flush.";
+    UnmarkedRecordTrusted "unmarked-record-trusted" "The note omits a record that a failed batch has left, once a later batch is durable.";
+    DurableBatchMarkersTrusted "durable-batch-markers-trusted" "The note omits the markers of a durable batch, although they are created after its flush.";
     LeftoversBlockTheOpen "leftovers-block-the-open" "An open fails if a crash has left files of removed records, and these take the store beyond its budget.";
 }

@@ -4,7 +4,7 @@
 //! alone is not enough: if a directory flush failed in an earlier boot, its entries stay visible although no
 //! later flush writes them. [`claim()`] therefore distinguishes two cases:
 //!
-//! - The directory holds a record, a marker or a temporary file. Those are created only after an open has
+//! - The directory holds a record, a marker, a note or a temporary file. Those are created only after an open has
 //!   flushed the whole path, so the path is trusted.
 //! - It holds none of them, so it has nothing to lose. It is removed and recreated, along with each ancestor
 //!   below the host's root that is then empty. The new entries are written by the next flush.
@@ -18,7 +18,7 @@
 use super::OpenError;
 use super::name::{
     EXCESS_NOTE, EXCESS_NOTE_TEMPORARY, FileName, JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER, JOURNAL_TEMPORARY,
-    repair_note_path,
+    note_budget,
 };
 use crate::bugs::{Bug, Bugs};
 use crate::host::Host;
@@ -41,8 +41,8 @@ pub(super) struct Listing {
     pub(super) markers: BTreeSet<RecordName>,
     /// Temporary files left by interrupted writes.
     pub(super) temporaries: Vec<DiskPath>,
-    /// The records whose repair note is among the `temporaries`.
-    pub(super) repairs: BTreeSet<RecordName>,
+    /// The budget of each note. There can be several if an open has changed the budget.
+    pub(super) note_budgets: Vec<u64>,
     pub(super) has_excess_note: bool,
     pub(super) has_journal: bool,
     pub(super) has_journal_marker: bool,
@@ -64,13 +64,10 @@ impl Listing {
                 FileName::Marker(record) => {
                     listing.markers.insert(record);
                 }
-                FileName::Temporary(record) => {
-                    let path = root.join(&name);
-                    if path == repair_note_path(root, record) {
-                        listing.repairs.insert(record);
-                    }
-                    listing.temporaries.push(path);
-                }
+                FileName::Temporary(_) => match note_budget(&name) {
+                    Some(budget) => listing.note_budgets.push(budget),
+                    None => listing.temporaries.push(root.join(&name)),
+                },
                 FileName::Foreign => {}
             }
         }
@@ -134,6 +131,7 @@ impl Listing {
     /// Whether an open has succeeded here before. Only an open store creates these files.
     fn has_store_files(&self) -> bool {
         self.is_journal()
+            || !self.note_budgets.is_empty()
             || !(self.records.is_empty() && self.markers.is_empty() && self.temporaries.is_empty())
     }
 }

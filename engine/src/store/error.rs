@@ -48,7 +48,7 @@ crate::named! {
         /// Another process owns the directory.
         #[error("the store's directory {root} is owned by another process")]
         Locked { root: DiskPath } = "locked",
-        /// The store exceeds the budget that it was opened with, and files left by a crash cannot explain that.
+        /// The store exceeds the budget that it was opened with, which is lower than that of its previous open.
         #[error("the store in {root} holds {used} bytes, its budget was lowered to {capacity}")]
         BudgetLowered { root: DiskPath, used: u64, capacity: u64 } = "budget-lowered",
         /// A record has the maximum batch number, so no later batch can be numbered.

@@ -30,9 +30,8 @@ pub const STORAGE_KEY_MAX_BYTES: usize = u16::MAX as usize;
 pub struct Header {
     /// The batch that wrote this value.
     pub generation: BatchNumber,
-    /// A batch, normally the last, that was durable when this value was written; zero if there was none.
-    /// Opening the store takes the highest `durable` of all records, and rewrites each record whose
-    /// `generation` is higher, because after a process crash that record may exist only in the page cache.
+    /// Zero in new files. Releases up to 0.1.6 stored a batch that was durable when this value was written, and
+    /// write a record again at the open unless some header names its batch or a later one.
     pub durable: BatchNumber,
     /// Length of the storage key in bytes.
     pub key_bytes: u16,

@@ -39,9 +39,9 @@ pub async fn read_contents(host: &Host, root: &DiskPath) -> Result<StoreContents
     let temporaries = listing.temporaries.len();
     // Unlike `FileStore::open`, creating the store and scanning it repairs nothing.
     let mut store = FileStore::new(host, root.clone(), StoreConfig::default(), lock);
-    let restored = store.scan(&mut listing).await;
+    let scan = store.scan(&mut listing).await;
     store.close();
-    Ok(StoreContents { scan: restored?.scan, file_bytes, unmarked, temporaries })
+    Ok(StoreContents { scan: scan?, file_bytes, unmarked, temporaries })
 }
 
 /// Locks and lists a store of files. The lock is not held after an error.

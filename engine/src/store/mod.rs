@@ -23,6 +23,7 @@ pub mod frame;
 pub mod inspect;
 pub mod journal;
 pub mod name;
+mod note;
 mod open;
 #[cfg(test)]
 mod tests;
@@ -41,6 +42,7 @@ use crate::host::disk::{DiskErrorKind, DiskPath, FileHandle};
 use crate::host::observe::{BatchNumber, RecordName, Roles, Table};
 use bytes::Bytes;
 use indexmap::IndexMap;
+use note::Note;
 use rustc_hash::FxBuildHasher;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -157,20 +159,17 @@ pub struct FileStore {
     capacity_bytes: u64,
     bugs: Bugs,
     lock: FileHandle,
-    /// The file length of each record that may be replaced or removed, as of the last durable batch. A
-    /// failed batch can raise it.
+    note: Note,
+    /// The file length of each record that may be replaced or removed, as of the last durable batch.
     index: IndexMap<RecordName, u64, FxBuildHasher>,
     /// Names of bad records: kept, never overwritten, never removed.
     bad_records: BTreeSet<RecordName>,
+    /// The bad records that got no marker, because they may not be durable.
+    unmarked_bad_records: BTreeSet<RecordName>,
     /// Sum of the lengths in `index` and of the bad records' files.
     used_bytes: u64,
     /// The last durable batch.
     last_durable_batch: BatchNumber,
-    /// The batch that new headers name as durable. It lags behind `last_durable_batch` for as long as the next
-    /// open would otherwise trust a file that is not durable.
-    certified_batch: BatchNumber,
-    /// Whether the open could not read a record, and therefore could not make it durable.
-    has_unread_record: bool,
     /// The number of the first batch of this boot.
     next_batch: BatchNumber,
     /// New records that are durable and still need a marker, which `finish_batch` creates. The `Roles` only
@@ -184,9 +183,8 @@ pub struct FileStore {
     /// Markers that may or may not exist after a power failure, because creating, removing or flushing them
     /// failed. The next batch rewrites them.
     unknown_markers: BTreeSet<RecordName>,
-    /// Records whose removal failed, and whose repair note has not been removed. Such a record can be of any
-    /// age, so its batch number would not tell the next open that its marker is uncertain.
-    failed_removals: BTreeSet<RecordName>,
+    /// Records whose visible file may not be durable, because a batch failed or the open could not read it.
+    uncertain_records: BTreeSet<RecordName>,
 }
 
 impl FileStore {
@@ -213,12 +211,14 @@ impl FileStore {
     pub fn give_up_bad_records(&mut self) {
         // `used_bytes` includes these files, but their individual lengths were not kept. They enter the
         // index with a length of zero, so a batch that replaces or removes one subtracts nothing for it.
-        let bad_records = std::mem::take(&mut self.bad_records);
+        // One without a marker stays out, so that it is marked like a new record once it is written.
+        let bad_records = &std::mem::take(&mut self.bad_records) - &self.unmarked_bad_records;
         self.index.extend(bad_records.into_iter().map(|name| (name, 0)));
     }
 
     /// Releases the directory's lock. The store must not be used afterwards.
     pub fn close(&self) {
+        self.note.close(&self.host);
         self.host.close(self.lock);
     }
 }

@@ -5,13 +5,12 @@
 //! | `NAME` | A record |
 //! | `NAME.p` | Its presence marker, an empty file that reveals if the record is lost |
 //! | `NAME.BATCH.tmp` | A new value of the record, before it is renamed into place |
-//! | `NAME.tmp` | A repair note: an empty file that makes the next open renew the marker |
 //! | `NAME.p.tmp` | A new marker, before it is renamed into place |
-//! | `over-budget` | The excess note: an empty file that lets the store open although it exceeds its budget |
-//! | `over-budget.tmp` | A new excess note, before it is renamed into place |
+//! | `ZEROS.BUDGET.tmp` | The note, which lists the files that may not be durable. `ZEROS` is a `NAME` of zeros. |
+//! | `ZEROS.tmp` | A new note, before it is renamed into place |
 //!
-//! `NAME` is exactly 40 lower-case hex digits, and `BATCH` is a decimal number. Any other file is *foreign*:
-//! the store never treats it as a record and never removes it.
+//! `NAME` is exactly 40 lower-case hex digits, and `BATCH` and `BUDGET` are decimal numbers. Any other file is
+//! *foreign*: the store never treats it as a record and never removes it.
 
 use crate::host::disk::DiskPath;
 use crate::host::observe::{BatchNumber, RecordName};
@@ -31,11 +30,14 @@ pub const JOURNAL_FENCE: &str = "b20d6cc29fb679fbbc60846dbaf533bcc5d752aa";
 /// A new journal, before it is renamed into place.
 pub const JOURNAL_TEMPORARY: &str = "records.journal.tmp";
 
-/// The excess note.
+/// The empty file with which 0.1.6 let a store open beyond its budget. An open removes it.
 pub const EXCESS_NOTE: &str = "over-budget";
 
-/// A new excess note, before it is renamed into place.
+/// The temporary file of [`EXCESS_NOTE`].
 pub const EXCESS_NOTE_TEMPORARY: &str = "over-budget.tmp";
+
+/// A new note, before it is renamed into place.
+pub(super) const NOTE_TEMPORARY: &str = "0000000000000000000000000000000000000000.tmp";
 
 /// Hex digits of a record's name.
 const NAME_DIGITS: usize = 40;
@@ -119,9 +121,20 @@ pub fn marker_temporary_path(root: &DiskPath, name: RecordName) -> DiskPath {
     with_hex_name(name, ".p.tmp", |text| root.join(text))
 }
 
-/// The record's repair note. It exists while the marker is being repaired after a failed removal.
-pub(super) fn repair_note_path(root: &DiskPath, name: RecordName) -> DiskPath {
-    with_hex_name(name, ".tmp", |text| root.join(text))
+/// The note of a store that was opened with this budget.
+pub(super) fn note_path(root: &DiskPath, budget_bytes: u64) -> DiskPath {
+    with_hex_name(RecordName([0; 20]), &format!(".{budget_bytes}.tmp"), |text| root.join(text))
+}
+
+/// Whether a file is a note, or a new one that is not in place yet. [`FileName`] takes both for temporary files.
+#[doc(hidden)]
+pub fn is_note(file_name: &str) -> bool {
+    file_name.starts_with(&NOTE_TEMPORARY[..=NAME_DIGITS])
+}
+
+/// The budget in the name of a note. `None` for any other file.
+pub(super) fn note_budget(file_name: &str) -> Option<u64> {
+    file_name.strip_prefix(&NOTE_TEMPORARY[..=NAME_DIGITS])?.strip_suffix(".tmp")?.parse().ok()
 }
 
 /// The temporary file for a record in `batch`. Each batch has its own, so that a write that outlives its

@@ -1,22 +1,12 @@
 //! Opens a store: makes the existing files durable, validates them and creates missing markers.
 //!
-//! The open returns a scan, which lists the valid records and the bad ones. Every record in it survives any
+//! The open returns a scan, which lists the valid records and the bad ones. Every valid record survives any
 //! crash and has a marker. If the open cannot see the whole store, it fails instead of returning a part.
-//!
-//! After a failed directory flush, a file can be *uncertain*: it is visible, but no later flush makes it
-//! durable. The open writes all such files again. Each header names a batch that was durable when its record
-//! was written. If the highest of those is 7, these files are uncertain:
-//!
-//! - The records of batch 8 and later.
-//! - A record without a marker. A failed batch before 7 may have left it, if its removal failed too.
-//! - The markers of batch 7 and later, because a marker is created after its batch is durable.
-//! - The marker of a record whose header names its own batch as durable. Only an open writes such a header,
-//!   before it marks the record, and that open may have failed.
-//! - The marker of a record with a repair note. The note stays until the renewed marker is durable.
 
 use super::bounded::{run_each, try_run_all};
 use super::claim::{Listing, RecordEntry, claim};
-use super::name::{marker_path, record_name, record_path, repair_note_path, temporary_path};
+use super::name::{EXCESS_NOTE, marker_path, note_path, record_name, record_path, temporary_path};
+use super::note::{Listed, Note};
 use super::{BadReason, BadRecord, FileStore, OpenError, Scan, StoreConfig, StoredRecord, frame};
 use crate::bugs::{Bug, Bugs};
 use crate::host::Host;
@@ -35,15 +25,8 @@ enum ReadOutcome {
     Absent,
 }
 
-/// The result of reading all records.
-#[derive(Default)]
-pub(super) struct Restored {
-    pub(super) scan: Scan,
-    /// The latest batch that any record's header reports as durable.
-    known_durable: BatchNumber,
-    /// The records whose header names their own batch as durable.
-    marked_by_open: BTreeSet<RecordName>,
-}
+/// The most records that an open writes between two flushes, which bounds the disk space that it needs.
+const REWRITTEN_AT_ONCE: usize = 256;
 
 impl FileStore {
     /// Opens the store in `root`, creating it if necessary, and scans it. The steps are:
@@ -53,9 +36,8 @@ impl FileStore {
     /// 2. Flush the directory and every ancestor.
     /// 3. Remove stale temporary files, and check the budget.
     /// 4. Scan the records.
-    /// 5. Rewrite the records and markers that a failed directory flush may have left visible but not
-    ///    durable. These are the newest ones, and the records without a marker.
-    /// 6. Create missing markers, and flush.
+    /// 5. Rewrite the records that a failed directory flush may have left visible but not durable, and flush.
+    /// 6. Do the same for markers, and create the missing ones.
     ///
     /// # Errors
     /// [`OpenError`]. The lock is not held after an error, and the next open starts from the beginning.
@@ -83,18 +65,18 @@ impl FileStore {
             capacity_bytes: config.capacity_bytes,
             bugs: config.bugs,
             lock,
+            note: Note::default(),
             index: IndexMap::default(),
             bad_records: BTreeSet::new(),
+            unmarked_bad_records: BTreeSet::new(),
             used_bytes: 0,
             last_durable_batch: BatchNumber(0),
-            certified_batch: BatchNumber(0),
-            has_unread_record: false,
             next_batch: BatchNumber(0),
             unmarked: Vec::new(),
             pending_unlinks: BTreeSet::new(),
             unflushed_markers: Vec::new(),
             unknown_markers: BTreeSet::new(),
-            failed_removals: BTreeSet::new(),
+            uncertain_records: BTreeSet::new(),
         }
     }
 
@@ -112,35 +94,27 @@ impl FileStore {
         }
         listing.require_files(&self.root)?;
         if self.bugs.has(Bug::MarkBeforeFlushAtOpen) {
-            self.create_missing_markers(&listing).await?;
+            self.write_markers(listing.unmarked(), &listing).await?;
             listing = Listing::read(&self.host, &self.root).await?;
         }
         self.flush_root_and_ancestors().await?;
-        let notes: Vec<DiskPath> =
-            listing.repairs.iter().map(|name| repair_note_path(&self.root, *name)).collect();
-        listing.temporaries.retain(|path| !notes.contains(path));
         self.remove_temporaries(&listing.temporaries).await?;
-        self.check_budget_at_open(&listing).await?;
-        let mut restored = self.scan(&mut listing).await?;
-        self.rewrite_uncertain_records(&restored, &listing).await?;
-        self.renew_uncertain_markers(&restored, &listing).await?;
-        self.create_missing_markers(&listing).await?;
-        self.flush_root_and_report().await?;
-        self.remove_temporaries(&notes).await?;
-        self.remove_outdated_excess_note(&listing).await?;
-        self.has_unread_record =
-            restored.scan.bad.iter().any(|bad| matches!(bad.reason, BadReason::Unreadable(_)));
-        self.certified_batch = if self.has_unread_record {
-            restored.known_durable.min(self.last_durable_batch)
-        } else {
-            self.last_durable_batch
-        };
+        self.check_budget_at_open(&listing)?;
+        let mut scan = self.scan(&mut listing).await?;
+        self.repair(&scan, &listing).await?;
+        // The new note is durable, so it replaces these.
+        let other_budgets = listing.note_budgets.iter().filter(|budget| **budget != self.capacity_bytes);
+        let mut outdated: Vec<_> = other_budgets.map(|budget| note_path(&self.root, *budget)).collect();
+        if listing.has_excess_note {
+            outdated.push(self.root.join(EXCESS_NOTE));
+        }
+        self.remove_temporaries(&outdated).await?;
         if self.bugs.has(Bug::MemoryStoreAfterRestart) {
-            restored.scan = Scan::default();
+            scan = Scan::default();
             self.bad_records = BTreeSet::new();
         }
         self.report_open_step(Step::Opened);
-        Ok(restored.scan)
+        Ok(scan)
     }
 
     async fn remove_temporaries(&self, paths: &[DiskPath]) -> Result<(), OpenError> {
@@ -167,24 +141,21 @@ impl FileStore {
     }
 
     /// Reads every record once, fills the store's index, and corrects `listing` to match what was read.
-    pub(super) async fn scan(&mut self, listing: &mut Listing) -> Result<Restored, OpenError> {
+    pub(super) async fn scan(&mut self, listing: &mut Listing) -> Result<Scan, OpenError> {
         let outcomes = self.read_all(listing).await;
-        let mut restored = Restored::default();
+        let mut scan = Scan::default();
         for (name, outcome) in outcomes {
-            self.add_to_scan(name, outcome?, listing, &mut restored);
+            self.add_to_scan(name, outcome?, listing, &mut scan);
         }
 
         // Batch numbers continue after the newest record.
         self.next_batch = BatchNumber(1);
-        if let Some(newest) = restored.scan.records.iter().max_by_key(|record| record.generation) {
+        if let Some(newest) = scan.records.iter().max_by_key(|record| record.generation) {
             let next = newest.generation.0.checked_add(1);
             self.next_batch = BatchNumber(next.ok_or(OpenError::BatchesExhausted { record: newest.name })?);
-            // The newest batch may not be durable yet, but `rewrite_uncertain_records` makes it durable
-            // before the open returns.
-            self.last_durable_batch = newest.generation;
         }
         self.used_bytes = listing.record_bytes();
-        let Scan { records, bad } = &restored.scan;
+        let Scan { records, bad } = &scan;
         self_assert!(records.is_sorted_by_key(|record| record.name) && bad.is_sorted_by_key(|bad| bad.name));
         self_assert!(records.len() == self.index.len() && bad.len() == self.bad_records.len());
         self_assert!(bad.iter().all(|bad| !self.index.contains_key(&bad.name)), "a bad record is served");
@@ -193,7 +164,7 @@ impl FileStore {
             records.iter().all(|record| record.generation < self.next_batch),
             "a batch number is reused"
         );
-        Ok(restored)
+        Ok(scan)
     }
 
     /// Reads the records concurrently, and starts no further read after an error.
@@ -222,19 +193,14 @@ impl FileStore {
         name: RecordName,
         outcome: ReadOutcome,
         listing: &mut Listing,
-        restored: &mut Restored,
+        scan: &mut Scan,
     ) {
         let bad = match outcome {
             ReadOutcome::Valid(frame::Frame { header, record }) => {
                 let length = frame::length(&record);
-                let generation = header.generation;
-                restored.known_durable = restored.known_durable.max(header.durable);
-                if header.durable == generation {
-                    restored.marked_by_open.insert(name);
-                }
                 self.index.insert(name, length);
                 listing.records.insert(name, RecordEntry { kind: EntryKind::File, length });
-                restored.scan.records.push(StoredRecord { name, record, generation });
+                scan.records.push(StoredRecord { name, record, generation: header.generation });
                 return;
             }
             ReadOutcome::Bad(bad) => {
@@ -256,7 +222,7 @@ impl FileStore {
             }
         };
         self.bad_records.insert(name);
-        restored.scan.bad.push(bad);
+        scan.bad.push(bad);
     }
 
     /// Reads one record file. `kind` is `None` if the file is not in the listing. Returns the name too,
@@ -272,7 +238,7 @@ impl FileStore {
         if kind == Some(EntryKind::Directory) {
             return (name, Ok(unreadable(DiskErrorKind::WrongKind)));
         }
-        let outcome = match self.read_bytes(name).await {
+        let outcome = match read_file(&self.host, &record_path(&self.root, name)).await {
             Ok(bytes) => Ok(classify(name, &bytes, self.bugs)),
             Err(error) => match error.kind {
                 // A dangling symlink, which is listed as `Other`, also gives `NotFound`. It is unreadable
@@ -287,70 +253,61 @@ impl FileStore {
         (name, outcome)
     }
 
-    async fn read_bytes(&self, name: RecordName) -> Result<Bytes, DiskError> {
-        let file = self.host.open(&record_path(&self.root, name)).await?;
-        let bytes = self.host.read(file).await;
-        self.host.close(file);
-        bytes
-    }
+    /// Makes every readable record and every marker durable, and marks the records. See [`super::note`] for the rule.
+    async fn repair(&mut self, scan: &Scan, listing: &Listing) -> Result<(), OpenError> {
+        let noted = Note::read(&self.host, &self.root, listing).await;
+        let is_listed = |file| noted.as_ref().is_none_or(|noted| noted.contains(&file));
+        let records: Vec<_> =
+            scan.records.iter().filter(|record| is_listed(Listed::Record(record.name))).collect();
+        let unreadable = scan.bad.iter().filter(|bad| matches!(bad.reason, BadReason::Unreadable(_)));
+        self.uncertain_records =
+            unreadable.map(|bad| bad.name).filter(|name| is_listed(Listed::Record(*name))).collect();
+        self.unmarked_bad_records = &self.uncertain_records - &listing.markers;
+        let existing = listing.markers.iter().copied().filter(|name| is_listed(Listed::Marker(*name)));
+        let missing = listing.unmarked().filter(|name| !self.unmarked_bad_records.contains(name));
+        let markers: Vec<RecordName> = existing.chain(missing).collect();
 
-    /// Rewrites the records that an earlier boot may have left visible but not durable.
-    async fn rewrite_uncertain_records(
-        &mut self,
-        restored: &Restored,
-        listing: &Listing,
-    ) -> Result<(), OpenError> {
-        let is_uncertain = |record: &&StoredRecord| {
-            let may_be_leftover =
-                !listing.markers.contains(&record.name) && !self.bugs.has(Bug::UnmarkedRecordTrusted);
-            record.generation > restored.known_durable || may_be_leftover
-        };
-        let uncertain: Vec<&StoredRecord> = restored.scan.records.iter().filter(is_uncertain).collect();
-        let temporary = |name| temporary_path(&self.root, name, self.next_batch);
-        let write_jobs = uncertain.iter().map(|record| {
-            // The header must not name a new batch as durable, because this open may crash. Nor may it name a
-            // batch after its own, because that number is used again if the newer records are removed.
-            let durable = restored.known_durable.min(record.generation);
-            let bytes = frame::encode(record.generation, durable, &record.record);
-            self.write_temporary(temporary(record.name), bytes)
-        });
-        try_run_all(&self.host, write_jobs).await?;
-        for record in &uncertain {
-            self.host.rename(&temporary(record.name), &record_path(&self.root, record.name)).await?;
-            self.report_open_step(Step::OpenRewritten);
-        }
-        if !uncertain.is_empty() || self.used_bytes > self.capacity_bytes {
-            // A marker is created only after its record's name and the excess note are durable.
+        let still_listed: BTreeSet<_> = self.uncertain_records.iter().copied().map(Listed::Record).collect();
+        let mut listed = still_listed.clone();
+        listed.extend(records.iter().map(|record| Listed::Record(record.name)));
+        listed.extend(markers.iter().copied().map(Listed::Marker));
+        self.note.create(&self.host, &note_path(&self.root, self.capacity_bytes), listed).await?;
+        if self.used_bytes > self.capacity_bytes {
+            // Once the excess has markers, only the budget in the note's name explains it.
             self.flush_root_and_report().await?;
         }
-        Ok(())
+        for group in records.chunks(REWRITTEN_AT_ONCE) {
+            self.rewrite_records(group).await?;
+            self.flush_root_and_report().await?;
+        }
+        self.write_markers(markers.into_iter(), listing).await?;
+        self.flush_root_and_report().await?;
+        Ok(self.note.list(&self.host, still_listed).await?)
     }
 
-    /// Renames a new file over each marker that may not be durable, so that the next flush covers it.
-    async fn renew_uncertain_markers(&self, restored: &Restored, listing: &Listing) -> Result<(), OpenError> {
-        let mut uncertain = listing.repairs.clone();
-        for &StoredRecord { name, generation, .. } in &restored.scan.records {
-            let is_recent = if self.bugs.has(Bug::DurableBatchMarkersTrusted) {
-                generation > restored.known_durable
+    async fn rewrite_records(&self, records: &[&StoredRecord]) -> Result<(), DiskError> {
+        let temporary = |name| temporary_path(&self.root, name, self.next_batch);
+        let write_jobs = records.iter().map(|StoredRecord { name, record, generation }| {
+            self.write_temporary(temporary(*name), frame::encode(*generation, BatchNumber(0), record))
+        });
+        try_run_all(&self.host, write_jobs).await?;
+        let renames =
+            records.iter().map(|record| (temporary(record.name), record_path(&self.root, record.name)));
+        self.host.rename_all(renames.collect(), &mut || self.report_open_step(Step::OpenRewritten)).await
+    }
+
+    /// Creates these markers, or renews those that exist.
+    async fn write_markers(
+        &self,
+        names: impl Iterator<Item = RecordName>,
+        listing: &Listing,
+    ) -> Result<(), DiskError> {
+        for name in names {
+            if listing.markers.contains(&name) {
+                self.renew_marker(name).await?;
             } else {
-                generation >= restored.known_durable
-            };
-            if is_recent || restored.marked_by_open.contains(&name) {
-                uncertain.insert(name);
+                self.create_marker(&marker_path(&self.root, name)).await?;
             }
-        }
-        for &name in uncertain.intersection(&listing.markers) {
-            self.renew_marker(name).await?;
-            self.report_open_step(Step::OpenMarked);
-        }
-        Ok(())
-    }
-
-    /// Creates a marker for every record without one, including bad records, so that a later loss is
-    /// detected.
-    async fn create_missing_markers(&self, listing: &Listing) -> Result<(), OpenError> {
-        for name in listing.unmarked() {
-            self.create_marker(&marker_path(&self.root, name)).await?;
             self.report_open_step(Step::OpenMarked);
         }
         Ok(())
@@ -365,6 +322,13 @@ impl FileStore {
         self.report_open_step(Step::OpenDirectoryFlushed);
         Ok(())
     }
+}
+
+pub(super) async fn read_file(host: &Host, path: &DiskPath) -> Result<Bytes, DiskError> {
+    let file = host.open(path).await?;
+    let bytes = host.read(file).await;
+    host.close(file);
+    bytes
 }
 
 /// Decodes the file of record `name`. A record is *misfiled* if it is intact, but its storage key belongs to

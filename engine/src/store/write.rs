@@ -7,27 +7,20 @@
 //! A crash must never leave a marker without its record, so a marker is created after its record is durable,
 //! and removed before it.
 //!
-//! The store's `index` lists the durable records. Between batches, four lists track unfinished work:
-//!
-//! - `unmarked`: new records that still need a marker.
-//! - `pending_unlinks`: removed records that may still have a file.
-//! - `unflushed_markers`: markers that were created since the last directory flush.
-//! - `unknown_markers`: markers that may or may not survive a power failure, because an operation failed.
-//!
 //! Each step of a batch is reported, so that the simulator can inject a crash there. The report's [`Roles`]
 //! counts the sender and receiver records that the step touches.
 
 use super::bounded::{run_each, try_run_all};
 use super::claim::create_directories;
-use super::name::{
-    marker_path, marker_temporary_path, record_name, record_path, repair_note_path, temporary_path,
-};
+use super::name::{marker_path, marker_temporary_path, record_name, record_path, temporary_path};
+use super::note::Listed;
 use super::{BatchError, FileStore, Put, Removal, StoreError, frame};
 use crate::bugs::Bug;
 use crate::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use crate::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step};
 use crate::self_assert;
 use bytes::Bytes;
+use futures_util::future::join;
 use std::collections::BTreeSet;
 
 /// What a result callback of [`run_each`] returns to let the remaining jobs run.
@@ -60,10 +53,6 @@ impl FileStore {
     ) -> Result<(), BatchError> {
         self_assert!(puts.iter().all(|put| put.name == record_name(&put.record.storage_key)));
         self_assert!(has_distinct_names(puts, removals), "a batch changes a record twice");
-        self_assert!(
-            self.certified_batch <= self.last_durable_batch,
-            "headers name a batch that is not durable"
-        );
         let temporaries: Vec<DiskPath> =
             puts.iter().map(|put| temporary_path(&self.root, put.name, batch)).collect();
         let mut progress = Progress::default();
@@ -94,7 +83,6 @@ impl FileStore {
     /// batch retries and an open repairs them.
     pub async fn finish_batch(&mut self) {
         self.create_markers().await;
-        self.remove_repair_notes().await;
         let to_unlink = std::mem::take(&mut self.pending_unlinks);
         for name in &to_unlink {
             self_assert!(!self.index.contains_key(name), "record {name} is unlinked while it is in use");
@@ -108,7 +96,10 @@ impl FileStore {
             }
             KEEP_GOING
         };
-        run_each(&self.host, to_unlink.into_iter().map(unlink), on_result).await;
+        run_each(&self.host, to_unlink.iter().copied().map(unlink), on_result).await;
+        for name in to_unlink.difference(&failed_unlinks) {
+            self.uncertain_records.remove(name);
+        }
         self.pending_unlinks = failed_unlinks;
     }
 
@@ -145,9 +136,13 @@ impl FileStore {
             return Ok(());
         }
 
-        // Write and flush the temporary files concurrently. A failure here leaves the records unchanged.
-        let written = puts.iter().zip(temporaries).map(|(put, path)| self.write_put(batch, put, path));
-        try_run_all(&self.host, written).await.map_err(|error| self.to_store_error(error))?;
+        // Write the temporary files and the note concurrently. A failure here leaves the records unchanged.
+        let files = self.files_to_list(puts, &removed);
+        let mut note = self.note.clone();
+        let jobs = puts.iter().zip(temporaries).map(|(put, path)| self.write_put(batch, put, path));
+        let (written, listed) = join(try_run_all(&self.host, jobs), note.list(&self.host, files)).await;
+        self.note = note;
+        written.and(listed).map_err(|error| self.to_store_error(error))?;
 
         // Change the markers and the records, then make all of it durable with one directory flush.
         progress.has_started_changes = true;
@@ -182,10 +177,22 @@ impl FileStore {
         Ok(())
     }
 
+    /// The files that a batch changes, and those whose earlier changes no flush has covered.
+    fn files_to_list(&self, puts: &[Put], removed: &[RecordName]) -> BTreeSet<Listed> {
+        let written = puts.iter().map(|put| put.name);
+        let mut markers: Vec<RecordName> =
+            written.clone().filter(|name| !self.index.contains_key(name)).collect();
+        markers.extend(removed.iter().chain(&self.unknown_markers));
+        if !self.bugs.has(Bug::DurableBatchMarkersTrusted) {
+            markers.extend(&self.unflushed_markers);
+        }
+        let records = written.chain(self.uncertain_records.iter().copied());
+        records.map(Listed::Record).chain(markers.into_iter().map(Listed::Marker)).collect()
+    }
+
     /// Encodes a record, and writes and flushes it as the temporary file `path`.
     async fn write_put(&self, batch: BatchNumber, put: &Put, path: &DiskPath) -> Result<(), DiskError> {
-        // From `certified_batch`, the next open learns which files may exist only in the page cache.
-        let bytes = frame::encode(batch, self.certified_batch, &put.record);
+        let bytes = frame::encode(batch, BatchNumber(0), &put.record);
         self.write_temporary(path.clone(), bytes).await?;
         self.report_step(Step::TemporaryFlushed, batch, Roles::of([put.table]));
         Ok(())
@@ -221,33 +228,14 @@ impl FileStore {
             let is_being_removed = removed.contains(name);
             let has_record = self.index.contains_key(name);
             if is_being_removed || !has_record {
-                self.create_repair_note(*name).await?;
                 self.create_marker(&path).await?;
                 ignore_not_found(self.host.remove(&path).await)?;
                 rewritten.push(*name);
-            } else if self.create_repair_note(*name).await.is_ok() && self.renew_marker(*name).await.is_ok() {
+            } else if self.renew_marker(*name).await.is_ok() {
                 rewritten.push(*name);
             }
         }
         Ok(rewritten)
-    }
-
-    /// Creates a repair note if the record needs one. It need not be durable: after a power failure, every
-    /// visible marker is.
-    async fn create_repair_note(&self, name: RecordName) -> Result<(), DiskError> {
-        if self.failed_removals.contains(&name) {
-            self.create_marker(&repair_note_path(&self.root, name)).await?;
-        }
-        Ok(())
-    }
-
-    /// Removes the notes of the repairs that have become durable. The next open removes any that remain.
-    async fn remove_repair_notes(&mut self) {
-        let repaired = &self.failed_removals - &self.unknown_markers;
-        for name in repaired {
-            self.failed_removals.remove(&name);
-            let _ = self.host.remove(&repair_note_path(&self.root, name)).await;
-        }
     }
 
     /// Creates the markers of the unmarked records. The next batch rewrites any whose creation fails.
@@ -300,13 +288,9 @@ impl FileStore {
     /// Renames a new file over the marker, so that the next flush covers it even if the old entry was never
     /// flushed. A rename leaves either the old or the new file, so the record is never without a marker.
     pub(super) async fn renew_marker(&self, name: RecordName) -> Result<(), DiskError> {
-        self.renew_file(&marker_temporary_path(&self.root, name), &marker_path(&self.root, name)).await
-    }
-
-    /// Renames a new empty file to `path`.
-    pub(super) async fn renew_file(&self, temporary: &DiskPath, path: &DiskPath) -> Result<(), DiskError> {
-        self.create_marker(temporary).await?;
-        self.host.rename(temporary, path).await
+        let temporary = marker_temporary_path(&self.root, name);
+        self.create_marker(&temporary).await?;
+        self.host.rename(&temporary, &marker_path(&self.root, name)).await
     }
 
     /// Flushes the directory. If that fails, any change of its entries since the last flush may or may not
@@ -324,10 +308,8 @@ impl FileStore {
     fn apply_durable_batch(&mut self, batch: BatchNumber, puts: &[Put], removals: &[Removal]) {
         let most_bytes = self.capacity_bytes.max(self.used_bytes);
         self.last_durable_batch = batch;
-        // A batch can succeed although the repair of a marker has failed, and an empty one flushes nothing.
-        let are_markers_durable = self.unknown_markers.is_empty() && self.unflushed_markers.is_empty();
-        if are_markers_durable && !self.has_unread_record {
-            self.certified_batch = batch;
+        if self.bugs.has(Bug::UnmarkedRecordTrusted) {
+            self.uncertain_records.clear();
         }
         if !self.bugs.has(Bug::OneFlushForMarkerAndRecord) {
             self.unmarked.extend(self.new_records(puts));
@@ -336,6 +318,7 @@ impl FileStore {
             let length = frame::length(&put.record);
             let replaced = self.index.insert(put.name, length).unwrap_or(0);
             self.used_bytes = self.used_bytes + length - replaced;
+            self.uncertain_records.remove(&put.name);
             // If the record was removed earlier, its file is in use again and must stay.
             self.pending_unlinks.remove(&put.name);
         }
@@ -357,13 +340,12 @@ impl FileStore {
     /// records may be on disk, so they must be unlinked. The markers of the records that it was removing may
     /// be gone, so they must be rewritten. The store's owner rewrites the records that were overwritten.
     fn track_failed_batch(&mut self, puts: &[Put], removals: &[Removal]) {
-        self.count_uncertain_growth(puts);
+        self.uncertain_records.extend(puts.iter().map(|put| put.name));
         let new_names = puts.iter().map(|put| put.name).filter(|name| !self.index.contains_key(name));
         self.pending_unlinks.extend(new_names);
         if !self.bugs.has(Bug::MarkerTrustedAfterFailedFlush) {
             let not_removed =
                 removals.iter().map(|removal| removal.name).filter(|name| self.index.contains_key(name));
-            self.failed_removals.extend(not_removed.clone());
             self.unknown_markers.extend(not_removed);
         }
     }

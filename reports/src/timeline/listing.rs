@@ -29,7 +29,7 @@ fn shorten_if_digest(word: &str) -> String {
     let hex_length = word.bytes().take_while(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')).count();
     let (hex_digits, rest) = word.split_at(hex_length);
     let is_whole_word = rest.chars().all(|letter| !letter.is_ascii_alphanumeric());
-    let is_decimal = hex_digits.bytes().all(|byte| byte.is_ascii_digit());
+    let is_decimal = !hex_digits.starts_with('0') && hex_digits.bytes().all(|byte| byte.is_ascii_digit());
     if hex_length >= MIN_DIGEST_DIGITS && is_whole_word && !is_decimal {
         format!("{}{rest}", &hex_digits[..SHORT_DIGEST_DIGITS])
     } else {

@@ -217,6 +217,6 @@ fn the_plan_lists_a_second_disk_error_that_struck() {
     let text = replayed_case("unmarked-record-trusted");
     assert_in_order(
         &text,
-        &["plan", "flush of a directory", "- second disk error (failed remove), node 2, at"],
+        &["plan", "flush of a directory", "- second disk error (failed write), node 0, at"],
     );
 }

@@ -45,6 +45,36 @@ fn custody_take_takes_one_of_three_mails_after_a_failed_batch_and_a_lease_gap() 
     }
 }
 
+#[test]
+fn the_plans_for_errors_reach_their_states() {
+    for (plan, expected) in
+        [("retired-record", "\"stream/retired\":1"), ("full-budget", "\"stream/retired\":2")]
+    {
+        let text = assert_passes(&["run", plan, "--require", "undelivered==0"]).to_string();
+        assert!(text.contains(expected), "{expected} in {text}");
+    }
+    let folder = temporary_folder();
+    let timeline = stdout(&groundhog_in(folder.path(), &["replay", "guard-journal", "--node", "1", "--all"]));
+    assert!(timeline.contains("renamed of batch 5"), "the journal is compacted: {timeline}");
+}
+
+#[test]
+fn a_sweep_with_errors_states_its_scope_and_finds_a_retried_flush() {
+    let folder = temporary_folder();
+    let sweep = ["sweep", "new-record", "--errors", "1", "--depth", "0", "--node", "1", "--from", "0.3"];
+    let passed = stdout(&groundhog_in(folder.path(), &sweep));
+    assert!(
+        passed.contains("PASSED   new-record   every history of node 1 with up to 1 disk error and 1 crash"),
+        "{passed}"
+    );
+
+    let output =
+        groundhog_in(folder.path(), &[&sweep[..], &["--bug", "failed-flush-retried", "--first"]].concat());
+    assert_eq!(output.status.code(), Some(exit::FAILED), "{}", stdout(&output));
+    let repeated = run_in_shell_at(folder.path(), &repeat_command(&stdout(&output)));
+    assert_eq!(repeated.status.code(), Some(exit::FAILED), "{}", stdout(&repeated));
+}
+
 /// A plan, the node to crash, and the time of the first crash point in seconds.
 type Sweep = (&'static str, &'static str, &'static str);
 

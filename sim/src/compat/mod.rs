@@ -10,6 +10,7 @@
 //! | `entry_options`, `plan_extensions`, `streams_plan` | How later additions are stored in the released types of a plan |
 //! | `plan_format_1` | The migration of plans that 0.1.0 wrote |
 //! | `request_file` | The request files of 0.1.4 |
+//! | `unsimulated_notes` | How plans up to 0.1.6 run on a store that keeps a note |
 //! | `streams_model`, `text`, `unmatched_answers` | Released functions that have since been replaced |
 
 mod entry_options;
@@ -36,3 +37,4 @@ mod streams_plan;
 pub mod text;
 #[cfg(feature = "external")]
 pub(crate) mod unmatched_answers;
+pub(crate) mod unsimulated_notes;

@@ -31,6 +31,9 @@ pub(crate) struct CrashModel {
     /// A guard opens its journal with a fence and a new marker. Otherwise it makes the disk operations of
     /// 0.1.4, at which the plan's faults were aimed.
     pub journal_fence: bool,
+    /// A store's note is on the simulated disk. Otherwise its operations take no time and meet no fault.
+    #[serde(skip_serializing_if = "is_default")]
+    pub store_note: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub triggers: Vec<Trigger>,
 }
@@ -90,6 +93,7 @@ impl CrashModel {
             waits_for_restart: true,
             recent_replays,
             journal_fence: true,
+            store_note: true,
             triggers,
         }
     }
@@ -128,6 +132,7 @@ impl Plan {
             waits_for_restart: false,
             recent_replays: 0,
             journal_fence: false,
+            store_note: false,
             triggers: Vec::new(),
         };
         self.extensions().crash_model.as_ref().unwrap_or(&ALL_OFF)

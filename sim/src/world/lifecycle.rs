@@ -14,6 +14,7 @@ use super::survival::Survival;
 use super::tasks::IncarnationState;
 use super::timeline::QueueEntry;
 use super::{Node, World};
+use crate::compat::unsimulated_notes::UnsimulatedNotes;
 use crate::executor;
 use crate::ledger::actor::Task;
 use crate::ledger::event::{Event, LastStep};
@@ -76,6 +77,7 @@ pub struct NodeState {
     pub(super) disturbed_at: Option<SimTime>,
     /// What faults have done to the node.
     pub(super) fault_record: NodeRecord,
+    pub(super) unsimulated_notes: UnsimulatedNotes,
 }
 
 impl NodeState {
@@ -100,6 +102,7 @@ impl NodeState {
             second_error: None,
             disturbed_at: None,
             fault_record: NodeRecord::new(&Clock::new(plan.clock)),
+            unsimulated_notes: UnsimulatedNotes::default(),
         }
     }
 
@@ -204,6 +207,7 @@ impl World {
         self.with_effects(node, self.origin_without_fault(node), |disk| disk.restore(copy));
         let state = self.node(node);
         state.first_boot_after_restore = Some(state.life);
+        state.unsimulated_notes = UnsimulatedNotes::default();
         // The probe, which inspects what a crash could leave, has cached results for the old disk.
         self.invalidate_probe_cache();
     }

@@ -12,6 +12,7 @@ use super::processor::cost_ns;
 use super::ready_tasks::ReadyTasks;
 use super::tasks::{IncarnationState, NodeTask};
 use super::{Shared, World};
+use crate::compat::unsimulated_notes::UnsimulatedNotes;
 use crate::executor;
 use crate::ledger::actor::Task;
 use crate::ledger::event::Event;
@@ -66,6 +67,14 @@ impl SimMachine {
             abandon: World::abandon_disk_call,
         })
     }
+
+    /// Calls `operation` if the plan keeps the notes of stores off the simulated disk.
+    fn with_unsimulated_notes<T>(&self, operation: impl FnOnce(&mut UnsimulatedNotes) -> T) -> Option<T> {
+        self.if_alive(|world| {
+            let is_simulated = world.plan.crash_model().store_note || world.plan.protection.is_external();
+            (!is_simulated).then(|| operation(&mut world.node(self.node).unsimulated_notes))
+        })?
+    }
 }
 
 // Destructors can read the clocks after the world has been released. They get fixed values.
@@ -92,7 +101,21 @@ impl Machine for SimMachine {
     }
 
     fn disk(&self, request: DiskRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
-        self.submit(Request::Basic(request))
+        let Some(answer) = self.with_unsimulated_notes(|notes| notes.perform(&request)) else {
+            return self.submit(Request::Basic(request));
+        };
+        if let Some(answer) = answer {
+            return Box::pin(std::future::ready(Ok(answer)));
+        }
+        let DiskRequest::List { path } = request.clone() else { return self.submit(Request::Basic(request)) };
+        let machine = self.clone();
+        Box::pin(async move {
+            let mut answer = machine.submit(Request::Basic(request)).await?;
+            if let DiskAnswer::Entries(entries) = &mut answer {
+                machine.with_unsimulated_notes(|notes| notes.add_to_listing(&path, entries));
+            }
+            Ok(answer)
+        })
     }
 
     fn file_operation(&self, request: FileRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
@@ -104,7 +127,9 @@ impl Machine for SimMachine {
     }
 
     fn close(&self, file: FileHandle) {
-        self.if_alive(|world| world.disks[self.node.index()].close(file));
+        if self.with_unsimulated_notes(|notes| notes.has_handle(file)) != Some(true) {
+            self.if_alive(|world| world.disks[self.node.index()].close(file));
+        }
     }
 
     // The work occupies a simulated core, and a timer fires when it is done.

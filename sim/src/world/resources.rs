@@ -12,7 +12,7 @@ use crate::recovery::RESOURCES;
 use crate::sorted::SortedSet;
 use crate::units::NodeId;
 use crate::words::counted;
-use groundhog_engine::store::name::JOURNAL;
+use groundhog_engine::store::name::{JOURNAL, is_note};
 
 #[derive(Default)]
 pub(super) struct ResourceAudit {
@@ -96,8 +96,9 @@ impl World {
     /// Describes what an idle node has leaked, if anything. `sleeps` is the number of its pending sleeps.
     fn describe_leak(&self, node: NodeId, sleeps: u64) -> Option<String> {
         let mut open_files: Vec<_> = self.disks[node.index()].open_files().collect();
-        // One handle of a journal stays open.
-        if let Some(index) = open_files.iter().position(|path| path.name() == JOURNAL) {
+        // One handle of a journal, or of a store's note, stays open.
+        if let Some(index) = open_files.iter().position(|path| path.name() == JOURNAL || is_note(path.name()))
+        {
             open_files.remove(index);
         }
         if let Some(path) = open_files.first() {

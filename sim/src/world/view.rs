@@ -15,7 +15,7 @@ use crate::units::{Life, NodeId, SimTime};
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskPath, EntryKind};
 use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::name::{FileName, JOURNAL, marker_path, record_path, with_record_path};
+use groundhog_engine::store::name::{FileName, JOURNAL, is_note, marker_path, record_path, with_record_path};
 use groundhog_engine::units::{MonotonicNs, WallMs};
 use std::any::Any;
 use std::cell::RefCell;
@@ -170,7 +170,7 @@ impl View for DiskView<'_> {
 
     fn visible_temporaries(&self, node: NodeId) -> Vec<String> {
         let names = self.disk(node).visible_names(self.root).map(|(path, _)| path.name());
-        names.filter(|name| name.ends_with(".tmp")).map(str::to_owned).collect()
+        names.filter(|name| name.ends_with(".tmp") && !is_note(name)).map(str::to_owned).collect()
     }
 
     fn visible_journal(&self, node: NodeId) -> Option<Bytes> {

@@ -33,5 +33,6 @@ mod store_first_open;
 mod store_life;
 mod support;
 mod sweep;
+mod sweep_errors;
 mod traffic;
 mod world;

@@ -129,7 +129,7 @@ async fn a_failure_before_the_renames_leaves_no_record_uncertain() {
         run_until_idle().await;
         assert_eq!(node.on_disk(KEY_A), Some((10, BatchNumber(1))));
         // No temporary file is left. The marker is a file by which the store detects the record's loss.
-        assert_eq!(node.machine.file_names(&root()).len(), 2, "the record and its marker");
+        assert_eq!(node.machine.file_names(&root()).len(), 3, "the note, the record and its marker");
         assert_eq!(node.read_key(KEY_A).now_or_never(), Some(Ok(Some(10))));
         node.set(KEY_A, 12).await.expect("the next batch has a fresh temporary");
     }

@@ -211,7 +211,7 @@ async fn a_removed_record_is_deleted_and_can_be_recreated() {
         "no record to depend on"
     );
     run_until_idle().await;
-    assert_eq!(node.machine.file_names(&root()), Vec::<String>::new());
+    assert_eq!(node.machine.file_names(&root()).len(), 1, "only the note");
     node.set(KEY_A, 11).await.expect("durable");
     run_until_idle().await;
     // The store keeps a marker file beside each record, to detect the record's loss.

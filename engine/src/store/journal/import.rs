@@ -18,7 +18,9 @@ use crate::host::observe::{BatchNumber, RecordName, Step};
 use crate::self_assert;
 use crate::store::bounded::try_run_all;
 use crate::store::claim::Listing;
-use crate::store::name::{EXCESS_NOTE, JOURNAL_FENCE, marker_path, record_name, record_path, temporary_path};
+use crate::store::name::{
+    EXCESS_NOTE, JOURNAL_FENCE, marker_path, note_path, record_name, record_path, temporary_path,
+};
 use crate::store::write::ignore_not_found;
 use crate::store::{BadReason, BadRecord, FileStore, OpenError, Record, StoreConfig, StoredRecord, frame};
 use bytes::Bytes;
@@ -32,7 +34,7 @@ impl Journal {
     pub(super) async fn import(&self, listing: &mut Listing, records: &mut Records) -> Result<(), OpenError> {
         self_assert!(!listing.has_journal_marker, "files count only until the marker exists");
         let mut files = FileStore::new(&self.host, self.root.clone(), StoreConfig::default(), self.lock);
-        let scan = files.scan(listing).await?.scan;
+        let scan = files.scan(listing).await?;
         let error =
             |kind, operation, name| DiskError { kind, operation, path: record_path(&self.root, name) };
         for StoredRecord { name, record, .. } in scan.records {
@@ -89,10 +91,12 @@ impl Journal {
         let records = listing.records.keys().map(|name| record_path(&self.root, *name));
         let markers = listing.markers.iter().map(|name| marker_path(&self.root, *name));
         let fence = listing.has_journal_fence.then(|| self.root.join(JOURNAL_FENCE));
-        let note = listing.has_excess_note.then(|| self.root.join(EXCESS_NOTE));
+        let notes = listing.note_budgets.iter().map(|budget| note_path(&self.root, *budget));
+        let excess_note = listing.has_excess_note.then(|| self.root.join(EXCESS_NOTE));
         let removals: Vec<_> = records
             .chain(markers)
-            .chain(note)
+            .chain(notes)
+            .chain(excess_note)
             .chain(fence)
             .map(|path| remove_if_present(&self.host, path))
             .collect();

@@ -221,7 +221,7 @@ impl Journal {
         let path = self.root.join(JOURNAL);
         if self.config.bugs.has(Bug::JournalStaleFramesAccepted) {
             // This imitates a journal that recycles its file.
-            let previous = open::read_file(&self.host, &path).await.unwrap_or_default();
+            let previous = super::open::read_file(&self.host, &path).await.unwrap_or_default();
             bytes.extend_from_slice(previous.get(bytes.len()..).unwrap_or_default());
         }
         // With its blank blocks written now, an append changes neither the file's length nor its allocation.

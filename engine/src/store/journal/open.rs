@@ -13,9 +13,9 @@ use crate::store::claim::{Listing, claim, lock_and_list};
 use crate::store::frame::FrameError;
 use crate::store::inspect::StoreContents;
 use crate::store::name::JOURNAL;
+use crate::store::open::read_file;
 use crate::store::{BadReason, BadRecord, OpenError, Scan, StoredRecord};
 use crate::units::MonotonicNs;
-use bytes::Bytes;
 use std::time::Duration;
 
 /// What an open has found.
@@ -150,13 +150,6 @@ impl Journal {
         recovered.records.remove(&name);
         Ok(self.rewrite(recovered, listing).await?)
     }
-}
-
-pub(super) async fn read_file(host: &Host, path: &DiskPath) -> Result<Bytes, DiskError> {
-    let file = host.open(path).await?;
-    let bytes = host.read(file).await;
-    host.close(file);
-    bytes
 }
 
 fn to_scan(records: &Records) -> Scan {

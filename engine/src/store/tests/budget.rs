@@ -1,8 +1,6 @@
 //! The budget limits the total length of the record files, and nothing is evicted.
 
 use super::*;
-use crate::host::disk::DiskErrorKind;
-use crate::host::test_machine::TestMachine;
 use crate::store::StoreError;
 use crate::store::frame::OVERHEAD_BYTES;
 
@@ -90,29 +88,17 @@ async fn a_store_that_a_crash_left_beyond_its_budget_opens_and_cannot_grow() {
 }
 
 #[tokio::test]
-async fn a_record_grows_only_into_bytes_that_no_crash_can_take_back() {
-    let machine = TestMachine::new();
+async fn a_record_grows_into_freed_bytes_and_the_store_opens_if_a_crash_keeps_both() {
+    let disk = RealDisk::with_records(&[("a", &[1; 100]), ("spent", &[2; 96])]).await;
     let capacity = 2 * file_bytes(100);
-    let config = StoreConfig { capacity_bytes: capacity, ..StoreConfig::default() };
-    let (mut store, _) = FileStore::open(&machine.host(), root(), config).await.expect("it opens");
-    store
-        .write_batch(BatchNumber(1), &[put("a", &[1; 99]), put("b", &[1; 100])], &[])
-        .await
-        .expect("it fits");
+    let spent = std::fs::read(disk.record_file("spent")).expect("it exists");
+    let (mut store, _) = disk.try_open(capacity).await.expect("it fits exactly");
+    store.write_batch(BatchNumber(2), &[put("a", &[3; 150])], &[removal("spent")]).await.expect("it fits");
     store.finish_batch().await;
-    let exhausted = |used| StoreError::StorageBudgetExhausted { used, required: capacity + 1, capacity };
+    store.close();
 
-    // A crash could keep the longer "b" and lose the shorter "a".
-    let refused = store.write_batch(BatchNumber(2), &[put("a", &[]), put("b", &[2; 102])], &[]).await;
-    assert_eq!(refused.expect_err("too much").source, exhausted(capacity - 1));
-
-    // A crash could keep the "a" of the failed batch and the "b" of the next one.
-    machine.fail("flush directory", "", DiskErrorKind::Io);
-    store.write_batch(BatchNumber(3), &[put("a", &[3; 100])], &[]).await.expect_err("the flush fails");
-    let puts = [put("a", &[1; 99]), put("b", &[4; 101])];
-    let refused = store.write_batch(BatchNumber(4), &puts, &[]).await;
-    assert_eq!(refused.expect_err("too much").source, exhausted(capacity));
-    store.write_batch(BatchNumber(5), &puts[..1], &[]).await.expect("the repair");
-    store.finish_batch().await;
-    store.write_batch(BatchNumber(6), &puts[1..], &[]).await.expect("the byte is free again");
+    std::fs::write(disk.record_file("spent"), spent).expect("a crash has lost the removal");
+    std::fs::write(disk.marker_file("spent"), []).expect("and that of the marker");
+    disk.try_open(capacity - 1).await.expect_err("a lowered budget is still noticed");
+    assert_eq!(disk.try_open(capacity).await.expect("it opens").1.records.len(), 2);
 }

@@ -38,12 +38,15 @@ async fn fail_open(
     machine.take_disk_log();
 }
 
-/// Opens an empty store and returns the log of disk operations.
+/// Opens an empty store and returns the log of disk operations, without those of the note. It then deletes the
+/// note, so that the directory is empty again.
 async fn open_empty(machine: &Arc<TestMachine>) -> Vec<String> {
     let (store, scan) = try_open(machine).await.expect("the store opens");
     assert!(scan.records.is_empty() && scan.bad.is_empty());
     store.close();
-    machine.take_disk_log().into_iter().map(|line| line.replace(root().as_str(), "root")).collect()
+    machine.delete(&note_path(&root(), CAPACITY_BYTES));
+    let log = machine.take_disk_log().into_iter().filter(|line| !concerns_note(line));
+    log.map(|line| line.replace(root().as_str(), "root")).collect()
 }
 
 fn parent_directory() -> DiskPath {
@@ -114,7 +117,8 @@ async fn a_failed_recreation_is_repeated_by_the_next_open() {
 async fn a_directory_with_any_store_file_is_not_recreated() {
     let name = record_name("a");
     let temporary_file = root().join(&format!("{name}.3.tmp"));
-    for store_file in [record_path(&root(), name), marker_path(&root(), name), temporary_file] {
+    let note = note_path(&root(), CAPACITY_BYTES);
+    for store_file in [record_path(&root(), name), marker_path(&root(), name), temporary_file, note] {
         let machine = TestMachine::new();
         open_empty(&machine).await;
         machine.put(&store_file, b"left");
@@ -168,7 +172,7 @@ async fn an_empty_store_on_real_files_can_be_reopened() {
         let (store, scan) = disk.open().await;
         assert!(scan.records.is_empty());
         // The recreated directory must still be locked against a second open.
-        let second_open = disk.try_open(crate::store::CAPACITY_BYTES).await;
+        let second_open = disk.try_open(CAPACITY_BYTES).await;
         assert!(matches!(second_open, Err(OpenError::Locked { .. })));
         store.close();
     }

@@ -6,8 +6,8 @@ mod directory_creation;
 mod inspect;
 mod order;
 
-use super::name::{marker_path, record_name, record_path};
-use super::{FileStore, OpenError, Put, Record, Removal, Scan, StoreConfig};
+use super::name::{is_note, marker_path, note_path, record_name, record_path};
+use super::{CAPACITY_BYTES, FileStore, OpenError, Put, Record, Removal, Scan, StoreConfig};
 use crate::host::Host;
 use crate::host::disk::DiskPath;
 use crate::host::native::NativeMachine;
@@ -33,6 +33,11 @@ fn removal(key: &str) -> Removal {
     Removal { name: record_name(key), table: Table::Receiver }
 }
 
+/// Whether a line in the log of a `TestMachine` is an operation on the note.
+fn concerns_note(line: &str) -> bool {
+    line.rsplit_once('/').is_some_and(|(_, file_name)| is_note(file_name))
+}
+
 /// A temporary directory in which a test can open a store repeatedly.
 struct RealDisk {
     directory: TempDir,
@@ -51,7 +56,7 @@ impl RealDisk {
     }
 
     async fn open(&self) -> (FileStore, Scan) {
-        self.try_open(super::CAPACITY_BYTES).await.expect("the store opens")
+        self.try_open(CAPACITY_BYTES).await.expect("the store opens")
     }
 
     /// Opens the store and returns only its scan. The directory stays locked, because dropping a store does
@@ -137,7 +142,7 @@ async fn a_batch_may_have_more_records_than_the_concurrency_limit() {
 async fn a_directory_has_one_owner() {
     let disk = RealDisk::with_records(&[("a", b"one")]).await;
     let (store, _) = disk.open().await;
-    let refused = disk.try_open(super::CAPACITY_BYTES).await.expect_err("owned");
+    let refused = disk.try_open(CAPACITY_BYTES).await.expect_err("owned");
     assert_eq!(refused, OpenError::Locked { root: root() });
     store.close();
     disk.open().await;

@@ -3,8 +3,10 @@
 //! Two disks with equal digests read the same, and after any identical operations a power failure can leave
 //! the same states on both. The digest omits history, such as inode and operation numbers.
 //!
-//! The digest omits unread names, with two exceptions:
+//! The digest omits unread names, with three exceptions:
 //!
+//! - The store's note counts with its visible content, if a process crash has kept that. The versions that a
+//!   power failure could leave only select durable files to write again, so one of them stands for all.
 //! - A pending rename could move the file to a name that is read.
 //! - A directory holds only unread names. A boot can tell it from an empty one, so the digest records that
 //!   difference, but not what the files contain.
@@ -16,6 +18,7 @@ use super::stored_file::{SECTOR_BYTES, StoredFile};
 use super::{Disk, EntryId, InodeId};
 use crate::sorted::SortedSet;
 use groundhog_engine::host::disk::DiskPath;
+use groundhog_engine::store::name::is_note;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::fmt;
@@ -102,7 +105,15 @@ impl Disk {
     /// The digest of the state that the next boot would find if the process crashed now.
     pub fn state(&self, is_unread: IsDeletedUnread<'_>) -> State {
         let scope = Scope::new(self, is_unread);
-        let state = self.visible_state_in(&scope);
+        let mut state = self.visible_state_in(&scope);
+        for (path, id) in self.name_index.iter().filter(|(path, _)| is_note(path.name())) {
+            let content = self.entries[*id].visible.and_then(|inode| self.inodes[inode].file.as_ref());
+            if let Some(content) = content.filter(|content| !content.changes.is_empty()) {
+                // Blank lines at the end depend on earlier lists, and mean nothing.
+                let lines = content.visible.comparable();
+                state = state.plus_term(file_term(path, digest(b'n', &[lines.trim_ascii_end()])));
+            }
+        }
         // Disks that read the same can still differ in what a later power failure loses, so the pending
         // changes are part of the state.
         let pending = PendingEncoder::encode(self, &scope);

@@ -8,8 +8,9 @@ use super::{ANY_PATH, store_with_a_and_b, take_log_by_key, write_and_finish};
 use crate::bugs::Bugs;
 use crate::host::disk::DiskErrorKind;
 use crate::host::observe::BatchNumber;
+use crate::store::CAPACITY_BYTES;
 use crate::store::inspect::clear;
-use crate::store::name::{marker_path, record_name};
+use crate::store::name::{marker_path, note_path, record_name};
 use crate::store::tests::{put, removal, root};
 
 #[tokio::test]
@@ -80,16 +81,33 @@ async fn a_marker_in_an_unknown_state_is_durably_removed_before_its_record() {
     write_and_finish(&mut store, BatchNumber(4), &[], &[removal("b")]).await;
     assert_eq!(
         take_log_by_key(&machine, &["a", "b"]),
-        [
-            "create b.tmp",
-            "create b.p",
-            "remove b.p",
-            "remove b.p",
-            "flush directory root",
-            "remove b.tmp",
-            "remove b"
-        ]
+        ["create b.p", "remove b.p", "remove b.p", "flush directory root", "remove b"]
     );
+}
+
+#[tokio::test]
+async fn a_file_keeps_its_line_in_the_note_until_a_flush_has_covered_it() {
+    let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
+    let note = || {
+        let bytes = machine.content(&note_path(&root(), CAPACITY_BYTES)).expect("the note exists");
+        let text = ["a", "b"].into_iter().fold(String::from_utf8_lossy(&bytes).into_owned(), |text, key| {
+            text.replace(&record_name(key).to_string(), key)
+        });
+        text.lines().map(|line| line.trim().to_owned()).collect::<Vec<_>>()
+    };
+    // The name of "b" sorts first.
+    assert_eq!(note(), ["b", "a", "b.p", "a.p"]);
+    write_and_finish(&mut store, BatchNumber(2), &[put("a", b"three")], &[]).await;
+    assert_eq!(note(), ["", "a", "b.p", "a.p"]);
+
+    // A batch changes no name unless the note lists it, even if the list is that of its previous attempt.
+    for batch in [3, 4] {
+        machine.fail_at("write", &root().join(crate::store::name::NOTE_TEMPORARY), DiskErrorKind::Io);
+        let failed = store.write_batch(BatchNumber(batch), &[put("b", b"four")], &[]).await;
+        assert!(!failed.expect_err("it fails").landed);
+    }
+    write_and_finish(&mut store, BatchNumber(5), &[put("b", b"four")], &[]).await;
+    assert_eq!(note(), ["b", "", "", ""]);
 }
 
 #[tokio::test]

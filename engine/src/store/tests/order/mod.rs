@@ -13,7 +13,7 @@ use crate::bugs::Bugs;
 use crate::host::observe::BatchNumber;
 use crate::host::test_machine::TestMachine;
 use crate::store::name::record_name;
-use crate::store::tests::{put, root};
+use crate::store::tests::{concerns_note, put, root};
 use crate::store::{FileStore, Put, Removal, Scan, StoreConfig};
 use std::sync::Arc;
 
@@ -27,9 +27,11 @@ async fn open(machine: &Arc<TestMachine>, bugs: Bugs) -> (FileStore, Scan) {
     FileStore::open(&machine.host(), root(), config).await.expect("the store opens")
 }
 
-/// Drains the machine's log, and replaces the hashed file name of each of `keys` with the key.
+/// Drains the machine's log, and replaces the hashed file name of each of `keys` with the key. Omits
+/// the note.
 fn take_log_by_key(machine: &TestMachine, keys: &[&str]) -> Vec<String> {
     let mut lines = machine.take_disk_log();
+    lines.retain(|line| !concerns_note(line));
     for line in &mut lines {
         *line = line.replace(&format!("{ROOT}/"), "").replace(ROOT, "root");
         for key in keys {

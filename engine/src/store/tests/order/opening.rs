@@ -5,9 +5,9 @@ use crate::bugs::Bugs;
 use crate::host::disk::DiskErrorKind;
 use crate::host::observe::BatchNumber;
 use crate::host::test_machine::TestMachine;
-use crate::store::name::{marker_path, record_name};
+use crate::store::name::{marker_path, note_path, record_name};
 use crate::store::tests::{bad_reasons, put, removal, restored_values, root, value_map};
-use crate::store::{BadReason, FileStore, OpenError, StoreConfig};
+use crate::store::{BadReason, CAPACITY_BYTES, FileStore, OpenError, StoreConfig};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -15,8 +15,6 @@ use std::sync::Arc;
 async fn an_open_flushes_first_and_reads_each_record_once() {
     let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
     write_and_finish(&mut store, BatchNumber(2), &[put("a", b"three")], &[]).await;
-    // After this batch, `b` is from batch 1, `a` from batch 2 and `c` from batch 3. The header of each record
-    // names the last batch that was durable when it was written, so `c` proves that batch 2 is durable.
     write_and_finish(&mut store, BatchNumber(3), &[put("c", b"four")], &[]).await;
     store.close();
     // Leave the open something to repair: a missing marker and a stale temporary file.
@@ -29,24 +27,22 @@ async fn an_open_flushes_first_and_reads_each_record_once() {
     let reads =
         log_of_open.extract_if(.., |line| line.starts_with("open ") || line.starts_with("read ")).count();
     assert_eq!(reads, 6, "one open and one read for each of the three records");
-    let mut expected = vec![
+    let expected = [
         "lock directory root",
         "list root",
         "flush directory root",
         "flush directory data",
         "flush directory .",
         "remove c.9.tmp",
-        // No header proves that batch 3 is durable. Its directory flush might have failed, so the open
-        // rewrites its record, `c`.
+        // The note still lists the record of the latest batch.
         "create c.4.tmp",
         "write c.4.tmp",
         "flush c.4.tmp",
         "rename c",
         "flush directory root",
+        "create c.p",
+        "flush directory root",
     ];
-    // A marker is created after its batch's flush, so even the markers of batch 2 may not be durable. The
-    // open renews that of `a`, and then creates the missing one.
-    expected.extend(["create a.p.tmp", "rename a.p", "create c.p", "flush directory root"]);
     assert_eq!(log_of_open, expected);
 
     // After the open, the store never reads again.
@@ -138,9 +134,25 @@ async fn an_open_rewrites_the_leftover_of_an_old_failed_batch() {
         write_and_finish(&mut store, BatchNumber(batch), &[put("a", b"three")], &[]).await;
     }
     store.close();
-    assert_eq!(files_rewritten_by_open(&machine).await, ["a", "a.p", "c"]);
-    // Nothing shows whether the last flush of that open succeeded, so the marker that it created is uncertain.
-    assert_eq!(files_rewritten_by_open(&machine).await, ["a", "a.p", "c.p"]);
+    assert_eq!(files_rewritten_by_open(&machine).await, ["a", "c"]);
+    assert_eq!(files_rewritten_by_open(&machine).await, [""; 0]);
+}
+
+#[tokio::test]
+async fn a_store_without_a_readable_note_is_rewritten_once() {
+    let note = note_path(&root(), CAPACITY_BYTES);
+    for is_deleted in [true, false] {
+        let (machine, store) = store_with_a_and_b(Bugs::NONE).await;
+        store.close();
+        files_rewritten_by_open(&machine).await;
+        if is_deleted {
+            machine.delete(&note);
+        } else {
+            machine.fail_at("read", &note, DiskErrorKind::Io);
+        }
+        assert_eq!(files_rewritten_by_open(&machine).await, ["a", "a.p", "b", "b.p"]);
+        assert_eq!(files_rewritten_by_open(&machine).await, [""; 0]);
+    }
 }
 
 #[tokio::test]
@@ -153,7 +165,7 @@ async fn an_open_renews_an_old_marker_whose_repair_has_failed() {
         write_and_finish(&mut store, BatchNumber(batch), &[put("a", b"three")], &[]).await;
     }
     store.close();
-    assert_eq!(files_rewritten_by_open(&machine).await, ["a", "a.p", "b.p"]);
+    assert_eq!(files_rewritten_by_open(&machine).await, ["a", "b.p"]);
 }
 
 #[tokio::test]
@@ -169,8 +181,8 @@ async fn every_open_renews_an_old_marker_that_a_failed_removal_has_recreated() {
     store.close();
     machine.fail("rename", &record_name("b").to_string(), DiskErrorKind::Io);
     FileStore::open(&machine.host(), root(), StoreConfig::default()).await.expect_err("so does an open");
-    assert_eq!(files_rewritten_by_open(&machine).await, ["a", "a.p", "b.p"]);
-    assert_eq!(files_rewritten_by_open(&machine).await, ["a", "a.p"]);
+    assert_eq!(files_rewritten_by_open(&machine).await, ["b.p"]);
+    assert_eq!(files_rewritten_by_open(&machine).await, [""; 0]);
 }
 
 #[tokio::test]
@@ -196,5 +208,20 @@ async fn an_uncertain_record_that_one_open_cannot_read_is_rewritten_by_the_next(
         write_and_finish(&mut store, BatchNumber(batch), &[put("a", b"four")], &[]).await;
     }
     store.close();
-    assert_eq!(files_rewritten_by_open(&machine).await, ["a", "a.p", "b", "b.p"]);
+    assert_eq!(files_rewritten_by_open(&machine).await, ["a", "b"]);
+}
+
+#[tokio::test]
+async fn an_uncertain_record_that_the_open_cannot_read_is_marked_only_once_it_is_written() {
+    let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
+    machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
+    store.write_batch(BatchNumber(2), &[put("c", b"failed")], &[]).await.expect_err("it fails");
+    store.close();
+    machine.fail("read", &record_name("c").to_string(), DiskErrorKind::Io);
+    let (mut store, _) = open(&machine, Bugs::NONE).await;
+    let has_marker = || machine.content(&marker_path(&root(), record_name("c"))).is_some();
+    assert!(!has_marker());
+    store.give_up_bad_records();
+    write_and_finish(&mut store, BatchNumber(2), &[put("c", b"three")], &[]).await;
+    assert!(has_marker());
 }

@@ -67,7 +67,8 @@ impl Allowance {
         self.batch = batch;
         self.remaining = Remaining {
             creates: batch.written + batch.new + self.uncertain_markers,
-            writes: batch.written,
+            // The records and the note.
+            writes: batch.written + 1,
             flushes: batch.written,
             temporaries: batch.written,
             // The record and its marker.
@@ -84,8 +85,7 @@ impl Allowance {
     }
 
     pub const fn batch_failed(&mut self) {
-        // The repair of a failed removal creates a note as well as the marker.
-        self.uncertain_markers += 2 * self.batch.removed;
+        self.uncertain_markers += self.batch.removed;
     }
 
     /// Deducts a completed operation. An error is the rest of a sentence that starts with the node's name.

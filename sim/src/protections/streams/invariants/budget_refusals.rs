@@ -1,7 +1,7 @@
 //! Part of `commit/cost`: on a healthy disk, a batch fails only if it does not fit the store's byte budget.
 //!
 //! The monitor in `cost.rs` keeps one `BudgetRefusals` per node, and passes it disk errors and batches. When
-//! a batch fails, it computes an upper bound on the bytes that it needed.
+//! a batch fails, it computes an upper bound on the size that the store would have had afterwards.
 
 use super::prelude::*;
 use crate::protections::streams::model::store_budget::MAX_FRAME_BYTES;
@@ -36,25 +36,24 @@ impl BudgetRefusals {
         }
         let Some(budget_bytes) = now.budget.bytes(node) else { return Ok(()) };
         let used_bytes = now.view.store_use(node).bytes;
-        let (mut grown, mut added, mut freed) = (0_u64, 0_u64, 0_u64);
+        let mut required_bytes = used_bytes;
         for &(record, length) in &self.records {
             let new_length = length.map_or(0, u64::from);
             if new_length + MAX_FRAME_BYTES > budget_bytes {
                 // This record alone may exceed the budget.
                 return Ok(());
             }
-            if let RecordImage::Whole { value, .. } = now.view.visible_image(node, record) {
-                grown += new_length.saturating_sub(value.len() as u64);
-                freed += (value.len() as u64).saturating_sub(new_length);
-            } else if length.is_some() {
-                added += new_length + MAX_FRAME_BYTES;
+            required_bytes += new_length;
+            match now.view.visible_image(node, record) {
+                RecordImage::Whole { value, .. } => required_bytes -= value.len() as u64,
+                _ if length.is_some() => required_bytes += MAX_FRAME_BYTES,
+                _ => {}
             }
         }
-        // Freed bytes make room only for new records. A store beyond its budget may keep its size.
-        let required_bytes = used_bytes + grown + added.saturating_sub(freed);
+        // A store beyond its budget may keep its size.
         if required_bytes <= budget_bytes.max(used_bytes) {
             return Err(format!(
-                "failed a batch without a disk error, although it needs at most {required_bytes} of {budget_bytes} bytes"
+                "failed a batch without a disk error, although it leaves at most {required_bytes} of {budget_bytes} bytes"
             ));
         }
         Ok(())
@@ -93,6 +92,6 @@ mod tests {
         // With 99 free bytes the value does not fit, so the batch may fail. With room for the value and the
         // largest file overhead, it may not.
         assert_eq!(after_failed_batch(99), Vec::<String>::new());
-        assert!(after_failed_batch(100 + MAX_FRAME_BYTES)[0].contains("needs at most 10000 of 10000 bytes"));
+        assert!(after_failed_batch(100 + MAX_FRAME_BYTES)[0].contains("leaves at most 10000 of 10000 bytes"));
     }
 }

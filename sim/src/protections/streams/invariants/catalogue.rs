@@ -230,10 +230,10 @@ invariants! {
         detects MarkerTrustedAfterFailedFlush RecordRemovedBeforeMarker;
     cost::Cost, Mechanism, "commit/cost",
         "A batch writes only changed records, each with one write and one flush, up to 32 at a time by default, and flushes the directory \
-         once. It starts as soon as the disk is free, and returns its results as soon as it is durable. A running node reads \
+         once. It may also write the store's note once. It starts as soon as the disk is free, and returns its results as soon as it is durable. A running node reads \
          nothing. A call is refused as overloaded exactly when its batch has 65,536 entries. \
-         On a healthy disk, a batch fails only if it exceeds the store's budget. After an undisturbed history, an open \
-         rewrites only unmarked records and those of the newest batch. It flushes them, and then writes their markers. A repair writes only the \
+         On a healthy disk, a batch fails only if it would leave the store beyond its budget. After an undisturbed history, an open \
+         rewrites only the records that recent batches have listed in the note. It flushes them before it writes a marker. A repair writes only the \
          markers that an error has made uncertain.";
 }
 

@@ -318,7 +318,7 @@ const fn changes_nothing(decision: Decision) -> bool {
 
 impl Monitor for Cost {
     reads!(
-        World { Booted Ready DiskAnswered Intended }
+        World { Booted Ready PowerLost DiskAnswered Intended }
         Seen { Arrived Answered ReserveAnswered }
         Engine { Transition LinkLocal Retired Custody }
         Commit { Step BatchClosed BatchDurable BatchFailed }
@@ -328,7 +328,7 @@ impl Monitor for Cost {
         let node = match *event {
             Event::World(World::Booted { node, .. } | World::Ready { node, .. }) => node,
             Event::World(World::DiskAnswered { node, .. } | World::Intended { node, .. }) => node,
-            Event::Seen(Observed::Arrived { node, .. }) => node,
+            Event::World(World::PowerLost { node, .. }) | Event::Seen(Observed::Arrived { node, .. }) => node,
             Event::Seen(Observed::Answered { node, .. } | Observed::ReserveAnswered { node, .. }) => node,
             Event::Engine { node, .. } => node,
             _ => return,

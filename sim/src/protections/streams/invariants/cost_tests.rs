@@ -75,10 +75,8 @@ fn only_a_call_that_met_a_full_batch_may_be_refused_as_overloaded() {
 }
 
 #[test]
-fn an_open_writes_the_marker_of_each_rewritten_record_after_a_flush() {
-    for (flushes, marks, expected) in
-        [(true, true, None), (false, true, Some("before its records")), (true, false, Some("only 0 markers"))]
-    {
+fn an_open_writes_markers_only_after_a_flush_of_its_records() {
+    for (flushes, expected) in [(true, None), (false, Some("before its records"))] {
         let node = NodeId(RECEIVER);
         let life = Life(0);
         let mut ledger = Ledger::checking(Cost::ID, Ledger::plan());
@@ -96,9 +94,7 @@ fn an_open_writes_the_marker_of_each_rewritten_record_after_a_flush() {
             };
             ledger.event(&Event::World(answer));
         }
-        if marks {
-            ledger.step_reported(RECEIVER, Step::OpenMarked);
-        }
+        ledger.step_reported(RECEIVER, Step::OpenMarked);
         ledger.event(&Event::World(World::Ready { node, life }));
         let violations = ledger.finish();
         assert_eq!(violations.len(), expected.iter().len(), "{violations:?}");

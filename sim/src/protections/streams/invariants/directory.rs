@@ -199,7 +199,7 @@ impl Monitor for Directory {
                     CommitEvent::BatchClosed { batch: BatchNumber(number), records, .. } => {
                         let removals = records.iter().filter(|(_, bytes)| bytes.is_none());
                         directory.unflushed_markers.extend(removals.map(|(record, _)| *record));
-                        // An open finds the records that may not be durable by their batch numbers.
+                        // Other invariants tell the versions of a record apart by their batch numbers.
                         let previous = std::mem::replace(&mut directory.latest_batch, number);
                         if number <= previous {
                             findings.violation(

@@ -7,16 +7,24 @@ use groundhog_engine::host::observe::Step;
 /// The opens of one node.
 #[derive(Default)]
 pub(super) struct OpenCost {
-    /// Whether the node has written all its records itself, and no batch or creation of a marker has failed
-    /// in any boot.
+    /// Whether the node has written all its records itself, and no batch has failed in any boot.
     has_plain_history: bool,
-    /// The number of records that this boot's open has written again.
+    /// The records of the latest two batches that wrote any. A crash may precede the note of the latest.
+    recent_records: [usize; 2],
+    /// The records that any version of the current note has listed. A power failure can leave an old one.
+    listed_records: usize,
+    has_lost_power: bool,
+    boot: BootCost,
+}
+
+/// What the open of the current boot has done.
+#[derive(Default)]
+struct BootCost {
+    /// The number of records that it has written again.
     rewritten: usize,
-    /// The number of markers that it has written.
-    marked: usize,
     /// Whether it has rewritten a record since its latest directory flush.
     has_unflushed_record: bool,
-    /// Whether this boot's open has tried to recreate its directory.
+    /// Whether it has tried to recreate its directory.
     has_tried_removal: bool,
 }
 
@@ -24,30 +32,28 @@ impl OpenCost {
     /// An error describes a violation, as the rest of a sentence that starts with the node's name.
     pub(super) fn check(&mut self, node: NodeId, event: &Event<'_>, now: &Now<'_>) -> Result<(), String> {
         match *event {
-            Event::World(World::Booted { .. }) => {
-                *self = Self { has_plain_history: self.has_plain_history, ..Self::default() };
-            }
+            Event::World(World::Booted { .. }) => self.boot = BootCost::default(),
+            Event::World(World::PowerLost { .. }) => self.has_lost_power = true,
             Event::World(World::DiskAnswered { operation: DiskOperation::RemoveDirectory, .. }) => {
-                self.has_tried_removal = true;
+                self.boot.has_tried_removal = true;
             }
             Event::World(World::DiskAnswered { operation: DiskOperation::FlushDirectory, .. }) => {
-                self.has_unflushed_record = false;
-            }
-            Event::World(World::DiskAnswered {
-                operation: DiskOperation::Create, error: Some(_), ..
-            }) => {
-                self.has_plain_history = false;
+                self.boot.has_unflushed_record = false;
             }
             Event::World(World::Ready { .. }) => return self.check_finished(node, now),
             Event::Engine { event: Report::Commit(event), .. } => match event {
                 CommitEvent::Step { step: Step::OpenRewritten, .. } => {
-                    self.rewritten += 1;
-                    self.has_unflushed_record = true;
+                    self.boot.rewritten += 1;
+                    self.boot.has_unflushed_record = true;
                 }
-                CommitEvent::Step { step: Step::OpenMarked, .. } => {
-                    self.marked += 1;
-                    if std::mem::take(&mut self.has_unflushed_record) {
-                        return Err("wrote a marker as it opened, before its records were durable".to_owned());
+                CommitEvent::Step { step: Step::OpenMarked, .. } if self.boot.has_unflushed_record => {
+                    return Err("wrote a marker as it opened, before its records were durable".to_owned());
+                }
+                CommitEvent::BatchClosed { records, .. } => {
+                    let written = records.iter().filter(|(_, length)| length.is_some()).count();
+                    self.listed_records += written;
+                    if written > 0 {
+                        self.recent_records = [self.recent_records[1], written];
                     }
                 }
                 CommitEvent::BatchFailed { .. } => self.has_plain_history = false,
@@ -59,28 +65,19 @@ impl OpenCost {
     }
 
     fn check_finished(&mut self, node: NodeId, now: &Now<'_>) -> Result<(), String> {
-        // If a record may not be durable, then neither may its marker.
-        let Self { marked, rewritten, .. } = *self;
-        if marked < rewritten {
-            return Err(format!("rewrote {rewritten} records as it opened, but only {marked} markers"));
-        }
-        let restored = now.store(node).into_iter().flat_map(|store| &store.open.restored);
-        let generations: Vec<_> = restored.map(|(name, record)| (*name, record.generation)).collect();
-        let Some(newest) = generations.iter().map(|(_, generation)| *generation).max() else {
+        let rewritten = self.boot.rewritten;
+        let recent: usize = std::mem::take(&mut self.recent_records).iter().sum();
+        let ever_listed = std::mem::replace(&mut self.listed_records, rewritten);
+        let listed = if std::mem::take(&mut self.has_lost_power) { ever_listed } else { recent };
+        if now.store(node).is_none_or(|store| store.open.restored.is_empty()) {
             self.has_plain_history = true;
             return Ok(());
-        };
-        let is_uncertain = |(name, generation): &&(RecordName, u64)| {
-            *generation == newest || !now.view.loaded_record(node, *name).is_marked
-        };
-        let uncertain = generations.iter().filter(is_uncertain).count();
-        let mistake = if self.has_tried_removal {
+        }
+        let mistake = if self.boot.has_tried_removal {
             "tried to remove the directory of its records".to_owned()
-        } else if rewritten > uncertain && self.has_plain_history {
-            // Only an error or a fault can leave other records uncertain.
-            format!(
-                "rewrote {rewritten} records as it opened, but only {uncertain} are unmarked or of its newest batch"
-            )
+        } else if rewritten > listed && self.has_plain_history {
+            // Only an error or a fault can keep other records in the note, or make it unreadable.
+            format!("rewrote {rewritten} records as it opened, but its note should list at most {listed}")
         } else {
             return Ok(());
         };

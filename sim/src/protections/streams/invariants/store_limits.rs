@@ -29,6 +29,9 @@ pub struct StoreLimits {
     /// The bytes by which crashes have left each store beyond its budget. An open marks the files that cause
     /// this, and batches may replace them, but the store must not grow.
     excess_bytes: PerNode<u64>,
+    /// The bytes by which batches that are not durable enlarge existing records. A crash can keep that growth, and
+    /// lose the removals that made room for it.
+    unfinished_growth: PerNode<u64>,
 }
 
 /// Counts the record files that still exist although their streams may have been retired. A batch removes
@@ -70,6 +73,20 @@ fn unmarked_bytes(node: NodeId, now: &Now<'_>) -> u64 {
         RecordImage::Absent | RecordImage::Torn => MAX_FRAME_BYTES + u64::from(MAX_RECORD_BYTES),
     };
     now.view.visible_records(node).into_iter().filter(|(_, has_marker)| !has_marker).map(most_bytes).sum()
+}
+
+/// The bytes by which a batch enlarges existing records, or 0 if the budget has room for all its values.
+fn growth_near_budget(node: NodeId, records: &[(RecordName, Option<u32>)], now: &Now<'_>) -> u64 {
+    let written = records.iter().filter_map(|(record, length)| Some((*record, u64::from((*length)?))));
+    let value_bytes: u64 = written.clone().map(|(_, length)| length).sum();
+    if now.view.store_use(node).bytes + value_bytes <= now.plan.config.store_budget_bytes {
+        return 0;
+    }
+    let growth = |(record, length): (RecordName, u64)| match now.view.visible_image(node, record) {
+        RecordImage::Whole { value, .. } => length.saturating_sub(value.len() as u64),
+        RecordImage::Absent | RecordImage::Torn => 0,
+    };
+    written.map(growth).sum()
 }
 
 fn bytes_beyond_budget(node: NodeId, now: &Now<'_>) -> u64 {
@@ -123,7 +140,7 @@ fn check_kept(node: NodeId, initial_records: &[InitialRecord], now: &Now<'_>, fi
 }
 
 impl Monitor for StoreLimits {
-    reads!(World { Booted Ready Died });
+    reads!(World { Booted Ready Died } Commit { BatchClosed BatchDurable });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         match event {
@@ -131,7 +148,8 @@ impl Monitor for StoreLimits {
                 let found = bytes_beyond_budget(*node, now);
                 let excess = self.excess_bytes.at(*node);
                 if found > *excess {
-                    *excess = found.min(*excess + unmarked_bytes(*node, now));
+                    *excess =
+                        found.min(*excess + unmarked_bytes(*node, now) + *self.unfinished_growth.at(*node));
                 }
             }
             Event::World(World::Ready { node, .. }) => {
@@ -139,6 +157,7 @@ impl Monitor for StoreLimits {
                 let excess = self.excess_bytes.at(*node);
                 check_size(*node, *excess, now, findings);
                 *excess = bytes_beyond_budget(*node, now).min(*excess);
+                *self.unfinished_growth.at(*node) = 0;
                 let can_retire = |name| {
                     let restored = now.store(*node).and_then(|store| store.open.restored.get(&name));
                     restored.is_some_and(|restored| restored.stored.table() == Table::Receiver)
@@ -150,6 +169,14 @@ impl Monitor for StoreLimits {
             }
             // A crash may lose records that were not durable. Other invariants check what it leaves.
             Event::World(World::Died { node, .. }) => *self.initial_records.at(*node) = None,
+            Event::Engine {
+                node, event: Report::Commit(CommitEvent::BatchClosed { records, .. }), ..
+            } => {
+                *self.unfinished_growth.at(*node) += growth_near_budget(*node, records, now);
+            }
+            Event::Engine { node, event: Report::Commit(CommitEvent::BatchDurable { .. }), .. } => {
+                *self.unfinished_growth.at(*node) = 0;
+            }
             _ => {}
         }
     }
@@ -158,7 +185,8 @@ impl Monitor for StoreLimits {
         for node in self.initial_records.numbers() {
             if let Some(initial_records) = self.initial_records.at(node) {
                 findings.checked();
-                check_size(node, *self.excess_bytes.at(node), now, findings);
+                let excess = *self.excess_bytes.at(node) + *self.unfinished_growth.at(node);
+                check_size(node, excess, now, findings);
                 check_kept(node, initial_records, now, findings);
             }
         }
