@@ -4,11 +4,11 @@
 //! changes those were. Recovery therefore follows one rule:
 //!
 //! > The store lists a file in the note before it changes that file, and keeps it listed until a directory flush
-//! > has covered the change. An open writes each listed file again, or every file if there is no note. A listed
+//! > has covered the change. An open writes each listed file again, or every file if there is no valid note. A listed
 //! > record that it cannot read stays listed, and gets no new marker.
 //!
 //! The note is never flushed. It survives a process crash in the page cache, and after a power failure everything
-//! visible is durable, so any content is then correct. Earlier releases remove it as a temporary file.
+//! visible is durable, so any list is then correct. Earlier releases remove it as a temporary file.
 
 use super::claim::Listing;
 use super::name::{FileName, NOTE_TEMPORARY, note_path};
@@ -26,8 +26,11 @@ pub(super) enum Listed {
     Marker(RecordName),
 }
 
-/// The length of a line: the name of a marker and a line feed. Shorter names are padded with spaces.
-const LINE_BYTES: usize = 43;
+/// The length of a line. It divides a sector, so that no crash tears a line.
+const LINE_BYTES: usize = 64;
+
+/// A line is blank, or has a file name padded to this length, its CRC-32 in hex, and a line feed.
+const NAME_BYTES: usize = LINE_BYTES - 9;
 
 /// The note of an open store.
 #[derive(Clone, Debug, Default)]
@@ -39,17 +42,15 @@ pub(super) struct Note {
 }
 
 impl Note {
-    /// The files that the directory's notes list. `None` if there is no note, or one is unreadable.
+    /// The files that the directory's notes list. `None` if there is no note, or one is unreadable or damaged.
     pub(super) async fn read(host: &Host, root: &DiskPath, listing: &Listing) -> Option<BTreeSet<Listed>> {
         let mut listed = BTreeSet::new();
         for budget in &listing.note_budgets {
             let bytes = read_file(host, &note_path(root, *budget)).await.ok()?;
-            for name in String::from_utf8_lossy(&bytes).split_whitespace() {
-                match FileName::parse(name) {
-                    FileName::Record(name) => _ = listed.insert(Listed::Record(name)),
-                    FileName::Marker(name) => _ = listed.insert(Listed::Marker(name)),
-                    FileName::Temporary(_) | FileName::Foreign => {}
-                }
+            // A power failure can leave zeros.
+            let is_blank = |line: &&[u8]| line.iter().all(|byte| matches!(byte, 0 | b' ' | b'\n'));
+            for line in bytes.chunks(LINE_BYTES).filter(|line| !is_blank(line)) {
+                listed.insert(decode(line)?);
             }
         }
         (!listing.note_budgets.is_empty()).then_some(listed)
@@ -81,7 +82,8 @@ impl Note {
             return Ok(());
         }
         let file = self.file.expect("an open store has a note");
-        let written = host.write(file, 0, encode(&lines).into()).await;
+        let bytes: Vec<u8> = lines.iter().flat_map(|line| encode(*line)).collect();
+        let written = host.write(file, 0, bytes.into()).await;
         self.has_failed_write = written.is_err();
         if written.is_ok() {
             // These lines are blank in the file now, so later writes can omit them.
@@ -98,17 +100,25 @@ impl Note {
     }
 }
 
-fn encode(lines: &[Option<Listed>]) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(lines.len() * LINE_BYTES);
-    for (index, line) in lines.iter().enumerate() {
-        if let Some(Listed::Record(name) | Listed::Marker(name)) = line {
-            bytes.extend_from_slice(&to_hex(&name.0));
-        }
-        if let Some(Listed::Marker(_)) = line {
-            bytes.extend_from_slice(b".p");
-        }
-        bytes.resize((index + 1) * LINE_BYTES - 1, b' ');
-        bytes.push(b'\n');
+fn encode(file: Option<Listed>) -> [u8; LINE_BYTES] {
+    let mut line = [b' '; LINE_BYTES];
+    line[LINE_BYTES - 1] = b'\n';
+    let Some(Listed::Record(name) | Listed::Marker(name)) = file else { return line };
+    let digits = to_hex(&name.0);
+    line[..digits.len()].copy_from_slice(&digits);
+    if let Some(Listed::Marker(_)) = file {
+        line[digits.len()..][..2].copy_from_slice(b".p");
     }
-    bytes
+    let checksum = format!("{:08x}", crc32fast::hash(&line[..NAME_BYTES]));
+    line[NAME_BYTES..LINE_BYTES - 1].copy_from_slice(checksum.as_bytes());
+    line
+}
+
+fn decode(line: &[u8]) -> Option<Listed> {
+    let file = match FileName::parse(std::str::from_utf8(line.get(..NAME_BYTES)?).ok()?.trim_end()) {
+        FileName::Record(name) => Listed::Record(name),
+        FileName::Marker(name) => Listed::Marker(name),
+        FileName::Temporary(_) | FileName::Foreign => return None,
+    };
+    (encode(Some(file)) == line).then_some(file)
 }

@@ -93,7 +93,7 @@ async fn a_file_keeps_its_line_in_the_note_until_a_flush_has_covered_it() {
         let text = ["a", "b"].into_iter().fold(String::from_utf8_lossy(&bytes).into_owned(), |text, key| {
             text.replace(&record_name(key).to_string(), key)
         });
-        text.lines().map(|line| line.trim().to_owned()).collect::<Vec<_>>()
+        text.lines().map(|line| line.split(' ').next().unwrap_or_default().to_owned()).collect::<Vec<_>>()
     };
     // The name of "b" sorts first.
     assert_eq!(note(), ["b", "a", "b.p", "a.p"]);

@@ -139,16 +139,16 @@ async fn an_open_rewrites_the_leftover_of_an_old_failed_batch() {
 }
 
 #[tokio::test]
-async fn a_store_without_a_readable_note_is_rewritten_once() {
+async fn a_store_without_a_valid_note_is_rewritten_once() {
     let note = note_path(&root(), CAPACITY_BYTES);
-    for is_deleted in [true, false] {
+    for damage in ["deleted", "unreadable", "changed"] {
         let (machine, store) = store_with_a_and_b(Bugs::NONE).await;
         store.close();
         files_rewritten_by_open(&machine).await;
-        if is_deleted {
-            machine.delete(&note);
-        } else {
-            machine.fail_at("read", &note, DiskErrorKind::Io);
+        match damage {
+            "deleted" => machine.delete(&note),
+            "unreadable" => machine.fail_at("read", &note, DiskErrorKind::Io),
+            _ => machine.put(&note, format!("{:55}00000000\n", record_name("c").to_string()).as_bytes()),
         }
         assert_eq!(files_rewritten_by_open(&machine).await, ["a", "a.p", "b", "b.p"]);
         assert_eq!(files_rewritten_by_open(&machine).await, [""; 0]);
