@@ -65,9 +65,11 @@ impl DurableFirst {
             };
             let files = [FileId::Record(name), FileId::Marker(name), FileId::Store];
             let mut effects = files.into_iter().flat_map(|file| found.view.effects_on(node, file, life));
-            // A failed read changes no file.
-            let is_excused =
-                effects.any(|effect| effect.cause.is_unavoidable() && effect.kind != EffectKind::Unreadable);
+            // A failed read changes no file. If the record was read, such an effect is a bad sector.
+            let was_read = matches!(found.view.loaded_record(node, name).image, RecordImage::Whole { .. });
+            let is_excused = effects.any(|effect| {
+                effect.cause.is_unavoidable() && (was_read || effect.kind != EffectKind::Unreadable)
+            });
             if found.checked_if(!is_excused) {
                 let peer = (0..).map(NodeId).zip(&self.record_names).find(|(_, other)| **other == name);
                 let subject = match peer {

@@ -38,7 +38,8 @@ fn violations_of_batch(delay_us: u64, operations: &[DiskOperation]) -> Vec<Strin
 #[test]
 fn a_batch_may_not_use_more_operations_than_it_needs() {
     // A new record's marker is created last, once the directory flush has made the record durable.
-    let needed = [Create, Write, Flush, Rename, FlushDirectory, Create];
+    // The second write is that of the note.
+    let needed = [Create, Write, Write, Flush, Rename, FlushDirectory, Create];
     assert_eq!(violations_of_batch(0, &needed), Vec::<String>::new());
     for extra in [Create, Write, Flush, Rename, FlushDirectory, Read] {
         let violations = violations_of_batch(0, &[&needed[..], &[extra]].concat());

@@ -32,8 +32,16 @@ impl OpenCost {
     /// An error describes a violation, as the rest of a sentence that starts with the node's name.
     pub(super) fn check(&mut self, node: NodeId, event: &Event<'_>, now: &Now<'_>) -> Result<(), String> {
         match *event {
-            Event::World(World::Booted { .. }) => self.boot = BootCost::default(),
-            Event::World(World::PowerLost { .. }) => self.has_lost_power = true,
+            Event::World(World::Booted { .. }) => {
+                self.boot = BootCost::default();
+                // A backup has its own note, if any.
+                self.has_plain_history &= !now.view.has_restored_disk(node);
+            }
+            Event::World(World::PowerLost { .. }) => {
+                self.has_lost_power = true;
+                // Garbage makes the note invalid.
+                self.has_plain_history &= !now.plan.disk_model().is_some_and(|model| model.garbage_appends);
+            }
             Event::World(World::DiskAnswered { operation: DiskOperation::RemoveDirectory, .. }) => {
                 self.boot.has_tried_removal = true;
             }

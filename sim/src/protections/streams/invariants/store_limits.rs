@@ -29,8 +29,8 @@ pub struct StoreLimits {
     /// The bytes by which crashes have left each store beyond its budget. An open marks the files that cause
     /// this, and batches may replace them, but the store must not grow.
     excess_bytes: PerNode<u64>,
-    /// The bytes by which batches that are not durable enlarge existing records. A crash can keep that growth, and
-    /// lose the removals that made room for it.
+    /// An upper bound on the bytes by which the batch that the latest crash interrupted enlarges existing records.
+    /// The crash can keep that growth, and lose the removals that made room for it.
     unfinished_growth: PerNode<u64>,
 }
 
@@ -73,20 +73,6 @@ fn unmarked_bytes(node: NodeId, now: &Now<'_>) -> u64 {
         RecordImage::Absent | RecordImage::Torn => MAX_FRAME_BYTES + u64::from(MAX_RECORD_BYTES),
     };
     now.view.visible_records(node).into_iter().filter(|(_, has_marker)| !has_marker).map(most_bytes).sum()
-}
-
-/// The bytes by which a batch enlarges existing records, or 0 if the budget has room for all its values.
-fn growth_near_budget(node: NodeId, records: &[(RecordName, Option<u32>)], now: &Now<'_>) -> u64 {
-    let written = records.iter().filter_map(|(record, length)| Some((*record, u64::from((*length)?))));
-    let value_bytes: u64 = written.clone().map(|(_, length)| length).sum();
-    if now.view.store_use(node).bytes + value_bytes <= now.plan.config.store_budget_bytes {
-        return 0;
-    }
-    let growth = |(record, length): (RecordName, u64)| match now.view.visible_image(node, record) {
-        RecordImage::Whole { value, .. } => length.saturating_sub(value.len() as u64),
-        RecordImage::Absent | RecordImage::Torn => 0,
-    };
-    written.map(growth).sum()
 }
 
 fn bytes_beyond_budget(node: NodeId, now: &Now<'_>) -> u64 {
@@ -140,7 +126,7 @@ fn check_kept(node: NodeId, initial_records: &[InitialRecord], now: &Now<'_>, fi
 }
 
 impl Monitor for StoreLimits {
-    reads!(World { Booted Ready Died } Commit { BatchClosed BatchDurable });
+    reads!(World { Booted Ready Died });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         match event {
@@ -168,14 +154,10 @@ impl Monitor for StoreLimits {
                 *self.initial_records.at(*node) = Some(records.collect());
             }
             // A crash may lose records that were not durable. Other invariants check what it leaves.
-            Event::World(World::Died { node, .. }) => *self.initial_records.at(*node) = None,
-            Event::Engine {
-                node, event: Report::Commit(CommitEvent::BatchClosed { records, .. }), ..
-            } => {
-                *self.unfinished_growth.at(*node) += growth_near_budget(*node, records, now);
-            }
-            Event::Engine { node, event: Report::Commit(CommitEvent::BatchDurable { .. }), .. } => {
-                *self.unfinished_growth.at(*node) = 0;
+            Event::World(World::Died { node, .. }) => {
+                if self.initial_records.at(*node).take().is_some() {
+                    *self.unfinished_growth.at(*node) = now.budget.most_growth(*node);
+                }
             }
             _ => {}
         }
@@ -185,8 +167,7 @@ impl Monitor for StoreLimits {
         for node in self.initial_records.numbers() {
             if let Some(initial_records) = self.initial_records.at(node) {
                 findings.checked();
-                let excess = *self.excess_bytes.at(node) + *self.unfinished_growth.at(node);
-                check_size(node, excess, now, findings);
+                check_size(node, *self.excess_bytes.at(node), now, findings);
                 check_kept(node, initial_records, now, findings);
             }
         }

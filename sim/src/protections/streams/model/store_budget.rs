@@ -64,6 +64,11 @@ impl StoreBudget {
         self.nodes.get(node)?.budget_bytes
     }
 
+    /// The most bytes by which one batch of the node's current incarnation can enlarge existing records.
+    pub fn most_growth(&self, node: NodeId) -> u64 {
+        self.nodes.get(node).map_or(0, |state| state.peak_requests * MAX_NEW_RECORD_BYTES)
+    }
+
     /// Whether the largest possible batch would take the node's store past its budget.
     pub fn may_exceed(&self, node: NodeId, view: &dyn View) -> bool {
         let Some(NodeBudget { peak_requests, budget_bytes: Some(budget_bytes), .. }) = self.nodes.get(node)
