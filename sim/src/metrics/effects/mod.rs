@@ -228,6 +228,8 @@ impl FaultEffects {
                 Some(&family) => by_family(family).or_else(|| self.periods.latest_at_ends(route, family)),
                 None => by_any(),
             },
+            // A sender drops a message after its refusal, which has been traced already.
+            Failure::Lost(Some(LossCause::REFUSED)) if journey.failed_by.is_some() => return,
             Failure::Lost(cause) => match cause.and_then(Family::of_loss) {
                 Some(Family::Loss) => by_family(Family::Loss),
                 // The route lacks a node or link that no frame could be sent to.
