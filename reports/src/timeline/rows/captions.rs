@@ -4,6 +4,7 @@ use super::{FIRST_BOOT, Frame, Role, Rows};
 use crate::sequence_diagram::{Mark, Place};
 use crate::timeline::caption::{Caption, copy_suffix, event_text, spaced};
 use groundhog_engine::host::observe::CommitEvent;
+use groundhog_engine::store::name::is_note;
 use groundhog_sim::ledger::event::{DiagramStep, Event, LastStep};
 use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::plan::DiskOperation;
@@ -142,8 +143,8 @@ impl Rows {
         }
     }
 
-    /// Whether the operation only prepares a directory during a boot, or flushes one in which no name has
-    /// changed. `text` is the operation's id, followed by its paths.
+    /// Whether the operation only prepares a directory during a boot, flushes one in which no name has changed, or
+    /// concerns a store's note. `text` is the operation's id, followed by its paths.
     fn is_routine_directory_operation(
         &mut self,
         line: &Line<'_>,
@@ -153,6 +154,9 @@ impl Rows {
         use DiskOperation::{Create, FlushDirectory, Remove, RemoveDirectory, Rename};
         let Some(node) = line.node else { return false };
         let mut paths = text.split(' ').skip(1);
+        if paths.clone().any(|path| path.rsplit('/').next().is_some_and(is_note)) {
+            return true;
+        }
         match operation {
             RemoveDirectory => self.rows_before_boot.contains_key(&node),
             FlushDirectory => {
