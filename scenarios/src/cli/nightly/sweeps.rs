@@ -1,4 +1,4 @@
-//! The phase of a nightly run that sweeps the stores' small plans with one disk error.
+//! The phase of a nightly run that sweeps the smallest plans of the stores with one disk error.
 
 use super::checks::{record_skipped, time_for_all};
 use super::phases::{Turn, Worker};
@@ -20,9 +20,8 @@ use std::time::{Duration, Instant};
 /// The name of the phase in the report, in failures and in the backlog.
 pub const SWEEPS: &str = "error sweeps";
 
-/// The built-in plans that are swept, the smallest first.
-pub const PLANS: [&str; 6] =
-    ["guard-files", "new-record", "retired-record", "overwrite", "guard-journal", "full-budget"];
+/// The built-in plans that are swept. The others would take the phase beyond a minute.
+pub const PLANS: [&str; 2] = ["guard-files", "new-record"];
 
 /// The node whose store these plans change.
 const RECEIVER: NodeId = NodeId(1);

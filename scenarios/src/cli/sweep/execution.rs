@@ -20,6 +20,9 @@ use std::sync::Arc;
 /// Crash points per thread in one journal entry.
 const POINTS_PER_THREAD: u64 = 4;
 
+/// Runs a job of either kind of sweep.
+type RunJob<J, T> = fn(&J, RunOptions) -> Result<(T, Tested), RunError>;
+
 impl Sweep<'_> {
     /// Sweeps and journals all parts. Returns whether the sweep is complete.
     pub(super) fn run_all_parts(&self) -> Result<bool> {
@@ -165,7 +168,7 @@ impl Sweep<'_> {
     fn run_jobs<J: Send, T: Send>(
         &self,
         jobs: Vec<J>,
-        run: fn(&J, RunOptions) -> Result<(T, Tested), RunError>,
+        run: RunJob<J, T>,
         result_of: fn(&T) -> &JobResult,
     ) -> Option<Vec<Result<T, RunError>>> {
         if self.arguments.first && self.state().violating_runs > 0 {
