@@ -46,7 +46,7 @@ fn an_overloaded_lane_is_drained() {
 fn a_clamped_clock_offset_appears_in_the_terminal_the_summary_and_the_report() {
     let folder = tempfile::tempdir().unwrap();
     let arguments =
-        ["run", "skewed-clocks", "--seeds", "2", "--set", "clocks.offset_ms=5000", "--out", "out"];
+        ["run", "skewed-clocks", "--seeds", "2", "--set", "clocks.offset_ms=5000", "-v", "--out", "out"];
     let terminal = single_spaced(&stdout(&groundhog_in(folder.path(), &arguments)));
     // The requested offset exceeds the engine's clock tolerance, so it is lowered to 1,495 ms.
     for expected in ["clocks.offset_ms 5,000 -> 1,495", "config.clock_tolerance_ms", "clock-offset "] {

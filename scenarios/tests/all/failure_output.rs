@@ -52,8 +52,8 @@ fn a_failure_and_its_replay_end_with_the_violation_the_cause_and_the_command() {
     for noise in ["throughput", "!!! streams/lease", "remove-directory", "flush-directory"] {
         assert!(!text.contains(noise), "{noise}: {text}");
     }
-    let dispatch = "dispatches n1->n0/application#0";
-    let expected_rows = ["signs n1->n0/application#0", "rename .../", dispatch, "X power failure", dispatch];
+    let dispatch = "dispatches n1->n0/control#0";
+    let expected_rows = ["signs n1->n0/control#0", "rename .../", dispatch, "X power failure", dispatch];
     assert_in_order(
         &text,
         &[
@@ -61,8 +61,8 @@ fn a_failure_and_its_replay_end_with_the_violation_the_cause_and_the_command() {
             "plan - at ",
             "- power failure at node 0",
             "signs ",
-            "FAILED streams/at-most-once node 0 dispatched n1->n0/application#0 twice",
-            "cause - the rename of receiver record n1->n0/application was not durable",
+            "FAILED streams/at-most-once node 0 dispatched n1->n0/control#0 twice",
+            "cause - the rename of receiver record n1->n0/control was not durable",
             "first violated commit/release: node 1 returned",
         ],
     );
@@ -98,10 +98,7 @@ fn a_failure_and_its_replay_end_with_the_violation_the_cause_and_the_command() {
 
     // The list view has the internal steps too, and uses the same name for the message.
     let listing = stdout(&run_in_shell_at(folder.path(), &format!("{} --list", repeat_command(&text))));
-    assert_in_order(
-        &listing,
-        &["intend message n1->n0/application#0", "rename data/", "(already dispatched)"],
-    );
+    assert_in_order(&listing, &["intend message n1->n0/control#0", "rename data/", "(already dispatched)"]);
     assert!(!without_layout(&listing).contains("message 0#0"), "{listing}");
 }
 

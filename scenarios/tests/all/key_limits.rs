@@ -40,7 +40,7 @@ fn exhaustive_every_key_at_its_maximum_is_planned_or_refused() {
         ("registry", "registry-full"),
         ("receipts", "receipts-defaults"),
     ] {
-        let protection = protection::all().into_iter().find(|known| known.id() == protection).unwrap();
+        let protection = protection::all().iter().find(|known| known.id() == protection).unwrap();
         let keys = protection.vocabulary().keys();
         let settings = keys.map(|key| format!("{}={}", key.path, key.format(*key.range.end())));
         let settings = settings.chain(["nodes=10000".to_owned()]);

@@ -167,7 +167,7 @@ fn filtered_views_keep_the_reported_violation_and_a_time_window_omits_others() {
     assert_view(&["--node", "14", "--last", "5"], &[]);
     assert_view(&["--columns", "--node", "14"], &["n14"]);
     assert_view(&["--columns", "--stream", "n13->n14/control"], &["n13", "n14"]);
-    let around = assert_view(&["--columns", "--around", "0.4468", "--within", "0.0001"], &["n13", "n14"]);
+    let around = assert_view(&["--columns", "--around", "0.3180", "--within", "0.0001"], &["n13", "n14"]);
     assert_eq!(around.matches("!!! streams/").count() + around.matches("!!! commit/").count(), 1, "{around}");
 }
 

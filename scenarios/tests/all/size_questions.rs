@@ -205,8 +205,9 @@ fn a_quota_admits_its_burst_plus_its_rate_and_the_burst_absorbs_jitter() {
 #[test]
 fn a_stream_takes_one_block_and_two_inodes() {
     let search = &run_size("stream-footprint --vary traffic.senders=10,40")[0];
-    assert_eq!(trial_metrics(search, "footprint.blocks"), [10.0, 40.0]);
-    assert_eq!(trial_metrics(search, "footprint.inodes"), [20.0, 80.0]);
+    // The store's note takes one more of each.
+    assert_eq!(trial_metrics(search, "footprint.blocks"), [11.0, 41.0]);
+    assert_eq!(trial_metrics(search, "footprint.inodes"), [21.0, 81.0]);
     let bytes = trial_metrics(search, "footprint.bytes");
     assert_within(1.0, bytes[1], 4.0 * bytes[0]);
     // A full window holds 32 digests of 32 bytes.

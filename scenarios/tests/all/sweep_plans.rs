@@ -71,7 +71,7 @@ fn a_sweep_with_errors_states_its_scope_and_finds_a_retried_flush() {
     let output =
         groundhog_in(folder.path(), &[&sweep[..], &["--bug", "failed-flush-retried", "--first"]].concat());
     assert_eq!(output.status.code(), Some(exit::FAILED), "{}", stdout(&output));
-    let repeated = run_in_shell_at(folder.path(), &repeat_command(&stdout(&output)));
+    let repeated = run_in_shell_at(folder.path(), repeat_command(&stdout(&output)));
     assert_eq!(repeated.status.code(), Some(exit::FAILED), "{}", stdout(&repeated));
 }
 

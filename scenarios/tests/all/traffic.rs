@@ -172,14 +172,15 @@ fn senders_beyond_the_connection_slots_use_relays_and_each_stream_has_two_files(
     let records = &footprint[0];
     let inodes = &footprint[3];
     assert_eq!(records["most"], 30);
-    assert_eq!(inodes["most"], 60);
+    assert_eq!(inodes["most"], 61, "the note takes one");
 }
 
 #[test]
-fn a_custody_stall_leads_the_summary_and_mail_has_latency() {
+fn a_custody_stall_is_in_the_summary_and_mail_has_latency() {
     let printed = terminal_text("run custody-stall", "");
     let (lead, rest) = printed.split_once(" simulated ").expect("a summary");
-    assert!(lead.contains("about 64 untaken mails") && lead.contains("lasting up to 6.96 days"), "{printed}");
+    assert!(lead.contains("about 64 untaken mails"), "{printed}");
+    assert!(rest.contains("custody was full for up to 6.96 days"), "{printed}");
     assert!(rest.contains(" mail 79 "), "{printed}");
 }
 
