@@ -155,7 +155,8 @@ impl Monitor for StoreLimits {
             }
             // A crash may lose records that were not durable. Other invariants check what it leaves.
             Event::World(World::Died { node, .. }) => {
-                if self.initial_records.at(*node).take().is_some() {
+                let was_ready = self.initial_records.at(*node).take().is_some();
+                if was_ready {
                     *self.unfinished_growth.at(*node) = now.budget.most_growth(*node);
                 }
             }
