@@ -159,7 +159,8 @@ fn a_forgery_must_have_no_effect_and_block_nothing() {
     let project = project(&format!("request = 'POST /{{signature}}/{{id}}'\n{signature}\n{BY_FILE}"));
     let options = "--set attacks.forgeries=6 --no-shrink";
     let text = project.assert_run(&exec(&format!("{options} --seed 0"), ""), exit::SUCCESS, "PASSED");
-    assert!(!text.contains("forge"), "{text}");
+    let (summary, not_tested) = text.split_once("not tested").expect("a list");
+    assert!(summary.contains("forgery") && !not_tested.contains("forge"), "{text}");
     project.assert_run(&exec(options, "trusts"), exit::FAILED, "FAILED program/authentic");
     project.assert_run(&exec(options, "trusts-early"), exit::FAILED, "FAILED exec/not-lost");
 }
