@@ -157,6 +157,7 @@ pub fn count_step(world: &mut World, node: NodeId, activity: Activity<'_>) -> Op
     world.record(&Event::FaultBegan { fault: world.plan.faults[index].id });
     world.record_event(&ProgramEvent { node, life: world.life(node), step: Step::WorkStruck });
     world.observe(node, &TopicReport::Tried(Topic::Workers));
+    drills::restart_probes(world);
     if let WorkFault::Crash { death, down_us, .. } = fault {
         world.crash_for_fault(index, node, death, down_us);
     }

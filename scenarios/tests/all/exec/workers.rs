@@ -9,6 +9,8 @@ const SCENARIO: &str = "format = 1\nname = 'few'\nnodes = 2\ntime = { chaos_ms =
 
 const SQLITE: &str = "acted.command = \"sqlite3 shop.db 'select event from charges'\"";
 const REDIS: &str = "acted.command = 'redis-cli -p {port} lrange charges 0 -1'";
+const SERVER: &str =
+    "--server 'redis-server --bind 127.0.0.1 --port {port} --appendonly yes --appendfsync always'";
 
 fn project(acted: &str) -> Project {
     let request_file = format!("request = 'POST /{{id}}'\nacknowledged = '2xx'\nretries_for = '5m'\n{acted}");
@@ -50,11 +52,17 @@ fn a_crash_strikes_a_worker_however_slowly_it_polls() {
 #[test]
 #[ignore = "needs strace, python3 and redis-server"]
 fn a_worker_loses_a_reply() {
-    let server =
-        "--server 'redis-server --bind 127.0.0.1 --port {port} --appendonly yes --appendfsync always'";
-    let options = format!("--set crashes.at_operation=0 --set server.lost_replies=3 {server}");
+    let options = format!("--set crashes.at_operation=0 --set server.lost_replies=3 {SERVER}");
     let run = exec(&options, "redis atomic takes-first 20 9999") + " {port}";
     project(REDIS).assert_run(&run, exit::FAILED, "a lost reply is armed");
+}
+
+#[test]
+#[ignore = "needs strace, python3 and redis-server"]
+fn a_long_wait_for_a_worker_does_not_count_against_the_recovery_from_a_stall() {
+    let options = format!("--seed 2 --set crashes.at_operation=0 --set server.stall_ms=1s {SERVER}");
+    let run = exec(&options, "redis atomic finishes-last 1500 99999") + " {port}";
+    project(REDIS).assert_run(&run, exit::SUCCESS, "reconnection");
 }
 
 #[test]

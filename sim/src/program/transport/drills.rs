@@ -77,6 +77,8 @@ struct Drill {
     /// `None` for a probe.
     stall: Option<Stall>,
     due_at: SimTime,
+    /// A timer that fires before this time has been replaced.
+    next_check_at: SimTime,
     began: Option<SimTime>,
     last_message: Option<MessageId>,
     last_sent_at: SimTime,
@@ -153,6 +155,7 @@ pub(super) fn start(world: &mut World, index: u32, to: NodeId, stall: Option<Sta
             to,
             stall,
             due_at: now,
+            next_check_at: now,
             began: None,
             last_message: None,
             last_sent_at: now,
@@ -168,8 +171,11 @@ pub(in crate::program) fn check(world: &mut World, timer: u32) {
     let index = timer - FIRST_TIMER;
     let now = world.now();
     let drills = &mut world.protection_state_mut::<Transport>().drills;
+    if drills.unfinished.get(&index).is_none_or(|drill| now < drill.next_check_at) {
+        return;
+    }
     let is_its_turn = drills.is_turn_of(index);
-    let mut drill = drills.unfinished.remove(&index).expect("only unfinished drills have timers");
+    let mut drill = drills.unfinished.remove(&index).expect("the drill is unfinished");
     let limit_ns = match drill.stall {
         Some(stall) => stall.limit_us * 1_000,
         None => PlanFields::of(&world.plan).recovery_ms * 1_000_000,
@@ -187,8 +193,36 @@ pub(in crate::program) fn check(world: &mut World, timer: u32) {
     if drill.began.is_some() && elapsed_ns < limit_ns {
         next = next.min(now.plus_ns(limit_ns - elapsed_ns));
     }
+    drill.next_check_at = next;
     world.protection_state_mut::<Transport>().drills.unfinished.insert(index, drill);
     world.due_at(next, None, timer);
+}
+
+/// Times the recovery of the replicas from now. A probe that has waited long for its turn has a distant timer,
+/// which would count against its replica, so it gets a new one.
+fn start_probes(world: &mut World) {
+    let now = world.now();
+    let later_drills = world.protection_state_mut::<Transport>().drills.unfinished.iter_mut();
+    let mut indices = Vec::new();
+    for (index, probe) in later_drills.take_while(|(_, drill)| drill.stall.is_none()) {
+        probe.began = Some(now);
+        probe.next_check_at = now.plus_ns(SHORTEST_CHECK_INTERVAL_NS);
+        indices.push(*index);
+    }
+    for index in indices {
+        world.due_at(now.plus_ns(SHORTEST_CHECK_INTERVAL_NS), None, FIRST_TIMER + index);
+    }
+}
+
+/// Starts the time of each probe in progress again, because a fault has struck.
+#[cfg(feature = "external")]
+pub(crate) fn restart_probes(world: &mut World) {
+    let now = world.now();
+    for drill in world.protection_state_mut::<Transport>().drills.unfinished.values_mut() {
+        if drill.stall.is_none() && drill.began.is_some() && drill.accepted_at.is_none() {
+            drill.began = Some(now);
+        }
+    }
 }
 
 fn is_idle(world: &World) -> bool {
@@ -261,12 +295,7 @@ impl Drill {
             world.protection_state_mut::<Transport>().held_copies.extend(copies);
             replays::release_copies(world);
         }
-        // The recovery of the replica is timed from now.
-        let now = world.now();
-        let later_drills = world.protection_state_mut::<Transport>().drills.unfinished.values_mut();
-        for probe in later_drills.take_while(|drill| drill.stall.is_none()) {
-            probe.began = Some(now);
-        }
+        start_probes(world);
         true
     }
 
