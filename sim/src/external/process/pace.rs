@@ -42,6 +42,12 @@ pub fn shortest_watching_jump(waited: Duration) -> Duration {
     SHORTEST_STEP.max(waited / 32)
 }
 
+/// The shortest jump for a service that has had no request for `waited`, while a sender may retry for days. It
+/// starts at a second, because each retry ends the wait.
+pub fn shortest_overdue_jump(waited: Duration) -> Duration {
+    shortest_idle_jump(waited).max(Duration::from_secs(1))
+}
+
 /// The step for a wait whose end is unknown, such as a wait in real time.
 pub fn step(waited: Duration) -> Duration {
     SHORTEST_STEP.max(waited / 8)

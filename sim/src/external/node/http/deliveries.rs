@@ -28,6 +28,8 @@ pub struct Delivery {
     pub history: History,
     /// Whether its sender will try again soon.
     pub is_retried: bool,
+    /// Whether its sender has had to retry after the service's time to recover.
+    pub is_overdue: bool,
     /// Whether the plan has lost the answer to its latest attempt. That is no reason to give up on the service.
     pub has_lost_acknowledgement: bool,
     /// For how long it was held back for an older message. Its sender makes no attempt then, so this time does not
@@ -115,6 +117,7 @@ impl Deliveries {
             packet,
             history,
             is_retried,
+            is_overdue: false,
             has_lost_acknowledgement: false,
             held_ns: 0,
             resumed_at: None,
@@ -131,6 +134,11 @@ impl Deliveries {
     /// Whether it will probably fail for as long as its senders retry, so that those days should take few turns.
     pub const fn seems_broken(&self) -> bool {
         self.has_long_failure && !self.matching.has_success
+    }
+
+    /// Whether a sender may go on retrying for days. No effect is counted until it stops.
+    pub fn has_overdue_sender(&self) -> bool {
+        self.all.iter().any(|delivery| delivery.is_retried && delivery.is_overdue)
     }
 
     pub fn rules(&self, world: &World, file: &RequestFile) -> Rules {

@@ -100,6 +100,7 @@ fn advance(
         counts::count_unsettled(world, file, deliveries, Moment::Busy);
         return None;
     }
+    delivery.is_overdue = now >= rules.deadline(sent_at.plus_ns(delivery.held_ns));
     world.await_until(deadline);
     retry(world, delivery, index);
     let retries = delivery.history.attempts.len() as u32 - 1;
