@@ -79,6 +79,7 @@ pub(crate) fn load_lines_with_limits_from(totals: &Totals, min_percent: u8) -> V
         ("backlog", backlog(totals)),
         (RECONNECTION, reconnection(totals)),
         ("redeliveries", redeliveries(totals)),
+        ("timeouts", timeouts(totals)),
         ("exits", exits(totals)),
         ("peak use", peak_use(totals, min_percent)),
         ("changed limits", changed_limits(totals)),
@@ -207,6 +208,11 @@ fn redeliveries(totals: &Totals) -> Option<String> {
     let events = counted(counts.values().sum(), "event");
     let without_effect = count(counts.get("without-effect").copied().unwrap_or(0));
     Some(format!("{events} would need a manual redelivery; {without_effect} of them had no effect"))
+}
+
+fn timeouts(totals: &Totals) -> Option<String> {
+    let counts = metric_counts(totals, "timeouts").filter(|_| tested(totals).is_external())?;
+    Some(format!("{} got no answer within the sender's timeout", counted(counts.values().sum(), "request")))
 }
 
 /// The exits of an external program that violate no invariant.

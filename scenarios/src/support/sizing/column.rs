@@ -19,8 +19,8 @@ const HOUR_NS: f64 = 3.6e12;
 const NS_PER_MS: f64 = 1e6;
 
 /// The figures that a run has only if its plan has a certain attack, fault or kind of traffic.
-const OPTIONAL_FIGURES: [&str; 6] =
-    ["attackers", "custody-stalls", "drained", "exits", "mail", "redeliveries"];
+const OPTIONAL_FIGURES: [&str; 7] =
+    ["attackers", "custody-stalls", "drained", "exits", "mail", "redeliveries", "timeouts"];
 
 /// The unit of a measured value or a threshold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

@@ -54,7 +54,7 @@ fn every_recipe_passes_a_correct_receiver_and_fails_a_faulty_one() {
 #[test]
 #[ignore = "needs strace and python3"]
 fn a_request_that_hangs_is_retried_after_the_timeout() {
-    assert_recipe("Slack", "--set attacks.retries=0", "hangs-once", exit::SUCCESS, "PASSED");
+    assert_recipe("Slack", "--set attacks.retries=0", "hangs-once", exit::SUCCESS, "got no answer within");
 }
 
 #[test]

@@ -9,7 +9,7 @@ use crate::figures::Span;
 use crate::outcome::Violation;
 use crate::program::plan_fields::PlanFields;
 use crate::program::prelude::*;
-use crate::program::service_events::{Fact, Finding};
+use crate::program::service_events::{Fact, Finding, Response};
 use crate::program::{Accepted, ActedOnce};
 use crate::words::{counted, round_time, time};
 use std::any::Any;
@@ -123,6 +123,7 @@ impl Judge for InTime {
 pub struct Acknowledged {
     /// See [`Counted::unacknowledged`].
     unacknowledged: Option<BTreeMap<&'static str, u64>>,
+    timeouts: u64,
 }
 
 impl Judge for Acknowledged {
@@ -132,6 +133,9 @@ impl Judge for Acknowledged {
         server.recovery_ms if the file has none. If you set both, the shorter applies.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        if let Some(Response { status: TIMED_OUT, .. }) = event.seen() {
+            self.timeouts += 1;
+        }
         let Some(Finding { message, node, fact }) = event.seen() else { return };
         let Fact::NeverAcknowledged { attempts, status, limit_ms, .. } = fact else { return };
         found.checked();
@@ -163,11 +167,16 @@ impl Judge for Acknowledged {
     }
 
     fn figures(&mut self) -> Vec<(&'static str, Figure)> {
-        let Some(counts) = self.unacknowledged.take() else { return Vec::new() };
-        vec![(
-            "redeliveries",
-            Figure::new("Events that need a manual redelivery", "events", Shape::Counts(counts)),
-        )]
+        let mut figures = Vec::new();
+        if let Some(counts) = self.unacknowledged.take() {
+            let title = "Events that need a manual redelivery";
+            figures.push(("redeliveries", Figure::new(title, "events", Shape::Counts(counts))));
+        }
+        if self.timeouts > 0 {
+            let counts = Shape::Counts([("requests", self.timeouts)].into());
+            figures.push(("timeouts", Figure::new("Requests that timed out", "requests", counts)));
+        }
+        figures
     }
 }
 
