@@ -104,11 +104,12 @@ fn add_namespace_bursts(draft: &mut Draft<'_>, latest_us: u64) {
     for mut dice in draft.occurrence_streams(&PEERS.namespace_bursts, count, "namespace") {
         let (from, to) = draft.busy_link(&mut dice);
         let relayed_per_mille = draft.roll(&PEERS.namespace_relayed_per_mille, &mut dice);
-        let sender_neighbours = draft.neighbours(from);
-        let common_neighbours: Vec<NodeId> =
-            draft.neighbours(to).into_iter().filter(|node| sender_neighbours.contains(node)).collect();
-        let via =
-            if dice.per_mille(relayed_per_mille) { dice.pick(&common_neighbours).copied() } else { None };
+        let mut via = None;
+        if dice.per_mille(relayed_per_mille) {
+            let mut common_neighbours = draft.neighbours(to);
+            common_neighbours.retain(|node| draft.are_linked(from, *node));
+            via = dice.pick(&common_neighbours).copied();
+        }
         let burst = Burst {
             via,
             count: draft.roll(&PEERS.namespace_messages, &mut dice),
