@@ -46,6 +46,8 @@ fn a_crash_strikes_a_worker_however_slowly_it_polls() {
     let untested = "not tested faults in the background work";
     let text = project.assert_run(&exec("--seeds 2 --check", correct), exit::SUCCESS, "PASSED");
     assert!(!single_spaced(&text).contains(untested), "{text}");
+    let is_separate = |line: &str| line.starts_with("  process crash") || line.starts_with("  power failure");
+    assert!(!text.lines().any(is_separate), "the crashes of work belong in the line `crash`: {text}");
     project.assert_run(&exec("--seed 1 --set crashes.at_operation=0", correct), exit::SUCCESS, untested);
 }
 

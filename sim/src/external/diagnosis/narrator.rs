@@ -272,10 +272,9 @@ fn explain_loss(
         }
     }
     if story.has_struck_work() {
-        return advice(
-            "a fault struck the work after the answer, so look for a job that is only in memory, or leaves its queue \
-             before its effect is committed",
-        );
+        let sentence = "a fault struck the work after the answer, so look for a job that is only in memory, or leaves its \
+             queue before its effect is committed";
+        return (vec![sentence.to_owned()], story.work_crash());
     }
     if was_forged(story) {
         return advice(FORGERY_ADVICE);

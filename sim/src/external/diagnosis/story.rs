@@ -6,7 +6,7 @@ use crate::external::boot::event::Chunk;
 use crate::external::command::ExternalProgram;
 use crate::external::node::http::TIMED_OUT;
 use crate::plan::Death;
-use crate::units::{MessageId, REPLAYED, SimTime};
+use crate::units::{MessageId, NodeId, REPLAYED, SimTime};
 use crate::words::counted;
 
 /// A sentence shows this many calls of a request at most. Those that made an effect are shown in any case.
@@ -105,12 +105,23 @@ impl<'r> Story<'r> {
         candidates.into_iter().take(served).min_by_key(times_made)
     }
 
-    /// Whether a fault struck background work that may have been for this message.
-    pub fn has_struck_work(&self) -> bool {
+    /// The faults that struck background work which may have been for this message.
+    fn work_faults(&self) -> impl Iterator<Item = (NodeId, SimTime)> {
         let first = &self.requests[0].request;
-        let mut faults = self.record.struck_work.iter();
-        faults
-            .any(|(node, at)| *at >= first.asked_at && (self.record.server.is_some() || *node == first.node))
+        let faults = self.record.struck_work.iter().copied();
+        faults.filter(|(node, at)| {
+            *at >= first.asked_at && (self.record.server.is_some() || *node == first.node)
+        })
+    }
+
+    pub fn has_struck_work(&self) -> bool {
+        self.work_faults().next().is_some()
+    }
+
+    /// The crash that struck that work, unless another fault may be the cause instead.
+    pub fn work_crash(&self) -> Option<Crash> {
+        let [fault] = Vec::from_iter(self.work_faults())[..] else { return None };
+        self.record.crashes.iter().copied().find(|crash| (crash.node, crash.at) == fault)
     }
 
     pub fn calls(&self) -> impl Iterator<Item = &Call> {

@@ -2,7 +2,7 @@
 
 use super::periods::Site;
 use crate::ledger::loss::LossCause;
-use crate::plan::{ClockFault, DiskFault, Fault, FaultDescription, FaultKind, LinkFault, Plan};
+use crate::plan::{ClockFault, Death, DiskFault, Fault, FaultDescription, FaultKind, LinkFault, Plan};
 use crate::units::{FaultId, NodeId};
 
 /// The kind of every planned crash, whether the process crashes or the power fails.
@@ -155,8 +155,12 @@ pub(super) struct PlannedFault {
 impl PlannedFault {
     pub fn new(plan: &Plan, fault: &Fault) -> Self {
         let description = plan.describe_fault(fault);
+        // A protection's own fault can be a crash too, such as one that waits for background work.
+        let is_crash = matches!(fault.kind, FaultKind::Crash { .. })
+            || [Death::Process, Death::Power].map(Death::id).contains(&description.kind);
         let family = match fault.kind {
             FaultKind::Crash { .. } => Family::Down,
+            FaultKind::Own(_) if is_crash => Family::Down,
             FaultKind::Link { fault, .. } => Family::of_link_fault(fault),
             FaultKind::Disk { fault: DiskFault::Stuck { .. }, .. }
             | FaultKind::Clock { fault: ClockFault::Pause, .. } => Family::Stall,
@@ -171,7 +175,7 @@ impl PlannedFault {
         let mut cause = Cause::described(&description, family, Site::of_fault(&fault.kind));
         cause.fault = Some(fault.id);
         match fault.kind {
-            FaultKind::Crash { .. } => cause.kind = CRASH,
+            _ if is_crash => cause.kind = CRASH,
             FaultKind::Link {
                 from,
                 one_way,
@@ -180,7 +184,7 @@ impl PlannedFault {
             } => cause.stalled_channel = Some(StalledChannel { channel, from: one_way.then_some(from) }),
             _ => {}
         }
-        let begins_at_once = !matches!(fault.kind, FaultKind::Crash { .. } | FaultKind::Disk { .. });
+        let begins_at_once = !is_crash && !matches!(fault.kind, FaultKind::Disk { .. });
         Self { cause, begins_at_once, lasts: description.lasts }
     }
 }

@@ -216,7 +216,7 @@ impl Periods {
             family => family == Family::Storage || (period.from == now && family == Family::Stall),
         };
         let cause = match (planned, earlier.find(explains_stop)) {
-            (Some(crash), _) if crash.family == Family::Down => crash.clone(),
+            (Some(crash), _) if crash.family == Family::Down => Cause { site, ..crash.clone() },
             (Some(cause), _) | (None, Some(Period { cause, .. })) => Cause {
                 label: format!("downtime ({}), {node}", cause.kind.replace('-', " ")),
                 is_counted: false,
