@@ -3,6 +3,7 @@
 //! A stall begins with a burst that uses the channel. If possible, a burst on another channel of the same link
 //! follows during the stall, and overtakes it.
 
+use super::adjust::Effect;
 use super::crash_times::HonestAction;
 use super::{Draft, Span};
 use crate::plan::keys::NETWORK;
@@ -36,6 +37,15 @@ pub(super) fn add_faults(draft: &mut Draft) {
     let stalls = draft.each_fault(&NETWORK.stalled_channels, "stalled-channel");
     if stalls.is_empty() || (draft.hubs.is_empty() && draft.steady.is_none()) {
         return;
+    }
+    // As for skewed clocks, only nodes beyond the necessary two show that the author expects other traffic.
+    if draft.steady.is_some()
+        && draft.scenario.nodes > 2
+        && !draft.scenario.draws.contains_key("network.target")
+    {
+        let remedy = "every stall strikes the steady traffic, which has only one lane; set network.target=any and \
+            load.target=any";
+        draft.report_effect("stalls that interleave lanes", stalls.len(), 0, remedy, Effect::Harmless);
     }
     let targets = targets(draft);
     let can_overtake = targets.first().is_some_and(|target| target.overtaken_after_us < u64::MAX);
