@@ -215,7 +215,7 @@ async fn a_removed_record_is_deleted_and_can_be_recreated() {
     node.set(KEY_A, 11).await.expect("durable");
     run_until_idle().await;
     // The store keeps a marker file beside each record, to detect the record's loss.
-    assert_eq!(node.machine.file_names(&root()).len(), 2, "the record and its marker");
+    assert_eq!(node.machine.file_names(&root()).len(), 3, "the record, its marker and the note");
 }
 
 #[tokio::test]
