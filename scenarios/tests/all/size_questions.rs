@@ -279,6 +279,21 @@ fn a_carrier_needs_room_for_all_mail_of_a_long_absence() {
 }
 
 #[test]
+fn an_absence_may_not_outlast_the_lifetime_of_mail() {
+    let search = &run_size("mail-absence --set mail.lifetime_ms=3d --vary mail.away_ms=71h,73h")[0];
+    assert_eq!(search["last_good"], 71 * 3_600_000);
+}
+
+#[test]
+fn lost_mail_does_not_take_the_mail_of_absences_with_it() {
+    let absences = "--set mail.origins=4 --set mail.mails=10 --set mail.take_after_us=20s --set mail.away_ms=10m \
+                    --set mail.absences=1 --set mail.period_ms=2d";
+    let question = "custody-entries --by mail.lost_per_day=3 --vary config.custody_entries=50,62 --seeds 1";
+    // Three lost mails a day hold 22 entries, and an absence needs 40 more.
+    assert_eq!(run_size(&format!("{question} {absences}"))[0]["last_good"], 62);
+}
+
+#[test]
 fn a_disk_stall_delays_the_messages_that_arrive_during_it() {
     // With one stall per 20 s, a p99 below 100 ms allows a stall of 100 ms + 1 % of 20 s = 300 ms.
     assert_eq!(run_size("disk-stall --vary disks.lasts_ms=270,320 --seeds 4")[0]["last_good"], 270);

@@ -4,7 +4,7 @@ use super::confirmation::has_traffic;
 use super::experiment::{exact_time, key_of, keyword_value, max_value};
 use super::trials::Trial;
 use groundhog_sim::metrics::FaultSize;
-use groundhog_sim::plan::keys::streams::{ADVERSARIES, HANDLERS};
+use groundhog_sim::plan::keys::streams::{ADVERSARIES, HANDLERS, MAIL};
 use groundhog_sim::plan::keys::{CLOCKS, TRAFFIC};
 use groundhog_sim::plan::series::Series;
 use groundhog_sim::plan::{Draw, Scenario};
@@ -19,18 +19,33 @@ const STALLED_HANDLERS: &str =
 /// A flood cannot take the streams that are open, so it leaves a lower floor enough than later senders need.
 const OPEN_STREAMS: &str = "The senders' streams are open before the flood; for later senders, start from the question honest-floor.";
 
+const NO_TRAFFIC: &str =
+    "No steady traffic: bursts and faults strike random nodes at random times, and may miss each other.";
+
+const EVEN_LOSSES: &str =
+    "Mails are lost at even intervals, which is the best case; size for the rate of your worst week.";
+
 /// Sentences about the scenario of a trial. `None` if it has neither traffic nor faults.
 pub fn describe(trial: &Trial) -> Option<String> {
     let scenario = &trial.scenario;
-    let all_series = Series::all(scenario);
-    if !has_traffic(scenario) {
-        let text = "No steady traffic: bursts and faults strike random nodes at random times, and may miss each other.";
-        return (!all_series.is_empty()).then(|| text.to_owned());
+    let mut sentences = Vec::new();
+    if has_traffic(scenario) {
+        sentences = describe_traffic(trial);
+    } else if !Series::all(scenario).is_empty() {
+        sentences.push(NO_TRAFFIC.to_owned());
     }
+    if max_value(scenario, MAIL.lost_per_day.path) > 0 {
+        sentences.push(EVEN_LOSSES.to_owned());
+    }
+    (!sentences.is_empty()).then(|| sentences.join(" "))
+}
+
+fn describe_traffic(trial: &Trial) -> Vec<String> {
+    let scenario = &trial.scenario;
     let measured_ms = (trial.metrics.measured_s * 1e3).round() as u128;
     let measured_time = exact_time(measured_ms * NS_PER_MS);
     let mut sentences = vec![describe_arrivals(scenario).to_owned()];
-    for series in all_series {
+    for series in Series::all(scenario) {
         sentences.push(describe_series(scenario, &series, &measured_time));
         if series.key().path == HANDLERS.stalls.path {
             sentences.push(STALLED_HANDLERS.to_owned());
@@ -47,7 +62,7 @@ pub fn describe(trial: &Trial) -> Option<String> {
     if !sizes.is_empty() {
         sentences.push(format!("Largest measured: {}.", sizes.join(", ")));
     }
-    Some(sentences.join(" "))
+    sentences
 }
 
 /// One sentence with the count, spacing and target of a kind of fault or burst.

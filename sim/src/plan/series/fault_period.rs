@@ -115,10 +115,17 @@ impl Draft {
 
     fn lengthen_fault_period(&mut self, added_us: u64) {
         let lengthened_us = self.chaos_us + added_us;
-        let explanation = "the run was lengthened to fit its faults";
         // The same number of faults and bursts is spread over more time, unless there is only one.
-        let occurrences: u64 = Series::all(&self.scenario).iter().map(Series::max_count).sum();
+        let mut counts = Series::all(&self.scenario);
+        counts.retain(|series| series.period_ms().is_none());
+        let occurrences: u64 = counts.iter().map(Series::max_count).sum();
         let effect = Effect::lighter_if(occurrences > 1);
+        let explanation = match effect {
+            Effect::Harmless => "the run was lengthened to fit its faults",
+            Effect::Lighter => {
+                "the run was lengthened to fit its faults, which spreads them out; set their period_ms to keep their rate"
+            }
+        };
         self.report_effect(
             TIME.chaos_ms.path,
             self.chaos_us / 1_000,

@@ -1,18 +1,21 @@
 //! Generates mail that is lost at a steady rate, to test how long custody lasts.
 //!
-//! The receiver is the first hub, whose application takes no mail meanwhile. For each mail, the hub crashes,
-//! and a neighbour sends it a message while it is down. After its restart, the hub fetches that mail into
-//! custody. Every carrier then loses the mail, so its custody entry stays occupied until the mail is spent.
+//! For each mail, the first hub crashes, and a neighbour sends it a message while it is down. After its restart,
+//! the hub fetches that mail into custody, but its application does not take it. Every carrier then loses the
+//! mail and the hub crashes again, so the custody entry stays occupied until the mail is spent.
 
 use super::draft::prelude::*;
 use crate::plan::keys::streams::MAIL;
 use crate::plan::{Notation, Scenario};
-use crate::protections::streams::MailAct;
+use crate::protections::streams::{MailAct, MailPlan};
 
 const DAY_US: u64 = 86_400_000_000;
 
 /// How long the hub is down for each mail. Only a message to a node that is down becomes mail.
 const DOWN_US: u64 = 10_000_000;
+
+/// How long the hub is down after the loss. That crash only makes its application forget the mail.
+const BRIEFLY_DOWN_US: u64 = 50_000;
 
 pub(crate) struct LostMail {
     /// The time between two mails.
@@ -34,8 +37,9 @@ impl LostMail {
         let mut dice = draft.dice("lost-mail", 0);
         let interval_us = interval_us(draft.roll(&MAIL.lost_per_day, &mut dice))?;
         let until_us = draft.roll::<u64>(&MAIL.lost_for_days, &mut dice) * DAY_US;
-        // Leave time for the last downtime, and for the application to resume afterwards.
-        draft.extend_chaos(until_us + 3 * DOWN_US);
+        // Leave time for the last loss.
+        let (_, longest_drain_ms) = draft.scenario.distribution(&MAIL.drain_every_ms).bounds();
+        draft.extend_chaos(until_us + 3 * DOWN_US + longest_drain_ms.unsigned_abs() * 1_000);
         Some(Self { interval_us, until_us })
     }
 
@@ -48,23 +52,56 @@ impl LostMail {
             Some(_) => ((1..draft.scenario.nodes as u16).map(NodeId).collect(), Route::Ring),
             None => (draft.neighbours(hub), Route::Links),
         };
-        let stop_taking = MailAct::Taking { after_us: None };
-        draft.add_action(0, hub, Act::Mail(stop_taking));
+        let length_us = 2 * DOWN_US + mail.drain_every_us;
+        let mut other_mail = periods_with_mail(draft, hub, mail).into_iter().peekable();
         let mail_count = self.until_us.div_ceil(self.interval_us);
+        let mut at_us = 0;
         for (index, origin) in (0..mail_count).zip(origins.iter().cycle()) {
-            let at_us = DOWN_US + index * self.interval_us;
-            // The carriers lose the previous mail, and the crash makes the application forget it.
-            draft.add_action(at_us, hub, Act::Mail(MailAct::Lose {}));
-            let crash =
-                FaultKind::Crash { node: hub, death: Death::Process, down_us: DOWN_US, survivors: None };
-            draft.fault(When::Time { us: at_us }, None, crash);
-            // The message is sent halfway through the hub's downtime, so it becomes mail.
+            at_us = at_us.max(DOWN_US + index * self.interval_us);
+            // Carriers lose all that they hold for the hub, so the loss waits until other mail has been taken.
+            while let Some((_, end_us)) = other_mail.next_if(|(start_us, _)| *start_us < at_us + length_us) {
+                at_us = at_us.max(end_us);
+            }
+            if at_us + length_us > draft.chaos_us {
+                let remedy = "the hub is away for too long; shorten its absences";
+                return draft.report_change("lost mails", mail_count, index, remedy);
+            }
+            draft.add_action(at_us, hub, Act::Mail(MailAct::Taking { after_us: None }));
+            crash(draft, hub, at_us, DOWN_US);
             let message = Burst { route, ..Burst::one(hub, Class::Application) };
             draft.add_action(at_us + DOWN_US / 2, *origin, Act::Send(message));
+
+            // The loss comes as late as it can, so that a full custody goes on refusing the mail until then.
+            let next_mail_us = DOWN_US + (index + 1) * self.interval_us;
+            let other_mail_us = other_mail.peek().map_or(draft.chaos_us, |(start_us, _)| *start_us);
+            at_us = next_mail_us.min(other_mail_us).min(draft.chaos_us).max(at_us + length_us);
+            let lost_us = at_us - DOWN_US / 2;
+            draft.add_action(lost_us, hub, Act::Mail(MailAct::Lose {}));
+            crash(draft, hub, lost_us, BRIEFLY_DOWN_US);
+            let resume_taking = MailAct::Taking { after_us: Some(mail.take_after_us) };
+            draft.add_action(lost_us + BRIEFLY_DOWN_US / 2, hub, Act::Mail(resume_taking));
         }
-        let resume_taking = MailAct::Taking { after_us: Some(mail.take_after_us) };
-        draft.add_action(self.until_us + 2 * DOWN_US, hub, Act::Mail(resume_taking));
     }
+}
+
+fn crash(draft: &mut Draft<'_>, node: NodeId, at_us: u64, down_us: u64) {
+    let crash = FaultKind::Crash { node, death: Death::Process, down_us, survivors: None };
+    draft.fault(When::Time { us: at_us }, None, crash);
+}
+
+/// The start and the end of each period in which an absence of `hub` leaves mail that it has not taken, in order.
+fn periods_with_mail(draft: &Draft<'_>, hub: NodeId, mail: MailPlan) -> Vec<(u64, u64)> {
+    let taken_after_us = DOWN_US + mail.drain_every_us + mail.take_after_us;
+    let mut periods = Vec::new();
+    for fault in &draft.faults {
+        if let (When::Time { us }, FaultKind::Crash { node, down_us, .. }) = (&fault.at, &fault.kind)
+            && *node == hub
+        {
+            periods.push((*us, us + down_us + taken_after_us));
+        }
+    }
+    periods.sort_unstable();
+    periods
 }
 
 /// Rejects settings with which the lost mail would never reach custody. Returns the key at fault and
@@ -72,7 +109,7 @@ impl LostMail {
 pub(crate) fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
     let (_, highest_rate) = scenario.distribution(&MAIL.lost_per_day).bounds();
     let interval_us = interval_us(highest_rate)?;
-    // The hub must fetch the mail between its restart and its next crash, with a margin of one downtime. The
+    // The hub must fetch the mail and lose it before the next one, with a margin of one downtime. The
     // key allows at most 1,000 mails a day, which are 86.4 s apart, so this cannot underflow.
     let max_drain_ms = (interval_us - 2 * DOWN_US) / 1_000;
     let (shortest_lifetime_ms, _) = scenario.distribution(&MAIL.lifetime_ms).bounds();

@@ -8,6 +8,9 @@ use crate::protections::streams::workload::draft::Draft;
 use crate::protections::streams::{MailAct, MailPlan};
 use crate::units::NodeId;
 
+/// The longest delay from the start of an absence until its first mail.
+const FIRST_MAIL_US: u64 = 50_000;
+
 /// The time allowed for one drain pass.
 const DRAIN_PASS_US: u64 = 20_000;
 
@@ -76,7 +79,11 @@ impl MailEpisode<'_, '_> {
         if absence.application_refuses {
             self.add_mail_act(start_us, STOP_TAKING);
         }
-        self.send_while_offline(start_us, absence.away_us, &origins, |_| absence.mails_per_origin);
+        // The worst case for the lifetime of mail is one that is sent as soon as the hub has gone.
+        let first_after_us = (absence.away_us / 8).min(FIRST_MAIL_US);
+        self.send_while_offline(start_us, absence.away_us, first_after_us, &origins, |_| {
+            absence.mails_per_origin
+        });
         if absence.one_carrier_loses_mail {
             // The loss comes after the last mail is sent, and before the hub returns.
             self.add_mail_act(start_us + absence.away_us * 7 / 8, MailAct::LoseOne {});

@@ -78,7 +78,9 @@ impl MailEpisode<'_, '_> {
         // The application takes mail again, but custody has no room for the mail of the second absence.
         self.resume_taking(crash_us + STEP_GAP_US);
         let second_absence_us = crash_us + 2 * drain_every_us;
-        self.send_while_offline(second_absence_us, size.away_us, &origins, |_| size.mails_per_origin);
+        self.send_while_offline(second_absence_us, size.away_us, size.away_us / 8, &origins, |_| {
+            size.mails_per_origin
+        });
         // The stall shows only when the hub fetches that mail, so the run must last until then.
         let fetch_us = second_absence_us + size.away_us + OPEN_US + drain_every_us;
         if fetch_us >= self.draft.end_us {
@@ -102,7 +104,9 @@ impl MailEpisode<'_, '_> {
 
         // The mail of the second absence is refused, because custody is full.
         let second_absence_us = custody_full_us + STEP_GAP_US;
-        self.send_while_offline(second_absence_us, size.away_us, &origins, |_| size.mails_per_origin);
+        self.send_while_offline(second_absence_us, size.away_us, size.away_us / 8, &origins, |_| {
+            size.mails_per_origin
+        });
 
         // The reset empties custody, and the mail that carriers still hold counts as new. Once the hub has
         // had time to open and drain twice, each origin continues its stream.
@@ -134,7 +138,7 @@ impl MailEpisode<'_, '_> {
             return None;
         }
         // Divide the mails evenly, and give the remainder to the first origins.
-        self.send_while_offline(start_us, size.away_us, &origins, |index| {
+        self.send_while_offline(start_us, size.away_us, size.away_us / 8, &origins, |index| {
             CUSTODY_ENTRIES / origin_count + u32::from(index < CUSTODY_ENTRIES % origin_count)
         });
         Some(FirstAbsence { start_us, origins })

@@ -105,12 +105,13 @@ struct MailEpisode<'a, 'd> {
 }
 
 impl MailEpisode<'_, '_> {
-    /// Takes the hub offline while each origin sends it mail. `mails_of_origin` maps an origin's index to its
-    /// number of mails.
+    /// Takes the hub offline while each origin sends it mail, from `first_after_us` on for half of that time.
+    /// `mails_of_origin` maps an origin's index to its number of mails.
     fn send_while_offline(
         &mut self,
         at_us: u64,
         away_us: u64,
+        first_after_us: u64,
         origins: &[NodeId],
         mails_of_origin: impl Fn(u32) -> u32,
     ) {
@@ -122,9 +123,8 @@ impl MailEpisode<'_, '_> {
         self.crash_hub(at_us, away_us);
         for (origin, index) in origins.iter().zip(0..) {
             let count = mails_of_origin(index);
-            // Send from 1/8 to 5/8 of the absence, so that the hub is down for every message.
             let every_us = away_us / 2 / u64::from(count.max(1));
-            self.send(at_us + away_us / 8, *origin, count, every_us);
+            self.send(at_us + first_after_us, *origin, count, every_us);
         }
     }
 
