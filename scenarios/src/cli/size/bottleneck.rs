@@ -81,14 +81,10 @@ fn most_frequent<'m>(metrics: &'m Metrics, prefix: &str) -> Option<&'m str> {
 /// Names the bottleneck among the busy resources.
 fn describe_resources(trial: &Trial) -> Option<String> {
     let busy = busy_resources(trial);
-    let bottleneck = match busy[..] {
-        // A lane waits for commits, so the disk is busy too.
-        _ if trial.waits_for_lane => None,
-        [only] => Some(only),
-        _ => busy.iter().copied().find(|(resource, _)| trial.bottleneck == Some(resource.name())),
-    };
+    let bottleneck = busy.iter().find(|(resource, _)| trial.bottleneck == Some(resource.name()));
     if let Some((resource, percent)) = bottleneck {
-        let evidence = if busy.len() > 1 { " Doubling its speed helps most." } else { "" };
+        let evidence =
+            if busy.len() > 1 { " Doubling its speed helps most." } else { " Doubling its speed helps." };
         return Some(format!(" Bottleneck: {}, busy {percent}% of the time.{evidence}", resource.name()));
     }
     let list =

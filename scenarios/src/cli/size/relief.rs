@@ -1,4 +1,4 @@
-//! Finds which of several busy resources limits the answer of `size`, by relieving each in turn.
+//! Finds which busy resource limits the answer of `size`, by relieving each in turn.
 //!
 //! Utilisation cannot decide this. Under group commit, a disk that is always busy can still take larger batches.
 
@@ -27,6 +27,9 @@ pub const LANE_WINDOW: &str = "config.lane_window";
 
 /// A relief that multiplies the goodput by more than this has found a limit.
 const CLEAR_GAIN: f64 = 1.25;
+
+/// A relief that improves a metric by less than this share has only changed the timing of the run.
+const MIN_IMPROVEMENT: f64 = 0.05;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Resource {
@@ -88,7 +91,7 @@ pub fn busy_resources(trial: &Trial) -> Vec<(Resource, u64)> {
 }
 
 /// Looks for the bottleneck of the failing value next to each answer, or of the lowest value if none passes. That
-/// takes one run for each candidate.
+/// takes one run for each candidate, and one to compare them with.
 pub fn find_bottlenecks(runner: &Runner<'_>, experiment: &Experiment<'_>, measurements: &mut Measurements) {
     let checks = &measurements.checks;
     for search in &mut measurements.searches {
@@ -105,7 +108,7 @@ pub fn find_bottlenecks(runner: &Runner<'_>, experiment: &Experiment<'_>, measur
         let Ok(harder) = experiment.target(&settings) else { continue };
         let waits_for_lane = larger_lane_helps(runner, checks, failing, harder.clone(), value == bad);
         let mut bottleneck = None;
-        if boundary.is_some() && !waits_for_lane {
+        if !waits_for_lane {
             bottleneck = most_helpful_relief(runner, checks, failing, &harder);
         }
         for trial in search.trials.iter_mut().filter(|trial| trial.value == bad) {
@@ -147,7 +150,7 @@ fn larger_lane_helps(
     passes || (has_same_value && goodput(&relieved) > CLEAR_GAIN * goodput(&failing.metrics))
 }
 
-/// Returns `None` if fewer than two resources are busy, or if no relief helps more than the others.
+/// Returns `None` if no relief of a busy resource helps, or none helps more than the others.
 fn most_helpful_relief(
     runner: &Runner<'_>,
     checks: &[Check],
@@ -155,27 +158,30 @@ fn most_helpful_relief(
     harder: &Target,
 ) -> Option<Resource> {
     let busy = busy_resources(failing);
-    if busy.len() < 2 {
+    if busy.is_empty() {
         return None;
     }
-    let first_seed_with_relief = |(resource, _): &(Resource, u64)| -> (Target, u64) {
+    // `None` is the run without any relief.
+    let candidates = Vec::from_iter(busy.into_iter().map(|(resource, _)| Some(resource)).chain([None]));
+    let first_seed = |relieved: &Option<Resource>| -> (Target, u64) {
         let mut target = harder.clone();
-        if let Source::Scenario(scenario) = &mut target.source {
+        if let (Some(resource), Source::Scenario(scenario)) = (relieved, &mut target.source) {
             resource.double_speed(scenario);
         }
         (target, 0)
     };
-    let results = runner.run(busy.iter().map(first_seed_with_relief).collect());
+    let results = runner.run(candidates.iter().map(first_seed).collect());
     let mut ranking = Vec::new();
-    for ((resource, _), result) in busy.into_iter().zip(results) {
+    for (relieved, result) in candidates.into_iter().zip(results) {
         if result.totals.seeds != 1 || !result.totals.cuts.is_empty() {
             return None;
         }
-        ranking.push((badness(checks, failing, &Metrics::of(&result.totals)), resource));
+        let handicap = if relieved.is_some() { MIN_IMPROVEMENT } else { 0.0 };
+        ranking.push((badness(checks, failing, &Metrics::of(&result.totals), handicap), relieved));
     }
     ranking.sort_by(|(left, _), (right, _)| left.partial_cmp(right).unwrap_or(std::cmp::Ordering::Equal));
-    let [(best, resource), (second, _), ..] = &ranking[..] else { return None };
-    (best < second).then_some(*resource)
+    let [(best, relieved), (second, _), ..] = &ranking[..] else { return None };
+    if best < second { *relieved } else { None }
 }
 
 fn harder_value(varied: VariedKey, Boundary { good, bad }: Boundary) -> i64 {
@@ -188,20 +194,22 @@ fn harder_value(varied: VariedKey, Boundary { good, bad }: Boundary) -> i64 {
 }
 
 /// Numbers that order runs from best to worst, the most significant first: whether the run is overloaded, the
-/// number of requirements that it misses, and its value for each requirement that `failing` missed.
-fn badness(checks: &[Check], failing: &Trial, metrics: &Metrics) -> Vec<f64> {
+/// number of requirements that it misses, and its value for each requirement that `failing` missed. Each
+/// value is made worse by the share `handicap`.
+fn badness(checks: &[Check], failing: &Trial, metrics: &Metrics, handicap: f64) -> Vec<f64> {
     let missed = checks.iter().filter(|check| !check.holds(metrics)).count();
     let mut badness = vec![f64::from(u8::from(metrics.is_overloaded)), missed as f64];
     for (check, verdict) in checks.iter().zip(&failing.assessments) {
         if verdict.holds && !failing.is_overloaded {
             continue;
         }
-        badness.push(match (check.column.value(metrics), check.requirement.side()) {
+        let value = match (check.column.value(metrics), check.requirement.side()) {
             (None, _) => f64::INFINITY,
             (Some(value), Some(Side::Upper)) => value,
             (Some(value), Some(Side::Lower)) => -value,
             (Some(value), None) => (value - check.requirement.threshold).abs(),
-        });
+        };
+        badness.push(value * (1.0 + handicap.copysign(value)));
     }
     badness
 }
