@@ -2,7 +2,9 @@
 
 use crate::support::catalogue::{CATALOGUE, STARTER};
 use crate::support::registration::documented_protections;
-use groundhog_sim::plan::{Key, Notation};
+use groundhog_sim::external;
+use groundhog_sim::plan::{Draw, Key, Notation, Scenario};
+use groundhog_sim::protection::Protected;
 use std::collections::BTreeSet;
 use toml::de::DeTable;
 
@@ -18,7 +20,7 @@ pub fn all() -> Vec<SharedKey> {
     let definition = |key: &'static Key| (key.path, key.about, key.default, &key.range);
     let mut keys: Vec<SharedKey> = Vec::new();
     for protection in documented_protections() {
-        for key in protection.vocabulary().keys() {
+        for key in protection.vocabulary().keys().filter(|key| !is_refused(*protection, key)) {
             match keys.iter_mut().find(|shared| definition(shared.key) == definition(key)) {
                 Some(shared) => shared.protections.push(protection.id()),
                 None => keys.push(SharedKey { key, protections: vec![protection.id()] }),
@@ -26,6 +28,18 @@ pub fn all() -> Vec<SharedKey> {
         }
     }
     keys
+}
+
+/// Whether `protection` is that of external programs, and lets `key` be only 0.
+fn is_refused(protection: Protected, key: &'static Key) -> bool {
+    if protection.id() != external::protection().id() {
+        return false;
+    }
+    let mut scenario = Scenario::new(key.path, protection, 2);
+    for other in protection.vocabulary().keys() {
+        scenario.draws.insert(other.path, Draw::Fixed(i64::from(other.path == key.path)));
+    }
+    protection.conflict(&scenario).is_some_and(|(path, _)| path == key.path)
 }
 
 /// The sections that describe a system and its load, and then those that describe its faults.
