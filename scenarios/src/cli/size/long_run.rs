@@ -19,7 +19,7 @@ const MESSAGES: u64 = 50_000;
 const EXTERNAL_MESSAGES: u64 = 2_000;
 
 /// A long run has at least the length of this many trials.
-const TRIAL_LENGTHS: f64 = 3.0;
+pub const TRIAL_LENGTHS: f64 = 3.0;
 
 /// Poisson arrivals can fall short of their mean, and a closed loop of its measured rate.
 const SPARE_FACTOR: f64 = 1.02;

@@ -4,6 +4,7 @@ use groundhog_reports::{count, duration};
 use indicatif::{ProgressBar, ProgressState, ProgressStyle};
 use std::io::Write;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -60,6 +61,25 @@ impl Progress {
     /// log line is printed.
     pub fn step(&self, failed: impl FnOnce() -> u64) {
         self.bar.inc(1);
+        self.log_if_due(failed);
+    }
+
+    /// Runs `work`, and keeps logging even while no step completes.
+    pub fn log_during<T>(&self, work: impl FnOnce() -> T) -> T {
+        let (is_running, has_ended) = mpsc::channel::<()>();
+        std::thread::scope(|scope| {
+            scope.spawn(move || {
+                while has_ended.recv_timeout(TICK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                    self.log_if_due(|| 0);
+                }
+            });
+            let result = work();
+            drop(is_running);
+            result
+        })
+    }
+
+    fn log_if_due(&self, failed: impl FnOnce() -> u64) {
         // The bar is hidden if standard error is not a terminal.
         if self.bar.is_hidden() && self.is_log_due() {
             let mut line =

@@ -10,6 +10,8 @@ use groundhog_sim::quantity::Unit;
 /// The only numeric key outside any section.
 const NODES: &str = "nodes";
 
+const SECOND_NS: u128 = 1_000_000_000;
+
 /// The key that `--vary` names.
 #[derive(Clone, Copy)]
 pub enum VariedKey {
@@ -94,15 +96,25 @@ pub fn key_of(scenario: &Scenario, path: &str) -> Option<&'static Key> {
     scenario.protection.vocabulary().keys().find(|key| key.path == path)
 }
 
-/// A duration without rounding. Minutes and longer units are used only for whole numbers of them.
+/// A duration without rounding, such as `1.285 s` or `3 d 10 h 30 min`.
 pub fn exact_time(ns: u128) -> String {
-    const SECOND_NS: u128 = 1_000_000_000;
-    let long_units = [(86_400 * SECOND_NS, "d"), (3_600 * SECOND_NS, "h"), (60 * SECOND_NS, "min")];
-    if let Some((unit_ns, unit)) =
-        long_units.into_iter().find(|(unit_ns, _)| ns >= *unit_ns && ns.is_multiple_of(*unit_ns))
-    {
-        return format!("{} {unit}", ns / unit_ns);
+    // A few minutes are still easy to read as seconds.
+    let has_long_units = ns >= 600 * SECOND_NS || ns.is_multiple_of(60 * SECOND_NS);
+    let mut parts = Vec::new();
+    let mut rest_ns = ns;
+    for (unit_ns, unit) in [(86_400 * SECOND_NS, "d"), (3_600 * SECOND_NS, "h"), (60 * SECOND_NS, "min")] {
+        if has_long_units && rest_ns >= unit_ns {
+            parts.push(format!("{} {unit}", rest_ns / unit_ns));
+            rest_ns %= unit_ns;
+        }
     }
+    if rest_ns > 0 || parts.is_empty() {
+        parts.push(exact_short_time(rest_ns));
+    }
+    parts.join(" ")
+}
+
+fn exact_short_time(ns: u128) -> String {
     let units = [(SECOND_NS, "s"), (1_000_000, "ms"), (1_000, "us"), (1, "ns")];
     let (unit_ns, unit) = units.into_iter().find(|(unit_ns, _)| ns >= *unit_ns).unwrap_or(units[0]);
     let decimals = unit_ns.ilog10() as usize;
@@ -119,5 +131,6 @@ mod tests {
         let durations_ns = [0, 7, 500_000, 10_000_000, 1_285_000_000, 90_000_000_000, 300_000_000_000];
         let texts = durations_ns.map(exact_time);
         assert_eq!(texts, ["0 s", "7 ns", "500 us", "10 ms", "1.285 s", "90 s", "5 min"]);
+        assert_eq!(exact_time(292_000_000_000_000), "3 d 9 h 6 min 40 s");
     }
 }

@@ -9,6 +9,7 @@ use super::long_runs::Scales;
 use super::open_trial::OpenTrial;
 use super::pace::{Pace, Work};
 use super::{Measurements, SearchTrials, Trial};
+use crate::cli::size::confirmation::has_traffic;
 use crate::cli::size::experiment::{Experiment, Values};
 use crate::cli::size::runs::{Runner, out_of_time_failure};
 use crate::cli::size::{long_run, objections, other_limit};
@@ -17,7 +18,7 @@ use crate::support::sizing::metrics::Metrics;
 use crate::support::sizing::search::{self, Boundary, Oracle, Outlook, Phase, Reading, WorstCase};
 use crate::support::sizing::sequential::{Goal, LARGE_RUN_MESSAGES, MAX_SEEDS};
 use crate::support::{CallError, Result};
-use groundhog_reports::{Exit, Failure};
+use groundhog_reports::{Exit, Failure, simulated};
 use std::ops::Range;
 use std::time::Instant;
 
@@ -283,19 +284,21 @@ impl Simulation<'_> {
         }
     }
 
-    /// Shows the bracket, the time left and the values under test.
+    /// Shows the provisional answer, its bracket, the time left and the values under test.
     fn show_progress(&self, open_trials: &[OpenTrial], phase: Phase, goal: Goal) {
         let varied = self.experiment.varied;
         let mut parts = Vec::new();
         if let Some(Boundary { good, bad }) = self.outlook.bracket {
-            parts.push(format!(
-                "between {} and {}",
-                varied.readable(good.min(bad)),
-                varied.readable(good.max(bad))
-            ));
-        }
-        if let Some(time) = self.pace.time_for(&self.work_left(&open_trials[0], goal)) {
-            parts.push(format!("about {} s left", time.as_secs() + 1));
+            let tried = open_trials[0].trial.value;
+            let is_candidate = matches!(goal, Goal::Prove | Goal::Recheck) && phase == Phase::Confirm;
+            let answer = if is_candidate { tried } else { good };
+            let [answer, low, high] = [answer, good.min(bad).min(tried), good.max(bad).max(tried)]
+                .map(|value| varied.readable(value));
+            parts.push(format!("provisional answer {answer}, between {low} and {high}"));
+            // Before there is a bracket, the runs so far say little about the size of the later ones.
+            if let Some(time) = self.pace.time_for(&self.work_left(&open_trials[0], goal)) {
+                parts.push(format!("about {} left", simulated(time.as_millis() as u64)));
+            }
         }
         let values = Vec::from_iter(open_trials.iter().map(|open| varied.readable(open.trial.value)));
         let activity = match phase {
@@ -326,9 +329,14 @@ impl Simulation<'_> {
         let length = running.length() / phase_factor(running.trial.phase);
         let long_run_messages = long_run::messages(&running.trial.scenario, self.experiment.long_run) as f64;
         let length_per_message = sized.length() / sized.trial.metrics.messages.max(1.0);
+        let long_run_length = if has_traffic(&running.trial.scenario) {
+            long_run_messages * length_per_message
+        } else {
+            long_run::TRIAL_LENGTHS * length
+        };
         let search_seeds = range(Phase::Search, Goal::Guide).to_pass;
         vec![
-            Work { trials: 1, seeds: 1, length: long_run_messages * length_per_message },
+            Work { trials: 1, seeds: 1, length: long_run_length },
             Work { trials: self.outlook.search_trials_left.into(), seeds: search_seeds, length },
             Work { trials: 1, seeds: proof_seeds, length: length * phase_factor(proof_phase) },
             Work { trials: 1, seeds: range(Phase::Search, Goal::Refute).max.div_ceil(2), length },
