@@ -12,6 +12,9 @@ const RUNNER_COMMANDS: [&str; 2] = ["##[", "##vso["];
 /// Escapes control characters and CI workflow commands. `keep_colours` lets Groundhog's own [`COLOURS`]
 /// through.
 pub fn escape(text: &str, keep_colours: bool) -> String {
+    if is_plain(text) {
+        return text.to_owned();
+    }
     let mut escaped = String::with_capacity(text.len());
     let mut is_line_start = true;
     for (index, character) in text.char_indices() {
@@ -29,6 +32,20 @@ pub fn escape(text: &str, keep_colours: bool) -> String {
         is_line_start = character == '\n' || (is_line_start && character.is_whitespace());
     }
     escaped
+}
+
+/// Whether `text` has nothing that could need an escape. This is much faster than escaping, and a plan can have
+/// hundreds of megabytes.
+fn is_plain(text: &str) -> bool {
+    let mut previous = 0;
+    for &byte in text.as_bytes() {
+        match (previous, byte) {
+            (b':', b':') | (b'#', b'#') => return false,
+            (_, b'\n' | b' '..=b'~') => previous = byte,
+            _ => return false,
+        }
+    }
+    true
 }
 
 /// Whether the first character of `text` is unsafe to print anywhere in a line.
