@@ -5,7 +5,12 @@
 macro_rules! self_assert {
     ($($assertion:tt)+) => {
         if cfg!(any(test, debug_assertions, feature = "bugs")) {
+            // A production node does not evaluate the assertion, so its digests are no cost of the engine.
+            #[cfg(feature = "signature-memo")]
+            let tally = $crate::identity::tally::TALLY.get();
             assert!($($assertion)+);
+            #[cfg(feature = "signature-memo")]
+            $crate::identity::tally::TALLY.set(tally);
         }
     };
 }

@@ -12,7 +12,7 @@
 use super::ticket::{Batch, Dependencies, Outcome};
 use super::{BATCH_LIMIT, State};
 use crate::host::Host;
-use crate::host::observe::{BatchNumber, RecordName, TransitionNumber};
+use crate::host::observe::{BatchNumber, NO_STATE_DIGEST, RecordName, TransitionNumber};
 use crate::self_assert;
 use crate::store::{Put, Removal};
 use rustc_hash::FxHashMap;
@@ -284,7 +284,9 @@ impl<S: State> Core<S> {
         batches.insert(0, Arc::clone(&failed.batch));
         self.roll_back(failed, may_be_on_disk);
         self_assert!(keep_gathering || self.gathering.is_empty(), "a change builds on a failed batch");
-        Rollback { batches, transition_count, state_digest: self.state.digest() }
+        let needs_digest = self.host.needs_state_digest(self.failed_batches, self.generations.len());
+        let state_digest = if needs_digest { self.state.digest() } else { NO_STATE_DIGEST };
+        Rollback { batches, transition_count, state_digest }
     }
 
     /// Undoes a batch's transitions, newest first, and restores the generations of its records. A record that

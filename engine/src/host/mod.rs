@@ -11,6 +11,7 @@ pub mod memory;
 pub mod native;
 #[doc(hidden)]
 pub mod observe;
+mod sequences;
 #[cfg(test)]
 pub(crate) mod test_machine;
 
@@ -78,23 +79,12 @@ pub trait Machine: Send + Sync + 'static {
         offset: u64,
         bytes: bytes::Bytes,
     ) -> BoxFuture<'_, Result<(), DiskError>> {
-        Box::pin(async move {
-            self.disk(DiskRequest::Write { file, offset, bytes }).await?;
-            self.file_operation(FileRequest::FlushData { file }).await.map(drop)
-        })
+        Box::pin(sequences::write_and_flush_data(self, file, offset, bytes))
     }
     /// Creates or truncates a file, then writes, flushes and closes it. Override it if one request costs less
     /// than three.
     fn write_file(&self, path: DiskPath, bytes: bytes::Bytes) -> BoxFuture<'_, Result<(), DiskError>> {
-        Box::pin(async move {
-            let file = self.disk(DiskRequest::Create { path }).await?.into_handle();
-            let mut written = self.disk(DiskRequest::Write { file, offset: 0, bytes }).await;
-            if written.is_ok() {
-                written = self.disk(DiskRequest::Flush { file }).await;
-            }
-            self.close(file);
-            written.map(drop)
-        })
+        Box::pin(sequences::write_file(self, path, bytes))
     }
     /// Performs [`Host::rename`] for each pair of old and new path in order, up to the first error, and calls
     /// `on_renamed` once for each that succeeds. Override it if one request costs less than many.
@@ -103,13 +93,7 @@ pub trait Machine: Send + Sync + 'static {
         renames: Vec<(DiskPath, DiskPath)>,
         on_renamed: &'a mut (dyn FnMut() + Send),
     ) -> BoxFuture<'a, Result<(), DiskError>> {
-        Box::pin(async move {
-            for (from, to) in renames {
-                self.disk(DiskRequest::Rename { from, to }).await?;
-                on_renamed();
-            }
-            Ok(())
-        })
+        Box::pin(sequences::rename_all(self, renames, on_renamed))
     }
     /// How many files a record store reads or writes at once. `None` selects the store's default.
     fn concurrent_files(&self) -> Option<NonZeroUsize> {
@@ -130,6 +114,12 @@ pub trait Machine: Send + Sync + 'static {
     /// Reports an event of the record store or group commit, which protections share, to an observer such as
     /// the simulator. The default ignores it.
     fn observe(&self, _: CommitEvent<'_>) {}
+    /// Whether the report of a failed batch needs the digest of the tables, which reads all their `records`.
+    /// Otherwise it has [`observe::NO_STATE_DIGEST`]. `failed_batches` counts the failures since the open.
+    #[doc(hidden)]
+    fn needs_state_digest(&self, _failed_batches: u64, _records: usize) -> bool {
+        true
+    }
     /// Reports a protection-specific event to an observer. The default ignores it.
     fn report(&self, _: &dyn Reported) {}
 }

@@ -22,6 +22,7 @@ pub(super) struct Certificates {
     signers: FxHashMap<Signer, SignerState>,
     /// Every signer with its `expires_at_s`, so that the first entry is the one to evict.
     by_expiry: BTreeSet<(u32, Signer)>,
+    pub last_evicted: Option<Signer>,
 }
 
 impl Certificates {
@@ -47,6 +48,7 @@ impl Certificates {
             && let Some((_, evicted)) = self.by_expiry.pop_first()
         {
             self.signers.remove(&evicted);
+            self.last_evicted = Some(evicted);
         }
         let state = self.signers.entry(signer).or_default();
         self.by_expiry.remove(&(state.expires_at_s, signer));

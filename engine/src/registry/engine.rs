@@ -44,6 +44,12 @@ impl Registry {
         locked(&self.reservations).stored()
     }
 
+    /// The signer that was evicted last. A reference model follows the choice among equal candidates with it.
+    #[doc(hidden)]
+    pub fn last_evicted_signer(&self) -> Option<[u8; 32]> {
+        locked(&self.reservations).last_evicted_signer()
+    }
+
     /// The counters of this registry and its clones.
     pub fn counters(&self) -> Counters {
         locked(&self.reservations).counters()

@@ -47,6 +47,10 @@ impl Reservations {
         self.ids.len()
     }
 
+    pub const fn last_evicted_signer(&self) -> Option<[u8; 32]> {
+        self.certificates.last_evicted
+    }
+
     pub fn counters(&self) -> Counters {
         Counters { ids: self.len(), signers: self.certificates.len(), ..self.counts.clone() }
     }

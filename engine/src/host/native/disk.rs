@@ -11,6 +11,7 @@ use crate::host::disk::{
     DirectoryEntry, DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, EntryKind, FileHandle,
     FileRequest, OpenOptions,
 };
+use crate::host::sequences::{Answer, Requests};
 use crate::locked;
 use bytes::Bytes;
 use indexmap::IndexMap;
@@ -108,26 +109,6 @@ impl Files {
     pub(super) fn perform_file(&self, request: &FileRequest) -> Result<DiskAnswer, DiskError> {
         let path = request.path(|file| self.path_of(file));
         self.execute_file_request(request).map_err(|kind| DiskError { kind, operation: request.id(), path })
-    }
-
-    pub(super) fn write_file(&self, path: DiskPath, bytes: Bytes) -> Result<(), DiskError> {
-        let file = self.perform(DiskRequest::Create { path })?.into_handle();
-        let written = self.perform(DiskRequest::Write { file, offset: 0, bytes });
-        let flushed = written.and_then(|_| self.perform(DiskRequest::Flush { file }));
-        self.close(file);
-        flushed.map(drop)
-    }
-
-    /// Renames files up to the first error, and also returns the number that it has renamed.
-    pub(super) fn rename_all(&self, renames: Vec<(DiskPath, DiskPath)>) -> (usize, Result<(), DiskError>) {
-        let mut renamed = 0;
-        for (from, to) in renames {
-            if let Err(error) = self.perform(DiskRequest::Rename { from, to }) {
-                return (renamed, Err(error));
-            }
-            renamed += 1;
-        }
-        (renamed, Ok(()))
     }
 
     fn path_of(&self, file: FileHandle) -> Option<DiskPath> {
@@ -266,6 +247,21 @@ impl Files {
     fn file_of(&self, handle: FileHandle) -> Result<Arc<File>, DiskErrorKind> {
         let handles = locked(&self.handles);
         handles.files.get(&handle.0).map(|open| Arc::clone(&open.file)).ok_or(DiskErrorKind::BadHandle)
+    }
+}
+
+/// Each future is ready at once, because the call that creates it blocks.
+impl Requests for Files {
+    fn request(&self, request: DiskRequest) -> impl Future<Output = Answer> + Send {
+        std::future::ready(self.perform(request))
+    }
+
+    fn file_request(&self, request: FileRequest) -> impl Future<Output = Answer> + Send {
+        std::future::ready(self.perform_file(&request))
+    }
+
+    fn close_file(&self, file: FileHandle) {
+        self.close(file);
     }
 }
 

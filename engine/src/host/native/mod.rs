@@ -14,9 +14,10 @@ mod tests;
 
 use super::disk::{DiskAnswer, DiskError, DiskPath, DiskRequest, FileHandle, FileRequest};
 use super::observe::{CommitEvent, Reported};
-use super::{Host, Machine, Unscheduled, Work};
+use super::{Host, Machine, Unscheduled, Work, sequences};
 use crate::units::{MonotonicNs, WallMs};
 use disk::Files;
+use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use log::Log;
 use std::cell::Cell;
@@ -121,6 +122,12 @@ impl NativeMachine {
     }
 }
 
+/// Runs a sequence of requests to [`Files`], and logs its error.
+fn finish(sequence: impl Future<Output = Result<(), DiskError>>, log: &Log) -> Result<(), DiskError> {
+    let result = sequence.now_or_never().expect("requests to real files block instead of waiting");
+    result.inspect_err(|error| log.disk_error(error))
+}
+
 impl Machine for NativeMachine {
     fn wall_now(&self) -> WallMs {
         let since_epoch = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
@@ -164,16 +171,12 @@ impl Machine for NativeMachine {
         bytes: bytes::Bytes,
     ) -> BoxFuture<'_, Result<(), DiskError>> {
         let log = Arc::clone(&self.log);
-        self.blocking(move |files| {
-            let written = files.perform(DiskRequest::Write { file, offset, bytes });
-            let flushed = written.and_then(|_| files.perform_file(&FileRequest::FlushData { file }));
-            flushed.map(drop).inspect_err(|error| log.disk_error(error))
-        })
+        self.blocking(move |files| finish(sequences::write_and_flush_data(files, file, offset, bytes), &log))
     }
 
     fn write_file(&self, path: DiskPath, bytes: bytes::Bytes) -> BoxFuture<'_, Result<(), DiskError>> {
         let log = Arc::clone(&self.log);
-        self.blocking(move |files| files.write_file(path, bytes).inspect_err(|error| log.disk_error(error)))
+        self.blocking(move |files| finish(sequences::write_file(files, path, bytes), &log))
     }
 
     fn rename_all<'a>(
@@ -181,11 +184,16 @@ impl Machine for NativeMachine {
         renames: Vec<(DiskPath, DiskPath)>,
         on_renamed: &'a mut (dyn FnMut() + Send),
     ) -> BoxFuture<'a, Result<(), DiskError>> {
-        let renaming = self.blocking(move |files| files.rename_all(renames));
+        let log = Arc::clone(&self.log);
+        let renaming = self.blocking(move |files| {
+            let mut renamed = 0;
+            let result = finish(sequences::rename_all(files, renames, &mut || renamed += 1), &log);
+            (renamed, result)
+        });
         Box::pin(async move {
             let (renamed, result) = renaming.await;
             (0..renamed).for_each(|_| on_renamed());
-            result.inspect_err(|error| self.log.disk_error(error))
+            result
         })
     }
 
@@ -211,6 +219,10 @@ impl Machine for NativeMachine {
             observer(event);
         }
         self.log.observe(event);
+    }
+
+    fn needs_state_digest(&self, _failed_batches: u64, _records: usize) -> bool {
+        self.watch.get().is_some()
     }
 
     fn report(&self, event: &dyn Reported) {

@@ -22,6 +22,10 @@ use std::any::Any;
 use std::cmp::Ordering;
 use std::fmt;
 
+/// Replaces the digest in [`CommitEvent::BatchFailed`] if the machine does not need it.
+#[doc(hidden)]
+pub const NO_STATE_DIGEST: [u8; 32] = [u8::MAX; 32];
+
 /// A type-erased event of a protection, which can be compared, hashed and displayed. Code that knows the
 /// protection can downcast it.
 pub trait Reported: Event + Any + fmt::Debug {

@@ -64,6 +64,24 @@ fn every_setting_gets_its_documented_verdict() {
 }
 
 #[test]
+#[ignore = "needs strace"]
+fn the_engine_makes_every_flush_on_real_files() {
+    let project = Project::new();
+    // `cargo test --tests` does not build examples.
+    let build = ["build", "--quiet", "--locked", "--workspace", "--example", "exec_node"];
+    assert!(Command::new(env!("CARGO")).args(build).status().unwrap().success());
+    let example = Path::new(env!("CARGO_BIN_EXE_groundhog")).with_file_name("examples").join("exec_node");
+    std::os::unix::fs::symlink(example, project.path("node")).unwrap();
+    let exec =
+        "exec --seeds 4 --no-shrink --set disk=strict --set disks.errors=2 --set disks.failed_flushes=2";
+    for (store, refusal_after_error) in
+        [("streams", "persistence"), ("guard-files", "not-durable"), ("guard-journal", "not-durable")]
+    {
+        project.assert_run(&format!("{exec} -- ./node {store}"), exit::SUCCESS, refusal_after_error);
+    }
+}
+
+#[test]
 #[ignore = "needs strace and python3"]
 fn a_sqlite_failure_names_the_lost_write_and_repeats_despite_random_salts() {
     let project = Project::new();
