@@ -89,6 +89,7 @@ const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
     "upgrade-order", "filter-rotation", "slow-shared-flush", "idle-peers", "inherited-records", "short-leases",
     "guard-edges", "guard-defaults", "journal-crashes", "journal-damage", "journal-rollback", "store-reopens",
     "journal-burst",
+    "journal-full-disk",
     "same-id-everywhere", "registry-full", "registry-flood", "expiry-second", "handler-rejects", "registry-limits",
     "registry-edges",
     "slow-handler", "retry-storm", "lost-receipts", "wait-table-full", "receipts-limits",

@@ -7,7 +7,7 @@
 //!
 //! If the store is a guard's journal, the images, effects and loaded state of a record are derived from it.
 
-use super::effects::{ClockSpan, Effect, Explanation, FileId, FileVersion, LoadedRecord};
+use super::effects::{ClockSpan, Effect, Explanation, FileId, FileVersion, JournalFile, LoadedRecord};
 use crate::outcome::Violation;
 use crate::plan::Death;
 use crate::units::{Life, NodeId, SimTime};
@@ -67,8 +67,18 @@ pub trait View {
     }
     /// The bytes of a guard's journal that a reader sees now. `None` if it is missing or unreadable.
     #[doc(hidden)]
-    fn visible_journal(&self, _node: NodeId) -> Option<bytes::Bytes> {
+    fn visible_journal(&self, _node: NodeId) -> Option<JournalFile> {
         None
+    }
+    /// The same for the file that a compaction is writing.
+    #[doc(hidden)]
+    fn visible_new_journal(&self, _node: NodeId) -> Option<JournalFile> {
+        None
+    }
+    /// Whether a power failure now could leave more than one version of a guard's journal.
+    #[doc(hidden)]
+    fn may_change_journal(&self, _node: NodeId) -> bool {
+        false
     }
     /// The current size of the store.
     fn store_use(&self, node: NodeId) -> StoreUse;

@@ -150,6 +150,16 @@ impl Machine for SimMachine {
         Some(Box::pin(Wait::new(self.shared.clone(), move |world| world.start_busy(node, life, cost_ns))))
     }
 
+    // A digest reads every record. A large store may fail most of its batches, so only a sample of them gets one.
+    // A wrong rollback usually lasts until the next sample.
+    fn needs_state_digest(&self, failed_batches: u64, records: usize) -> bool {
+        const ALWAYS_UP_TO_RECORDS: usize = 256;
+        const RECORDS_PER_FAILURE: usize = 4;
+        records <= ALWAYS_UP_TO_RECORDS
+            || failed_batches.is_power_of_two()
+            || failed_batches.is_multiple_of((records / RECORDS_PER_FAILURE) as u64)
+    }
+
     fn observe(&self, event: CommitEvent<'_>) {
         self.if_alive(|world| world.record_commit_event(self.node, self.life, event));
     }

@@ -101,6 +101,12 @@ impl World {
         Some(key)
     }
 
+    /// When the processors finish the work of the task that is being polled, or now if they have.
+    #[cfg(feature = "guard")]
+    pub(crate) fn work_of_task_ends_at(&self, node: NodeId) -> SimTime {
+        self.nodes[node.index()].incarnation.latest_work().ends_at.max(self.now())
+    }
+
     /// Opens a timer that fires when [`World::release`] is called with the same node and `tag`.
     pub fn wait_for_release(&mut self, node: NodeId, life: Life, tag: u8) -> Option<SlotKey> {
         self.open_timer(node, life, TimerKind::Release(tag))

@@ -1,13 +1,14 @@
 //! Implements [`View`], the invariants' read-only access to the simulated disks and nodes. The trait
 //! documents each method.
 
-use super::disk::Disk;
+use super::disk::{Disk, FileBytes};
 use super::lifecycle::NodeState;
 use super::record::{LinkDelays, NodeRecord};
 use crate::invariants::{
     ClockSpan, Effect, Explanation, FileId, FileVersion, LoadedRecord, RecordImage, StoreUse, View,
 };
-use crate::ledger::effects::JournalImage;
+use crate::ledger::effects::JournalFile;
+use crate::ledger::effects::journal_reader::JournalReader;
 use crate::ledger::view::{load_visible_record, load_visible_records};
 use crate::outcome::Violation;
 use crate::plan::Death;
@@ -15,7 +16,9 @@ use crate::units::{Life, NodeId, SimTime};
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskPath, EntryKind};
 use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::name::{FileName, JOURNAL, is_note, marker_path, record_path, with_record_path};
+use groundhog_engine::store::name::{
+    FileName, JOURNAL, JOURNAL_TEMPORARY, is_note, marker_path, record_path, with_record_path,
+};
 use groundhog_engine::units::{MonotonicNs, WallMs};
 use std::any::Any;
 use std::cell::RefCell;
@@ -74,12 +77,13 @@ impl<'a> DiskView<'a> {
     }
 
     /// A record in one content of the node's journal, which is `None` if it is unreadable.
-    fn journal_record(&self, node: NodeId, content: Option<Bytes>, name: RecordName) -> RecordImage {
-        match (content, self.fault_record(node)) {
-            (Some(file), Some(faults)) => faults.journal_cache.decode(file).record(name),
-            (Some(file), None) => JournalImage::decode(&file).record(name),
-            (None, _) => RecordImage::Torn,
-        }
+    fn journal_record(&self, node: NodeId, content: Option<&FileBytes>, name: RecordName) -> RecordImage {
+        let Some(file) = content.map(FileBytes::as_journal) else { return RecordImage::Torn };
+        let (image, _) = match self.fault_record(node) {
+            Some(faults) => faults.journal_reader.borrow_mut().read(&file),
+            None => JournalReader::default().read(&file),
+        };
+        image.record(name)
     }
 
     /// The sorted names of the visible records, and those of the visible markers.
@@ -127,9 +131,9 @@ impl View for DiskView<'_> {
     fn surviving_images(&self, node: NodeId, record: RecordName) -> Vec<RecordImage> {
         let disk = self.disk(node);
         let mut images = Vec::new();
-        for journal in disk.surviving_at(&self.journal_path()) {
+        for journal in disk.surviving_files_at(&self.journal_path()) {
             match journal {
-                Some(content) => images.push(self.journal_record(node, content, record)),
+                Some(content) => images.push(self.journal_record(node, content.as_ref(), record)),
                 None => {
                     let contents = with_record_path(self.root, record, |path| disk.surviving_at(path));
                     images.extend(contents.into_iter().map(parse_record));
@@ -145,7 +149,7 @@ impl View for DiskView<'_> {
 
     fn visible_image(&self, node: NodeId, record: RecordName) -> RecordImage {
         let disk = self.disk(node);
-        match disk.readable_at(&self.journal_path()) {
+        match disk.readable_file_at(&self.journal_path()) {
             Some(content) => self.journal_record(node, content, record),
             None => parse_record(with_record_path(self.root, record, |path| disk.readable_at(path))),
         }
@@ -173,8 +177,16 @@ impl View for DiskView<'_> {
         names.filter(|name| name.ends_with(".tmp") && !is_note(name)).map(str::to_owned).collect()
     }
 
-    fn visible_journal(&self, node: NodeId) -> Option<Bytes> {
-        self.disk(node).readable_at(&self.journal_path()).flatten()
+    fn visible_journal(&self, node: NodeId) -> Option<JournalFile> {
+        Some(self.disk(node).readable_file_at(&self.journal_path())??.as_journal())
+    }
+
+    fn visible_new_journal(&self, node: NodeId) -> Option<JournalFile> {
+        Some(self.disk(node).readable_file_at(self.root.join(JOURNAL_TEMPORARY).as_str())??.as_journal())
+    }
+
+    fn may_change_journal(&self, node: NodeId) -> bool {
+        self.disk(node).surviving_files_at(&self.journal_path()).len() > 1
     }
 
     fn store_use(&self, node: NodeId) -> StoreUse {

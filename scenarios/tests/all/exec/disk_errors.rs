@@ -20,7 +20,8 @@ fn a_program_may_refuse_or_exit_after_a_disk_error_but_not_accept() {
     };
     project.assert_run(&exec("errors", "accepts"), exit::FAILED, "fails with EIO");
     project.assert_run(&exec("no_space", "accepts"), exit::FAILED, "fails with ENOSPC");
-    project.assert_run(&exec("failed_flushes", "refuses"), exit::SUCCESS, "PASSED");
+    // The program gives this reason only after a failed call.
+    project.assert_run(&exec("failed_flushes", "refuses"), exit::SUCCESS, "disk-error");
     let retries =
         exec("failed_flushes", "retries").replace("--seeds 2", "--set crashes.power_per_mille=1000");
     project.assert_run(&retries, exit::FAILED, "fails with EIO");

@@ -11,9 +11,9 @@ with open("seen") as stored:
     seen = set(stored.read().split())
 
 
-def is_new(key: str) -> bool:
+def refusal(key: str) -> str | None:
     if key in seen:
-        return False
+        return "replay"
     try:
         os.write(log, f"\n{key}\n".encode())
         os.fsync(log)
@@ -21,15 +21,16 @@ def is_new(key: str) -> bool:
         if sys.argv[1] == "exits":
             raise
         if sys.argv[1] == "refuses":
-            return False
+            return "disk-error"
         if sys.argv[1] == "retries":
             os.fsync(log)
     seen.add(key)
-    return True
+    return None
 
 
 for request in map(json.loads, sys.stdin):
     if request["do"] == "open":
         print(json.dumps({"ready": True}), flush=True)
     else:
-        print(json.dumps({"verdict": "accept" if is_new(request["id"]) else "refuse"}), flush=True)
+        reason = refusal(request["id"])
+        print(json.dumps({"verdict": "refuse", "reason": reason} if reason else {"verdict": "accept"}), flush=True)

@@ -7,7 +7,7 @@ use super::directory::{Directory, FileId, real_path};
 use super::operation::{Operation, UNNAMED};
 use super::real_file;
 use crate::sorted::{SortedMap, SortedSet};
-use crate::world::disk::FileBytes;
+use crate::world::disk::{DENSE_BYTES_MAX, FileBytes};
 use std::ops::Range;
 use std::path::Path;
 
@@ -70,8 +70,8 @@ impl Mappings {
 
 /// The ranges to write. In a sparse file each differing page is its own, because a hole may be in between.
 fn changed_ranges(old: &FileBytes, new: &FileBytes) -> Vec<Range<usize>> {
-    if let (FileBytes::Dense(old), FileBytes::Dense(new)) = (old, new) {
-        return Vec::from_iter(changed_pages(old, new));
+    if old.len().max(new.len()) <= DENSE_BYTES_MAX {
+        return Vec::from_iter(changed_pages(&old.to_bytes(), &new.to_bytes()));
     }
     let length = old.len().min(new.len());
     let extents = [old, new].into_iter().flat_map(|file| file.extents(0..length));

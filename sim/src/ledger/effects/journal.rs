@@ -10,13 +10,16 @@ use groundhog_engine::guard::record::OWN_KEY;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::name::{JOURNAL, JOURNAL_TEMPORARY};
+use rustc_hash::FxBuildHasher;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
+use std::hash::BuildHasher;
 use std::ops::Range;
 use std::sync::{Arc, LazyLock};
 
 pub(crate) const BLOCK_BYTES: usize = 512;
-pub(crate) const BLANK_BLOCK: [u8; BLOCK_BYTES] = [0xa5; BLOCK_BYTES];
+pub(crate) const BLANK: u8 = 0xa5;
+pub(crate) const BLANK_BLOCK: [u8; BLOCK_BYTES] = [BLANK; BLOCK_BYTES];
 pub(crate) const PUT: u8 = 1;
 pub(crate) const REMOVAL: u8 = 2;
 
@@ -30,6 +33,29 @@ pub(crate) fn name_of(key: &[u8]) -> RecordName {
 /// Whether the path is a journal, or a new one that is about to be renamed into place.
 pub(crate) fn is_journal(path: &DiskPath) -> bool {
     matches!(path.name(), JOURNAL | JOURNAL_TEMPORARY)
+}
+
+/// The bytes of a journal: `head`, and then blank blocks up to `length`.
+#[derive(Clone, Debug, Default)]
+#[doc(hidden)]
+pub struct JournalFile {
+    pub(crate) head: Bytes,
+    pub(crate) length: usize,
+    /// The [`hash_of_blocks`] of `head`, with which a reader notices a change without reading it all again.
+    pub(crate) hash: u64,
+}
+
+impl JournalFile {
+    pub(crate) fn new(head: Bytes, length: usize) -> Self {
+        Self { hash: hash_of_blocks(&head, 0), head, length }
+    }
+}
+
+/// The sum of the hashes of the blocks from `first_block` on. Blank ones count as 0.
+pub(crate) fn hash_of_blocks(bytes: &[u8], first_block: usize) -> u64 {
+    let blocks = bytes.chunks(BLOCK_BYTES).enumerate().skip(first_block);
+    let written = blocks.filter(|(_, block)| **block != BLANK_BLOCK);
+    written.map(|block| FxBuildHasher.hash_one(block)).fold(0, u64::wrapping_add)
 }
 
 /// What a correct guard recovers from a journal.
@@ -88,8 +114,28 @@ impl<'a> Block<'a> {
 
 /// The blocks that have a valid checksum and are at their own index.
 pub(crate) fn intact_blocks(file: &[u8]) -> Vec<Block<'_>> {
+    intact_blocks_from(file, 0)
+}
+
+pub(crate) fn intact_blocks_from(file: &[u8], first_block: usize) -> Vec<Block<'_>> {
     let in_place = |(index, sector)| Block::parse(sector).filter(|block| block.index == index);
-    file.chunks(BLOCK_BYTES).enumerate().filter_map(in_place).collect()
+    file.chunks(BLOCK_BYTES).enumerate().skip(first_block).filter_map(in_place).collect()
+}
+
+/// The newest entry of each record in the `acknowledged` blocks. That of the lease is in the `last` block, even if
+/// its frame is torn.
+fn newest_entries(last: &Block<'_>, acknowledged: &[Block<'_>]) -> BTreeMap<RecordName, RecordImage> {
+    let lease = last.entries().filter(|entry| entry.name == *LEASE);
+    let mut records = BTreeMap::new();
+    for Entry { name, kind, value, .. } in lease.chain(acknowledged.iter().rev().flat_map(Block::entries)) {
+        records.entry(name).or_insert_with(|| match kind {
+            // The value is copied, because a slice would keep the whole file in memory.
+            PUT => RecordImage::Whole { generation: 0, value: Bytes::copy_from_slice(value) },
+            REMOVAL => RecordImage::Absent,
+            _ => RecordImage::Torn,
+        });
+    }
+    records
 }
 
 impl JournalImage {
@@ -99,9 +145,16 @@ impl JournalImage {
     }
 
     pub(crate) fn decode(file: &[u8]) -> Self {
-        let sectors: Vec<&[u8]> = file.chunks(BLOCK_BYTES).collect();
-        let is_blank = |index: usize| sectors.get(index).is_some_and(|sector| *sector == BLANK_BLOCK);
-        let mut blocks = intact_blocks(file);
+        Self::decode_padded(file, file.len())
+    }
+
+    /// Decodes the fields of a [`JournalFile`].
+    pub(super) fn decode_padded(head: &[u8], length: usize) -> Self {
+        let is_blank = |index: usize| match head.chunks(BLOCK_BYTES).nth(index) {
+            Some(sector) => sector == BLANK_BLOCK,
+            None => index < length / BLOCK_BYTES,
+        };
+        let mut blocks = intact_blocks(head);
         let epoch = blocks.iter().map(|block| block.epoch).max();
         blocks.retain(|block| Some(block.epoch) == epoch);
         let Some(last) = blocks.last() else { return Self::lost() };
@@ -112,24 +165,28 @@ impl JournalImage {
         let acknowledged = &blocks[..blocks.partition_point(|block| block.index < acknowledged_end)];
         let is_tail_lost = end + 2 <= last.file_blocks && !is_blank(end) && !is_blank(end + 1);
 
-        // The newest entry of each record counts. That of the lease is in the last block, even if it is torn.
-        let lease = last.entries().filter(|entry| entry.name == *LEASE);
-        let mut records = BTreeMap::new();
-        for Entry { name, kind, value, .. } in lease.chain(acknowledged.iter().rev().flat_map(Block::entries))
-        {
-            records.entry(name).or_insert_with(|| match kind {
-                // The value is copied, because a slice would keep the whole file in memory.
-                PUT => RecordImage::Whole { generation: 0, value: Bytes::copy_from_slice(value) },
-                REMOVAL => RecordImage::Absent,
-                _ => RecordImage::Torn,
-            });
-        }
+        let mut records = newest_entries(last, acknowledged);
         records.retain(|_, image| *image != RecordImage::Absent);
         if is_tail_lost {
             records.insert(*LEASE, RecordImage::Torn);
         }
         let is_incomplete = last.is_incomplete || is_tail_lost || acknowledged.len() < acknowledged_end;
         Self { records, is_incomplete }
+    }
+
+    /// Applies whole frames that follow an undamaged journal, and returns the names in them.
+    pub(super) fn append(&mut self, blocks: &[Block<'_>]) -> Vec<RecordName> {
+        let Some(last) = blocks.last() else { return Vec::new() };
+        self.is_incomplete = last.is_incomplete;
+        let entries = newest_entries(last, blocks);
+        let names = entries.keys().copied().collect();
+        for (name, image) in entries {
+            match image {
+                RecordImage::Absent => self.records.remove(&name),
+                image => self.records.insert(name, image),
+            };
+        }
+        names
     }
 
     /// A record after the import of its file. A missing file with a marker is `Torn`.

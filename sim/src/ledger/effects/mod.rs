@@ -7,6 +7,7 @@ mod clock_span;
 mod explanation;
 mod guard_values;
 pub(crate) mod journal;
+pub(crate) mod journal_reader;
 mod loaded_record;
 mod record_file;
 
@@ -14,8 +15,8 @@ pub use clock_span::ClockSpan;
 pub use explanation::Explanation;
 #[cfg(feature = "guard")]
 pub(crate) use guard_values::decode_integers;
-pub use journal::JournalImage;
 pub(crate) use journal::is_journal;
+pub use journal::{JournalFile, JournalImage};
 pub use loaded_record::LoadedRecord;
 pub(crate) use record_file::crc32;
 #[cfg(feature = "streams")]

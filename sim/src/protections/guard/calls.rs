@@ -6,15 +6,14 @@
 
 use crate::invariants::View;
 use crate::program::Peer;
-use crate::units::{MessageId, NodeId};
+use crate::units::{MessageId, NodeId, SimTime};
 use futures_util::poll;
 use groundhog_engine::guard::conduct::Standing;
 use groundhog_engine::guard::envelope::Envelope;
 use groundhog_engine::guard::window::Place;
 use groundhog_engine::guard::{Connection, Guard, IssueError, Issued, Message, Refused};
-use groundhog_engine::host::Work;
 use groundhog_engine::identity::Did;
-use groundhog_engine::units::{MonotonicNs, Sequence, WallMs};
+use groundhog_engine::units::{Sequence, WallMs};
 use std::fmt;
 use std::future::poll_fn;
 use std::num::NonZeroU64;
@@ -45,11 +44,8 @@ pub(super) struct Call {
     /// The sender's timestamp.
     pub stamped: WallMs,
     pub connection: Connection,
-    /// When the call began, on the receiver's monotonic clock.
-    pub started: MonotonicNs,
-    /// The most signatures that the node makes or verifies before it can judge this message. This bounds how
-    /// long its processors can delay the verdict.
-    pub max_signature_operations: u64,
+    /// When the node's processors finish the work that the call has given them so far, or else when it began.
+    pub processed_at: SimTime,
 }
 
 impl Call {
@@ -90,9 +86,6 @@ pub(super) struct ObservedGuard {
     guard: Guard,
     /// The call that was polled last.
     current_call: Arc<Mutex<Option<Call>>>,
-    /// The number of tasks that may be using or waiting for a processor. Each call to `receive` derives its
-    /// `max_signature_operations` from it.
-    busy_tasks: AtomicU64,
     next_call_id: AtomicU64,
 }
 
@@ -102,20 +95,7 @@ impl ObservedGuard {
         let current_call = Arc::new(Mutex::new(None));
         let published = Arc::clone(&current_call);
         peer.ready_with_state(move || *published.lock().expect(NEVER_POISONED));
-        Self {
-            peer: peer.clone(),
-            guard,
-            current_call,
-            busy_tasks: AtomicU64::new(0),
-            next_call_id: AtomicU64::new(0),
-        }
-    }
-
-    /// Occupies a simulated processor for the time of one signature, which can delay the guard's verdicts.
-    pub async fn charge_signature(&self) {
-        self.busy_tasks.fetch_add(1, Ordering::Relaxed);
-        self.peer.host().charge(Work { signatures: 1, ..Work::default() }).await;
-        self.busy_tasks.fetch_sub(1, Ordering::Relaxed);
+        Self { peer: peer.clone(), guard, current_call, next_call_id: AtomicU64::new(0) }
     }
 
     /// Verifies and judges an envelope.
@@ -126,13 +106,9 @@ impl ObservedGuard {
         provenance: Provenance,
     ) -> Verdict {
         let Envelope { sequence, stamped, .. } = *envelope;
-        let started = self.peer.host().monotonic_now();
-        // At worst, every other busy task gets a processor before this one.
-        let max_signature_operations = self.busy_tasks.fetch_add(1, Ordering::Relaxed) + 1;
-        let call = Call { provenance, sequence, stamped, connection, started, max_signature_operations };
-        let verdict = self.await_verdict(call, self.guard.receive(envelope, connection)).await;
-        self.busy_tasks.fetch_sub(1, Ordering::Relaxed);
-        verdict
+        let call =
+            Call { provenance, sequence, stamped, connection, processed_at: self.processors_finish_at() };
+        self.await_verdict(call, self.guard.receive(envelope, connection)).await
     }
 
     /// Judges a message without verifying a signature. Only probes do this.
@@ -143,23 +119,31 @@ impl ObservedGuard {
             sequence,
             stamped,
             connection: Connection { peer: from, shown },
-            started: self.peer.host().monotonic_now(),
-            max_signature_operations: 0,
+            processed_at: self.processors_finish_at(),
         };
         self.await_verdict(call, self.guard.judge(message)).await
     }
 
     /// Awaits the verdict, and publishes `call` at each poll, because the guard's reports do not distinguish
     /// concurrent copies of a message.
-    async fn await_verdict(&self, call: Call, verdict: impl Future<Output = Verdict>) -> Verdict {
+    async fn await_verdict(&self, mut call: Call, verdict: impl Future<Output = Verdict>) -> Verdict {
         let mut verdict = pin!(verdict);
         let verdict = poll_fn(|context| {
             *self.current_call.lock().expect(NEVER_POISONED) = Some(call);
-            verdict.as_mut().poll(context)
+            let poll = verdict.as_mut().poll(context);
+            if poll.is_pending() {
+                // The latest work of the task may be that of a concurrent call, which can end sooner.
+                call.processed_at = call.processed_at.max(self.processors_finish_at());
+            }
+            poll
         })
         .await;
         self.peer.observe(&Step::Decided(call, verdict.clone()));
         verdict
+    }
+
+    fn processors_finish_at(&self) -> SimTime {
+        self.peer.node.shared().with(|world| world.work_of_task_ends_at(self.peer.id()))
     }
 
     /// Asks the guard for the node's next `count` sequences.

@@ -121,6 +121,12 @@ pub(super) fn find_conflict(scenario: &Scenario) -> Option<(&'static str, String
         max_peer_age_ms: lowest(&GUARD.max_peer_age_ms),
         ..Limits::DEFAULT
     };
-    let error = worst_case.check().err()?;
-    Some((GUARD.max_peer_age_ms.path, error.to_string()))
+    worst_case.check().err()?;
+    let Limits { max_age_ms, max_skew_ms, max_peer_age_ms, .. } = worst_case;
+    let why = format!(
+        "a silent peer is forgotten after {max_peer_age_ms} ms, but its messages stay fresh for {} ms: raise it above \
+         guard.max_age_ms + guard.max_skew_ms",
+        max_age_ms + max_skew_ms
+    );
+    Some((GUARD.max_peer_age_ms.path, why))
 }

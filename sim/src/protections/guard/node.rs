@@ -15,7 +15,7 @@ use groundhog_engine::bugs::Bug;
 use groundhog_engine::guard::envelope::Envelope;
 use groundhog_engine::guard::regime::Shown;
 use groundhog_engine::guard::{Connection, GuardConfig, IssueError, OpenError};
-use groundhog_engine::host::observe::NodeLookup;
+use groundhog_engine::host::{self, observe::NodeLookup};
 use groundhog_engine::identity::signing::{Crypto, KeyPair};
 use groundhog_engine::identity::{Did, NetworkId};
 use groundhog_engine::units::Sequence;
@@ -124,7 +124,7 @@ impl Node {
     async fn send(self: Arc<Self>, mut message: Message) {
         let Ok(sequence) = self.next_sequence().await else { return self.peer.withhold(&message) };
         let host = self.peer.host();
-        self.guard.charge_signature().await;
+        host.charge(host::Work { signatures: 1, ..host::Work::default() }).await;
         let timestamp = host.wall_now();
         // Any message kind and payload will do, because the guard only verifies their signature.
         let content = (1, vec![0; message.bytes as usize].into());

@@ -38,6 +38,7 @@ pub(super) struct Call {
     pub step: Step,
     /// The number of ids in the registry's memory after this step.
     pub stored_ids: usize,
+    pub last_evicted_signer: Option<[u8; 32]>,
     /// The time that the submission has spent outside its authentication and its handler.
     pub delay_ns: u64,
 }
@@ -91,7 +92,9 @@ pub(super) async fn submit(
     let handler_result = OnceLock::new();
     let observe = |step| {
         let delay_ns = now_ns() - submitted_ns - in_callbacks_ns.load(Ordering::Relaxed);
-        peer.observe(&Call { registry: id, message, step, stored_ids: registry.stored_ids(), delay_ns });
+        let stored_ids = registry.stored_ids();
+        let last_evicted_signer = registry.last_evicted_signer();
+        peer.observe(&Call { registry: id, message, step, stored_ids, last_evicted_signer, delay_ns });
     };
     let observe_decision = |verdict| {
         let authentication = authentication.get().copied().unwrap_or(Authentication::NotRun);

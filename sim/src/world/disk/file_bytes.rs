@@ -1,8 +1,10 @@
 //! The bytes of one file, in a form that stores no holes if the file is large.
 //!
-//! Databases preallocate files that are far larger than the data in them. The length alone selects the form,
-//! so equal contents always compare equal.
+//! Databases preallocate files that are far larger than the data in them. A journal is mostly blank, and every
+//! node of a run has one, so its blank end is not stored either. Equal contents compare equal in any form.
 
+use crate::ledger::effects::JournalFile;
+use crate::ledger::effects::journal::{BLANK, BLANK_BLOCK, BLOCK_BYTES, hash_of_blocks};
 use crate::sorted::SortedMap;
 use bytes::{Bytes, BytesMut};
 use std::ops::Range;
@@ -11,17 +13,35 @@ use std::sync::Arc;
 /// The greatest length of a file that is stored in one buffer.
 pub(crate) const DENSE_BYTES_MAX: usize = 32 << 20;
 
+/// A shorter blank end is not worth its own form.
+const MIN_PADDING_BYTES: usize = 16 << 10;
+
 const PAGE_BYTES: usize = 4_096;
 
 type Page = [u8; PAGE_BYTES];
 
 const ZERO_PAGE: Page = [0; PAGE_BYTES];
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub(crate) enum FileBytes {
     Dense(Bytes),
+    /// A file that could be dense. Its head is whole blocks.
+    Padded(Box<JournalFile>),
+    /// Any file that is longer than [`DENSE_BYTES_MAX`].
     Sparse(Box<SparseBytes>),
 }
+
+impl PartialEq for FileBytes {
+    fn eq(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Dense(left), Self::Dense(right)) => left == right,
+            (Self::Sparse(left), Self::Sparse(right)) => left == right,
+            _ => self.len() == other.len() && self.to_bytes() == other.to_bytes(),
+        }
+    }
+}
+
+impl Eq for FileBytes {}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SparseBytes {
@@ -70,7 +90,17 @@ impl Default for FileBytes {
 impl From<Bytes> for FileBytes {
     #[inline]
     fn from(bytes: Bytes) -> Self {
-        if bytes.len() <= DENSE_BYTES_MAX { Self::Dense(bytes) } else { Self::sparse(&bytes, bytes.len()) }
+        let length = bytes.len();
+        if length > DENSE_BYTES_MAX {
+            return Self::sparse(&bytes, length);
+        }
+        let blank_blocks = bytes.rchunks(BLOCK_BYTES).take_while(|block| **block == BLANK_BLOCK).count();
+        let padding_bytes = blank_blocks * BLOCK_BYTES;
+        if padding_bytes < MIN_PADDING_BYTES || !length.is_multiple_of(BLOCK_BYTES) {
+            return Self::Dense(bytes);
+        }
+        let head = Bytes::copy_from_slice(&bytes[..length - padding_bytes]);
+        Self::Padded(Box::new(JournalFile::new(head, length)))
     }
 }
 
@@ -86,7 +116,16 @@ impl FileBytes {
     pub fn len(&self) -> usize {
         match self {
             Self::Dense(bytes) => bytes.len(),
+            Self::Padded(file) => file.length,
             Self::Sparse(sparse) => sparse.length,
+        }
+    }
+
+    /// The content, without its blank end if that is not stored.
+    pub fn as_journal(&self) -> JournalFile {
+        match self {
+            Self::Padded(file) => (**file).clone(),
+            _ => JournalFile::new(self.to_bytes(), self.len()),
         }
     }
 
@@ -106,6 +145,12 @@ impl FileBytes {
         match self {
             Self::Dense(bytes) if range.len() == bytes.len() => bytes.clone(),
             Self::Dense(bytes) => Bytes::copy_from_slice(&bytes[range]),
+            Self::Padded(file) => {
+                let stored = &file.head[range.start.min(file.head.len())..range.end.min(file.head.len())];
+                let mut copy = vec![BLANK; range.len()];
+                copy[..stored.len()].copy_from_slice(stored);
+                copy.into()
+            }
             Self::Sparse(sparse) => {
                 let mut copy = vec![0; range.len()];
                 for (offset, data) in sparse.extents(range.clone()) {
@@ -121,6 +166,14 @@ impl FileBytes {
         self.pad(offset + data.len());
         match self {
             Self::Dense(bytes) => edit(bytes, |buffer| buffer[offset..][..data.len()].copy_from_slice(data)),
+            Self::Padded(file) => edit(&mut file.head, |buffer| {
+                let end = (offset + data.len()).next_multiple_of(BLOCK_BYTES);
+                buffer.resize(buffer.len().max(end), BLANK);
+                let replaced = hash_of_blocks(&buffer[..end], offset / BLOCK_BYTES);
+                buffer[offset..][..data.len()].copy_from_slice(data);
+                let written = hash_of_blocks(&buffer[..end], offset / BLOCK_BYTES);
+                file.hash = file.hash.wrapping_sub(replaced).wrapping_add(written);
+            }),
             Self::Sparse(sparse) => sparse.write(offset, data),
         }
     }
@@ -136,6 +189,10 @@ impl FileBytes {
                 edit(bytes, |buffer| buffer.resize(min_length, 0));
             }
             Self::Dense(bytes) => *self = Self::sparse(bytes, min_length),
+            Self::Padded(_) => {
+                *self = Self::Dense(self.to_bytes());
+                self.pad(min_length);
+            }
             Self::Sparse(sparse) => sparse.length = min_length,
         }
     }
@@ -146,9 +203,9 @@ impl FileBytes {
         match self {
             _ if max_length == 0 => *self = Self::default(),
             Self::Dense(bytes) => bytes.truncate(max_length),
-            Self::Sparse(sparse) if max_length >= sparse.length => {}
+            _ if max_length >= self.len() => {}
             Self::Sparse(sparse) if max_length > DENSE_BYTES_MAX => sparse.shorten(max_length),
-            Self::Sparse(_) => *self = Self::Dense(self.read(0..max_length)),
+            _ => *self = Self::Dense(self.read(0..max_length)),
         }
     }
 
@@ -158,11 +215,11 @@ impl FileBytes {
         self.pad(length);
     }
 
-    /// Bytes that are equal if the contents are, to compare or hash. For a dense file, they are its content.
+    /// Bytes that are equal if the contents are, to compare or hash. Unless the file is sparse, they are its content.
     #[inline]
     pub fn comparable(&self) -> Bytes {
         match self {
-            Self::Dense(bytes) => bytes.clone(),
+            Self::Dense(_) | Self::Padded(_) => self.to_bytes(),
             Self::Sparse(sparse) => {
                 // The prefix makes the result too long for an effect to keep it as the file's content.
                 let mut encoded = vec![0; super::history::MAX_KEPT_BYTES];
@@ -185,6 +242,17 @@ impl FileBytes {
         match self {
             _ if range.is_empty() => Vec::new(),
             Self::Dense(bytes) => vec![(range.start, &bytes[range])],
+            Self::Padded(file) => {
+                let blank = std::iter::repeat(&BLANK_BLOCK[..]);
+                let blocks = file.head.chunks(BLOCK_BYTES).chain(blank);
+                let parts = (0..range.end).step_by(BLOCK_BYTES).zip(blocks).skip(range.start / BLOCK_BYTES);
+                parts
+                    .map(|(offset, block)| {
+                        let first = range.start.max(offset);
+                        (first, &block[first - offset..BLOCK_BYTES.min(range.end - offset)])
+                    })
+                    .collect()
+            }
             Self::Sparse(sparse) => sparse.extents(range).collect(),
         }
     }
@@ -192,7 +260,7 @@ impl FileBytes {
     /// The number of bytes outside holes.
     pub fn stored_bytes(&self) -> usize {
         match self {
-            Self::Dense(bytes) => bytes.len(),
+            Self::Dense(_) | Self::Padded(_) => self.len(),
             Self::Sparse(sparse) => sparse.pages.len() * PAGE_BYTES,
         }
     }
@@ -218,6 +286,27 @@ mod tests {
         assert_eq!(file.read(FAR - 3..FAR + 1), "\0\0xy");
         assert_eq!(file.read(2..6), "ad\0\0");
         assert!(file.comparable().len() < 1 << 20);
+    }
+
+    #[test]
+    fn a_padded_file_behaves_like_a_dense_one() {
+        let bytes = Bytes::from([vec![1; 700], vec![BLANK; (64 << 10) - 700]].concat());
+        let mut padded = FileBytes::from(bytes.clone());
+        let mut dense = FileBytes::Dense(bytes);
+        for file in [&mut padded, &mut dense] {
+            file.write(2_000, b"appended");
+        }
+        assert_eq!(padded.as_journal().head.len(), 2_048);
+        assert_eq!(padded.as_journal().hash, dense.as_journal().hash);
+        assert_eq!(padded.read(1_990..3_000), dense.read(1_990..3_000));
+        for length in [3_000, 70 << 10] {
+            let [padded, dense] = [&padded, &dense].map(|file| {
+                let mut resized = file.clone();
+                resized.resize(length);
+                resized
+            });
+            assert_eq!(padded, dense);
+        }
     }
 
     #[test]

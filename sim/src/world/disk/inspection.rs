@@ -7,7 +7,7 @@
 use super::choice::RecordContent;
 use super::content::{FileContent, NO_FORCED_WRITES};
 use super::names::{NameChange, parent_path};
-use super::{CountFilter, Disk, EntryId, InodeId};
+use super::{CountFilter, Disk, EntryId, FileBytes, InodeId};
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskPath, EntryKind};
 use smallvec::SmallVec;
@@ -48,19 +48,30 @@ impl Disk {
 
     /// Like [`Disk::surviving`], for a path given as a string.
     pub(crate) fn surviving_at(&self, path: &str) -> Vec<Option<Option<Bytes>>> {
+        let to_bytes = |file: Option<FileBytes>| file.as_ref().map(FileBytes::to_bytes);
+        let mut contents =
+            Vec::from_iter(self.surviving_files_at(path).into_iter().map(|file| file.map(to_bytes)));
+        contents.sort_unstable();
+        contents
+    }
+
+    /// Like [`Disk::surviving_at`], in no order, and without filling holes or padding.
+    pub(crate) fn surviving_files_at(&self, path: &str) -> Vec<Option<Option<FileBytes>>> {
         let mut contents = Vec::new();
+        let mut add = |content| {
+            if !contents.contains(&content) {
+                contents.push(content);
+            }
+        };
         self.for_each_survivor(path, &mut |inode, forced_up_to| match inode {
-            None => contents.push(None),
+            None => add(None),
             Some(inode) if self.is_directory(inode) => {}
             Some(inode) => {
                 self.content(inode).for_each_crash_image(forced_up_to, &mut |stored| {
-                    let bytes = stored.is_readable().then(|| stored.content().to_bytes());
-                    contents.push(Some(bytes));
+                    add(Some(stored.is_readable().then(|| stored.content())));
                 });
             }
         });
-        contents.sort_unstable();
-        contents.dedup();
         contents
     }
 
@@ -71,7 +82,7 @@ impl Disk {
 
     /// Like [`Disk::visible`], without filling the holes of a sparse file.
     #[cfg(feature = "external")]
-    pub(crate) fn visible_bytes(&self, path: &DiskPath) -> Option<&super::FileBytes> {
+    pub(crate) fn visible_bytes(&self, path: &DiskPath) -> Option<&FileBytes> {
         self.visible_file(path.as_str()).map(|content| &content.visible)
     }
 
@@ -104,7 +115,12 @@ impl Disk {
 
     /// Like [`Disk::readable`], for a path given as a string.
     pub(crate) fn readable_at(&self, path: &str) -> Option<Option<Bytes>> {
-        self.visible_file(path).map(|content| content.is_readable().then(|| content.visible.to_bytes()))
+        self.readable_file_at(path).map(|file| file.map(FileBytes::to_bytes))
+    }
+
+    /// Like [`Disk::readable_at`], without filling holes or padding.
+    pub(crate) fn readable_file_at(&self, path: &str) -> Option<Option<&FileBytes>> {
+        self.visible_file(path).map(|content| content.is_readable().then_some(&content.visible))
     }
 
     /// The paths in a directory that a reader sees now, with their kinds, in no order.

@@ -34,7 +34,7 @@ impl StoredFile {
     }
 
     /// Parses the file as a record. `tag` returns the generation (the version) of a complete record, and
-    /// `None` for any other content. No record is as large as a sparse file.
+    /// `None` for any other content. No record is as large as a sparse or padded file.
     pub fn parse_record(&self, tag: Tag) -> RecordContent {
         let generation = match self.content() {
             FileBytes::Dense(bytes) if self.is_readable() => tag(&bytes),

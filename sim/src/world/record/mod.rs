@@ -8,7 +8,6 @@
 
 mod clocks;
 mod delays;
-mod journal_cache;
 mod operations;
 mod reads;
 
@@ -19,14 +18,15 @@ use super::clock::Clock;
 use super::disk::{Disk, EffectOrigin};
 use super::lifecycle::Status;
 use crate::ledger::effects::Effect;
+use crate::ledger::effects::journal_reader::JournalReader;
 use crate::plan::Death;
 use crate::sorted::SortedMap;
 use crate::units::{FaultId, Life, NodeId, SimTime};
 use clocks::ClockHistory;
 use delays::NodeDelays;
 use groundhog_engine::host::disk::DiskPath;
-use journal_cache::JournalCache;
 use reads::Reads;
+use std::cell::RefCell;
 
 #[derive(Debug)]
 struct LoggedEffect {
@@ -43,7 +43,7 @@ pub(super) struct NodeRecord {
     /// By file, oldest first. Unlike the disk's own state, this survives the restore of a backup.
     effects: SortedMap<DiskPath, Vec<LoggedEffect>>,
     pub reads: Reads,
-    pub journal_cache: JournalCache,
+    pub journal_reader: RefCell<JournalReader>,
     pub clocks: ClockHistory,
     pub delays: NodeDelays,
     /// The time and kind of the latest crash that the plan caused.
@@ -57,7 +57,7 @@ impl NodeRecord {
         Self {
             effects: SortedMap::new(),
             reads: Reads::default(),
-            journal_cache: JournalCache::default(),
+            journal_reader: RefCell::default(),
             clocks,
             delays: NodeDelays::default(),
             last_crash: None,

@@ -3,19 +3,16 @@
 //! A message may wait for a processor before it is judged, but not for the disk. Each batch earns its node an
 //! allowance of flushes when its write begins, and each flush uses up one.
 
+use super::{coverage, journal_layout};
 use crate::invariants::InvariantKind;
 use crate::plan::DiskOperation;
 use crate::program::prelude::*;
-use crate::program::settle_time::packet_bytes;
 use crate::protections::guard::Config;
 use crate::protections::guard::calls::Call;
 use crate::sorted::SortedMap;
 use groundhog_engine::guard::events::GuardEvent;
 use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::CommitEvent;
-
-/// A node's clock runs at less than twice the true rate.
-const MAX_CLOCK_RATE: u64 = 2;
 
 /// The operations that a node's batches allow and that it has not made yet.
 #[derive(Default)]
@@ -32,6 +29,8 @@ struct Allowance {
     has_temporary: bool,
     /// Whether a file of the current batch has not fitted on the disk.
     has_lacked_space: bool,
+    /// Whether the latest file did not fit and had extra room, so that the batch must try a smaller one.
+    must_try_smaller: bool,
 }
 
 impl Allowance {
@@ -54,11 +53,6 @@ const MIN_FRAME_BLOCKS: u64 = 2;
 #[derive(Default)]
 pub(super) struct CommitCost {
     config: Config,
-    /// An upper bound on the processor time for one signature.
-    signature_ns: u64,
-    /// Whether admissions or disk operations occupy processors too. The wait for a processor then has no bound
-    /// that a call can compute.
-    has_other_processor_costs: bool,
     /// The allowance of each incarnation that has become ready.
     allowances: SortedMap<(NodeId, Life), Allowance>,
 }
@@ -120,25 +114,30 @@ impl CommitCost {
     /// Checks that processor time and pauses explain how long the message that was just judged has waited.
     fn check_verdict_delay(&self, node: NodeId, found: &mut Found<'_>) {
         let Some(call) = Call::current(found.view, node) else { return };
-        let Some(now) = found.view.monotonic_clock(node, found.at) else { return };
         // With serial flushes, messages are meant to wait for each other.
-        if !found.checked_if(self.config.limits.serial_flush == 0 && !self.has_other_processor_costs) {
+        if !found.checked_if(self.config.limits.serial_flush == 0) {
             return;
         }
-        // The wait is measured on the node's clock, so the bounds in true time are scaled by its fastest
-        // rate.
-        let waited_ns = now.0 - call.started.0;
-        // At worst, each of the node's other busy tasks makes or verifies a signature before this call does.
-        let processor_ns = call.max_signature_operations * self.signature_ns * MAX_CLOCK_RATE;
-        // Look up the node's pauses only if the processor time does not explain the wait.
-        let paused_ns = || found.view.clock_span(node, SimTime(0), found.at).paused_ns * MAX_CLOCK_RATE;
-        if waited_ns > processor_ns && waited_ns > processor_ns + paused_ns() {
-            let did = format!(
-                "held {call} for {} before judging it; its processors explain at most {}",
-                SimTime(waited_ns),
-                SimTime(processor_ns)
-            );
+        let held_ns = found.at.0.saturating_sub(call.processed_at.0);
+        if held_ns > 0 && held_ns > found.view.clock_span(node, call.processed_at, found.at).paused_ns {
+            let did =
+                format!("held {call} for {} after its processors had finished with it", SimTime(held_ns));
             found.violation_about(ViolationSubject::new(node, format!("the guard of {node}")), did);
+        }
+    }
+
+    /// Follows a compaction whose file has not fitted on the disk.
+    fn on_full_disk(&mut self, node: NodeId, life: Life, found: &mut Found<'_>) {
+        let Some(allowance) = self.allowances.get_mut(&(node, life)).filter(|it| it.has_temporary) else {
+            return;
+        };
+        allowance.allow_for_full_disk();
+        let spare_bytes = self.config.limits.journal_spare_bytes;
+        let file = found.view.visible_new_journal(node);
+        allowance.must_try_smaller =
+            file.is_some_and(|file| journal_layout::has_extra_room(&file, spare_bytes));
+        if allowance.must_try_smaller {
+            found.reached(coverage::NO_SPACE_FOR_EXTRA_ROOM);
         }
     }
 }
@@ -148,15 +147,13 @@ impl Judge for CommitCost {
     const STATES: &'static str = "A message is judged as soon as its signature is verified, so concurrent messages share a \
         batch. A batch flushes each of its records once and the directory once. With a journal, it takes one write and one \
         flush, and one of the directory if it compacts, which it must after a failed batch, and otherwise does only for lack of \
-        room. A failed compaction removes its file. If that did not fit on the disk, it flushes the directory and may try \
-        once more. A running guard makes no other flush.";
+        room. A failed compaction removes its file. If that did not fit on the disk, it flushes the directory and tries \
+        once more if the file had more than the least room. A running guard makes no other flush.";
     const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };
     const COUNTS_CASES: bool = true;
 
     fn begin(&mut self, plan: &Plan) {
         self.config = plan.config.read_validated();
-        self.signature_ns = plan.processor_time_ns(1, 1, packet_bytes(plan));
-        self.has_other_processor_costs = plan.processor_model() != Default::default();
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
@@ -169,6 +166,12 @@ impl Judge for CommitCost {
                 if let Some(allowance) = self.allowances.get_mut(&(node, life)) {
                     allowance.blank_blocks = None;
                     allowance.must_compact = self.config.has_journal(node, life);
+                    if std::mem::take(&mut allowance.must_try_smaller) {
+                        let subject = ViolationSubject::new(node, format!("the store of {node}"));
+                        let did =
+                            "failed a batch for lack of space, without trying a journal with the least room";
+                        found.violation_about(subject, did.to_owned());
+                    }
                     if std::mem::take(&mut allowance.has_temporary) {
                         let subject = ViolationSubject::new(node, format!("the store of {node}"));
                         found.violation_about(subject, "kept the file of a failed compaction".to_owned());
@@ -206,18 +209,17 @@ impl Judge for CommitCost {
                     allowance.directories += 1;
                 }
             }
-            Event::DiskAnswered { node, life, operation: DiskOperation::Create, error: None, .. } => {
+            Event::DiskAnswered { node, life, operation: DiskOperation::Create, error, .. } => {
                 if let Some(allowance) = self.allowances.get_mut(&(node, life)) {
-                    allowance.has_temporary = self.config.has_journal(node, life);
+                    allowance.has_temporary = error.is_none() && self.config.has_journal(node, life);
+                    allowance.must_try_smaller = false;
                 }
             }
             Event::DiskAnswered { node, life, operation, error, .. } => {
                 self.check_operation(node, life, operation, found);
-                if error == Some(DiskErrorKind::NoSpace)
-                    && let Some(allowance) = self.allowances.get_mut(&(node, life))
-                    && allowance.has_temporary
-                {
-                    allowance.allow_for_full_disk();
+                let is_of_file = matches!(operation, DiskOperation::Write | DiskOperation::Flush);
+                if is_of_file && error == Some(DiskErrorKind::NoSpace) {
+                    self.on_full_disk(node, life, found);
                 }
             }
             _ => {

@@ -8,9 +8,10 @@ const COPY_AFTER_RESTART: &str = "guard/copy-after-restart";
 const ACCEPTED_AFTER_FAILURE: &str = "guard/accepted-after-failure";
 const QUARANTINED: &str = "guard/made-to-wait";
 const ACCEPTED_AFTER_UPGRADE: &str = "guard/served-after-change";
-// `guard/verdict` and `guard/journal` count these, so `count_coverage` does not.
+// Other invariants count these, so `count_coverage` does not.
 pub(super) const ROLLBACK_REFUSED: &str = "guard/rollback-refused";
 pub(super) const ROOM_GROWTH: &str = "limit/journal-room";
+pub(super) const NO_SPACE_FOR_EXTRA_ROOM: &str = "limit/journal-disk";
 pub(super) const DEFAULT_TABLE_FULL: &str = "guard/default-table-full";
 pub(super) const ROOM_BESIDE_DORMANT: &str = "guard/room-beside-dormant";
 
@@ -50,6 +51,12 @@ pub(in crate::protections::guard) const COVERAGE: &[Point] = &[
         says: "A message was accepted while a guard knew more peers than its limit, because dormant ones do not count.",
         scenarios: &["guard-edges"],
         per_thousand_seeds: 20,
+    },
+    Point {
+        id: NO_SPACE_FOR_EXTRA_ROOM,
+        says: "A compaction did not fit on the disk with extra room, and had to try a smaller file.",
+        scenarios: &["journal-full-disk"],
+        per_thousand_seeds: 1_000,
     },
     Point {
         id: ROLLBACK_REFUSED,

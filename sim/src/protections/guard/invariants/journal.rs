@@ -6,7 +6,8 @@
 
 use super::journal_layout;
 use crate::invariants::{EffectCause, FileId, InvariantKind, RecordImage, View};
-use crate::ledger::effects::JournalImage;
+use crate::ledger::effects::JournalFile;
+use crate::ledger::effects::journal_reader::JournalReader;
 use crate::plan::DiskOperation;
 use crate::program::prelude::*;
 use crate::protections::guard::Config;
@@ -14,7 +15,6 @@ use crate::protections::guard::opening::{RollbackRefused, RolledBackBesideJourna
 use crate::recovery::stored_state_subject;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::world::DATA_DIRECTORY;
-use bytes::Bytes;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::observe::{CommitEvent, RecordName};
 use groundhog_engine::store::name::{JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER, record_name};
@@ -44,13 +44,18 @@ struct Acknowledged {
     epoch: Option<u64>,
     /// The boot that has last written the journal.
     life: Option<Life>,
+    /// Has read the journal at its latest check, if that passed.
+    reader: JournalReader,
 }
 
-/// The first record that differs, apart from those `in_doubt`.
-fn difference(actual: &Records, expected: &Records, in_doubt: &SortedSet<RecordName>) -> Option<Mistake> {
-    let mut names = actual.keys().chain(expected.keys());
-    let name = names.find(|name| actual.get(*name) != expected.get(*name) && !in_doubt.contains(*name))?;
-    let change = match (actual.get(name), expected.get(name)) {
+/// How a record differs from its expected version, if it does.
+fn difference(
+    name: RecordName,
+    actual: Option<&RecordImage>,
+    expected: Option<&RecordImage>,
+) -> Option<Mistake> {
+    let change = match (actual, expected) {
+        _ if actual == expected => return None,
         (None, _) => "lost the acknowledged",
         (_, None) => "kept the removed",
         _ => "has the wrong version of",
@@ -90,7 +95,9 @@ impl Acknowledged {
         self.quarantine_end_ns = is_incomplete.then_some(quarantine_end_ns);
         self.has_served_quarantine = false;
         self.batch.clear();
-        match difference(&self.records, &expected, &in_doubt) {
+        self.reader = JournalReader::default();
+        let mut names = self.records.keys().chain(expected.keys()).filter(|name| !in_doubt.contains(*name));
+        match names.find_map(|name| difference(*name, self.records.get(name), expected.get(name))) {
             // The first journal takes its records from the files.
             _ if self.life.is_none() => Ok(()),
             Some(mistake) => Err(format!("{mistake} after a restart")),
@@ -102,8 +109,10 @@ impl Acknowledged {
     /// Adds the latest batch to the map, and compares the journal on the disk with the result.
     fn check_disk(&mut self, view: &dyn View, node: NodeId, spare_bytes: u32) -> Result<(), Mistake> {
         let file = view.visible_journal(node).unwrap_or_default();
-        let image = JournalImage::decode(&file);
-        for (name, length) in std::mem::take(&mut self.batch) {
+        let mut reader = std::mem::take(&mut self.reader);
+        let (image, appended) = reader.read(&file);
+        let batch = std::mem::take(&mut self.batch);
+        for &(name, length) in &batch {
             match (length, image.entry(name)) {
                 (None, _) => self.records.remove(&name),
                 (Some(_), value @ RecordImage::Whole { .. }) => self.records.insert(name, value),
@@ -115,19 +124,29 @@ impl Acknowledged {
         if self.has_served_quarantine {
             self.quarantine_end_ns = None;
         }
-        let epoch = journal_layout::check(&file, spare_bytes, self.epoch.take());
-        self.epoch = Some(epoch.map_err(|defect| format!("wrote a journal {defect}"))?);
-        let stored = image.names().map(|name| (name, image.entry(name))).collect();
-        if let Some(mistake) = difference(&stored, &self.records, &self.in_doubt) {
-            return Err(format!("{mistake} in its journal"));
+        let describe = |defect| format!("wrote a journal {defect}");
+        let mut names = Vec::from_iter(batch.iter().map(|(name, _)| *name));
+        if let Some(appended) = appended {
+            journal_layout::check_appended(&file, appended.first_block).map_err(describe)?;
+            names.extend(appended.names);
+        } else {
+            self.epoch =
+                Some(journal_layout::check(&file, spare_bytes, self.epoch.take()).map_err(describe)?);
+            names.extend(image.names().chain(self.records.keys().copied()));
+        }
+        for name in names {
+            let stored = Some(image.entry(name)).filter(|entry| *entry != RecordImage::Absent);
+            if let Some(mistake) = difference(name, stored.as_ref(), self.records.get(&name)) {
+                return Err(format!("{mistake} in its journal"));
+            }
         }
         if image.is_incomplete() != self.quarantine_end_ns.is_some() {
             return Err("stored the wrong state of the quarantine in its journal".to_owned());
         }
-        let path = DiskPath::new(DATA_DIRECTORY).join(JOURNAL);
-        if view.surviving_versions(node, FileId::Path(&path)).len() > 1 {
+        if view.may_change_journal(node) {
             return Err("relied on its journal although a power failure could change it".to_owned());
         }
+        self.reader = reader;
         Ok(())
     }
 }
@@ -195,7 +214,7 @@ impl Journals {
                 let earlier_epoch = map.epoch;
                 let result = map.check_disk(view, node, limits.journal_spare_bytes);
                 let has_most_room =
-                    |file: Bytes| journal_layout::has_most_room(&file, limits.journal_spare_bytes);
+                    |file: JournalFile| journal_layout::has_most_room(&file, limits.journal_spare_bytes);
                 if map.epoch != earlier_epoch && view.visible_journal(node).is_some_and(has_most_room) {
                     found.reached(super::coverage::ROOM_GROWTH);
                 }

@@ -126,8 +126,7 @@ impl Harness {
                     sequence,
                     stamped: WallMs(0),
                     connection: Connection { peer, shown: None },
-                    started: MonotonicNs(0),
-                    max_signature_operations: 0,
+                    processed_at: SimTime(0),
                 });
                 self.report(&GuardEvent::Judged { transition, from: peer, sequence, decision, staged: None });
             }

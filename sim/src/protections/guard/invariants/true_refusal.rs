@@ -10,6 +10,7 @@ use super::records::GuardRecord;
 use super::shared_history::SharedHistory;
 use crate::ledger::mask::EventMask;
 use crate::program::prelude::*;
+use crate::protections::guard::calls::Call;
 use crate::protections::guard::format::CURRENT_VERSION;
 use crate::protections::guard::inherited;
 
@@ -77,7 +78,8 @@ impl TrueRefusal {
         let queued_ns = if limits.serial_flush == 1 {
             found.at.0 - decision.arrived_at.0
         } else {
-            decision.busy_ns + clocks.paused_ns
+            let processed_at = Call::current(found.view, decision.node).map(|call| call.processed_at);
+            processed_at.map_or(0, |at| at.0.saturating_sub(decision.arrived_at.0)) + clocks.paused_ns
         };
         // The receiver's clock may have run fast while the message was queued.
         let latest_judged_ms = decision.arrived_ms + clocks.most_elapsed_ns(queued_ns) / 1_000_000;

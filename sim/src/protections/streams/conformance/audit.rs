@@ -144,6 +144,42 @@ impl Auditor {
         self.compare_in_words(subject, actual, expected, |value| plain(&value));
     }
 
+    /// Checks a condition. `mistake` is a clause that says what has happened otherwise.
+    #[inline]
+    pub fn require(&self, holds: bool, mistake: &str) {
+        self.count_comparison();
+        if !holds {
+            self.report_mismatch(format_args!("{mistake}"));
+        }
+    }
+
+    /// Checks that the engine has `accepted` the `subject` if and only if it `is_valid`.
+    #[inline]
+    pub fn require_if_valid(&self, subject: &str, accepted: bool, is_valid: bool) {
+        self.count_comparison();
+        if accepted != is_valid {
+            let mistake =
+                if accepted { "accepted, although it is invalid" } else { "refused, although it is valid" };
+            self.report_mismatch(format_args!("{subject} was {mistake}"));
+        }
+    }
+
+    /// Checks that the engine has `deleted` the `mail` from its carriers if and only if it `must_delete` it.
+    pub fn require_deletion(&self, mail: &str, deleted: bool, must_delete: bool) {
+        self.count_comparison();
+        if deleted != must_delete {
+            let mistake = if deleted { "deleted too early" } else { "left on its carriers" };
+            self.report_mismatch(format_args!("{mail} was {mistake}"));
+        }
+    }
+
+    #[inline]
+    fn count_comparison(&self) {
+        // Only the run's one thread uses the counter, so a load and a store can replace a slower `fetch_add`.
+        let comparisons = &self.tally().comparisons;
+        comparisons.store(comparisons.load(Relaxed) + 1, Relaxed);
+    }
+
     /// Like [`compare`](Self::compare), for values that need a wording of their own.
     #[inline]
     pub fn compare_in_words<T: PartialEq>(
@@ -153,9 +189,7 @@ impl Auditor {
         expected: T,
         describe: impl Fn(T) -> String,
     ) {
-        // Only the run's one thread uses the counter, so a load and a store can replace a slower `fetch_add`.
-        let comparisons = &self.tally().comparisons;
-        comparisons.store(comparisons.load(Relaxed) + 1, Relaxed);
+        self.count_comparison();
         if actual != expected {
             let actual = describe(actual);
             let expected = describe(expected);

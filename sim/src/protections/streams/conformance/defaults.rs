@@ -19,7 +19,11 @@ use groundhog_engine::streams::{
 /// Compares every default and fixed limit of the engine with its documented value.
 pub fn check(auditor: &Auditor) {
     check_configuration(&StreamsConfig::new(NetworkId(1), Did([0; 20])), Tuning::default(), auditor);
-    auditor.compare("the default reassembly limit", ReassemblyLimits::DEFAULT, specified::REASSEMBLY);
+    auditor.compare(
+        "the default reassembly limit (DEFAULT)",
+        ReassemblyLimits::DEFAULT,
+        specified::REASSEMBLY,
+    );
     // The number of slots depends on how many successors a node keeps on the ring.
     for successors in [0, 15, u8::MAX] {
         let slots = SlotLimits::for_successors(successors);
@@ -27,25 +31,53 @@ pub fn check(auditor: &Auditor) {
     }
     for (subject, actual, expected) in [
         ("the default store budget", StoreConfig::default().capacity_bytes, specified::STORE_BUDGET_BYTES),
-        ("the default lifetime", transaction::DEFAULT_LIFETIME_MS, specified::DEFAULT_LIFETIME_MS),
-        ("the longest lifetime", transaction::LIFETIME_MAX_MS, specified::MAX_LIFETIME_MS),
-        ("the clock tolerance", delegation::CLOCK_TOLERANCE_MS, CLOCK_TOLERANCE_MS),
-        ("the longest stay in a relay inbox", streams::RELAY_INBOX_MAX_MS, RELAY_INBOX_MAX_MS),
-        ("the delivery timeout", references::DELIVERY_BOUND_MS, 25_000),
+        (
+            "the default lifetime (DEFAULT_LIFETIME_MS)",
+            transaction::DEFAULT_LIFETIME_MS,
+            specified::DEFAULT_LIFETIME_MS,
+        ),
+        ("the longest lifetime (LIFETIME_MAX_MS)", transaction::LIFETIME_MAX_MS, specified::MAX_LIFETIME_MS),
+        ("the clock tolerance (CLOCK_TOLERANCE_MS)", delegation::CLOCK_TOLERANCE_MS, CLOCK_TOLERANCE_MS),
+        (
+            "the longest stay in a relay inbox (RELAY_INBOX_MAX_MS)",
+            streams::RELAY_INBOX_MAX_MS,
+            RELAY_INBOX_MAX_MS,
+        ),
+        ("the delivery timeout (DELIVERY_BOUND_MS)", references::DELIVERY_BOUND_MS, 25_000),
     ] {
         auditor.compare(subject, actual, expected);
     }
     for (subject, actual, expected) in [
-        ("the size limit of a transaction's data", transaction::DATA_MAX_BYTES, specified::MAX_MESSAGE_BYTES),
-        ("the size limit of a chunked message", chunks::MESSAGE_MAX_BYTES, specified::MAX_MESSAGE_BYTES),
-        ("the smallest chunk", chunks::CHUNK_DATA_MIN_BYTES, 1_024),
-        ("the largest frame", lanes::FRAME_MAX_BYTES, 65_536),
-        ("the size of a sender's reference table", references::SENT_MAX, 64),
-        ("the size of a receiver's reference table", references::RECEIVED_MAX, 128),
+        (
+            "the size limit of a transaction's data (DATA_MAX_BYTES)",
+            transaction::DATA_MAX_BYTES,
+            specified::MAX_MESSAGE_BYTES,
+        ),
+        (
+            "the size limit of a chunked message (MESSAGE_MAX_BYTES)",
+            chunks::MESSAGE_MAX_BYTES,
+            specified::MAX_MESSAGE_BYTES,
+        ),
+        ("the smallest chunk (CHUNK_DATA_MIN_BYTES)", chunks::CHUNK_DATA_MIN_BYTES, 1_024),
+        ("the largest frame (FRAME_MAX_BYTES)", lanes::FRAME_MAX_BYTES, 65_536),
+        ("the size of a sender's reference table (SENT_MAX)", references::SENT_MAX, 64),
+        ("the size of a receiver's reference table (RECEIVED_MAX)", references::RECEIVED_MAX, 128),
         ("the number of carriers per mail", inbox::copies(Bugs::NONE), 3),
-        ("the size of the delegation cache", delegation::VERIFIED_DELEGATIONS_MAX, 1_024),
-        ("the batch limit", groundhog_engine::commit::BATCH_LIMIT, specified::BATCH_LIMIT as usize),
-        ("the number of concurrent files", store::CONCURRENT_FILES, specified::CONCURRENT_FILES as usize),
+        (
+            "the size of the delegation cache (VERIFIED_DELEGATIONS_MAX)",
+            delegation::VERIFIED_DELEGATIONS_MAX,
+            1_024,
+        ),
+        (
+            "the batch limit (BATCH_LIMIT)",
+            groundhog_engine::commit::BATCH_LIMIT,
+            specified::BATCH_LIMIT as usize,
+        ),
+        (
+            "the number of concurrent files (CONCURRENT_FILES)",
+            store::CONCURRENT_FILES,
+            specified::CONCURRENT_FILES as usize,
+        ),
     ] {
         auditor.compare(subject, actual, expected);
     }

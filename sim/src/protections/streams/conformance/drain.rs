@@ -80,11 +80,11 @@ pub fn check_pass<'a>(
     for mail in mails {
         let is_attempted = mail.attempt != Attempt::NotTried;
         if has_ended {
-            auditor.compare("an attempt to deliver mail after custody was full", is_attempted, false);
+            auditor.require(!is_attempted, "the node went on delivering mail after its custody was full");
         } else if mail.must_be_attempted(clock_at_start) {
-            auditor.compare("an attempt to deliver a waiting mail", is_attempted, true);
+            auditor.require(is_attempted, "the node skipped a waiting mail");
         }
-        auditor.compare("deletion of a mail", mail.is_deleted, mail.attempt == Attempt::Delete);
+        auditor.require_deletion("a mail", mail.is_deleted, mail.attempt == Attempt::Delete);
         has_ended |= mail.attempt == Attempt::EndPass;
     }
 }

@@ -72,7 +72,7 @@ impl NamespaceModel {
         let expected = NamespacePayload { epoch, incarnation: self.incarnation, number: self.sent, content };
         self.sent += 1;
         let is_correct = NamespacePayload::decode(data) == Some(expected);
-        self.auditor.compare("correctness of a sent payload's header and content", is_correct, true);
+        self.auditor.require(is_correct, "a payload was sent with the wrong header or content");
     }
 
     /// Checks the `result` that the engine returned for a received payload.

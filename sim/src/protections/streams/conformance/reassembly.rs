@@ -224,9 +224,9 @@ pub fn split(payload: &Payload, chunk_bytes: usize, auditor: &Auditor) -> Vec<Ch
     let chunks: Vec<_> = (0..).zip(pieces).map(|(position, data)| Chunk { position, total, data }).collect();
     let is_allowed = CHUNK_SIZES.contains(&chunk_bytes) && payload.transaction.kind() != MessageKind::Chunk;
     let result = cut(payload, chunk_bytes);
-    auditor.compare("acceptance of a message for splitting", result.is_ok(), is_allowed);
+    auditor.require_if_valid("a message to split", result.is_ok(), is_allowed);
     if let Ok(actual) = result {
-        auditor.compare("correctness of a message's chunks", actual.eq(chunks.iter().cloned()), true);
+        auditor.require(actual.eq(chunks.iter().cloned()), "a message was split into the wrong chunks");
     }
     chunks
 }

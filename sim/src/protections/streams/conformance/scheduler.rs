@@ -14,6 +14,8 @@ use smallvec::SmallVec;
 const CREDIT_FRAMES_PER_TRANSFER: u64 = 2;
 /// The most consecutive control frames that are sent while another lane is ready.
 const CONTROL_BURST: u32 = 4;
+/// The classes whose lanes take turns.
+const OTHER_CLASSES: [Class; 3] = [Class::Storage, Class::E2e, Class::Application];
 
 #[derive(Debug, Default)]
 struct LaneModel {
@@ -27,6 +29,8 @@ struct LaneModel {
     queued_frames: u32,
     /// Sent frames for which the receiver has not returned credit.
     uncredited_frames: u32,
+    /// By class: whether that lane has had its turn since this one became ready.
+    has_waited_for: [bool; 4],
 }
 
 impl LaneModel {
@@ -50,8 +54,6 @@ pub struct CheckedOutbound<T> {
     queue_max_frames: u32,
     /// The number of control frames sent since the last frame of another class.
     control_streak: u32,
-    /// The class other than control that was served last.
-    last_served: Class,
 }
 
 impl<T> CheckedOutbound<T> {
@@ -64,8 +66,6 @@ impl<T> CheckedOutbound<T> {
             channels: config.pool_channels,
             queue_max_frames: config.queue_max_frames,
             control_streak: 0,
-            // The first round then starts with `Storage`.
-            last_served: Class::Application,
         }
     }
 
@@ -88,7 +88,7 @@ impl<T> CheckedOutbound<T> {
 
     pub fn next_frame(&mut self) -> Option<Outgoing<T>> {
         let frame = self.auditor.call(|| self.outbound.next_frame())?;
-        let expected = self.next_class().map(|class| {
+        let expected = self.next_class(frame.as_ref().map(|frame| frame.transfer.class)).map(|class| {
             let number = self.lanes[class.index()].sent_transfers;
             // Each lane is pinned to one channel.
             let channel = class as u8 % self.channels;
@@ -107,21 +107,16 @@ impl<T> CheckedOutbound<T> {
         frame
     }
 
-    /// The class whose lane must send next, or `None` if no lane may send.
-    fn next_class(&self) -> Option<Class> {
-        use Class::{Application, Control, E2e, Storage};
-        // The other lanes go round robin, starting after the one that was served last.
-        let [first, second, third] = match self.last_served {
-            Storage => [E2e, Application, Storage],
-            E2e => [Application, Storage, E2e],
-            Application | Control => [Storage, E2e, Application],
-        };
-        let priority = if self.control_streak < CONTROL_BURST {
-            [Control, first, second, third]
-        } else {
-            [first, second, third, Control]
-        };
-        priority.into_iter().find(|class| self.lanes[class.index()].may_send(self.window))
+    /// The class whose lane sends next, or `None` if no lane may send. The lanes may take their turns in any order,
+    /// so this follows the engine's `choice` unless that gives a lane two turns while another waits.
+    fn next_class(&self, choice: Option<Class>) -> Option<Class> {
+        let is_ready = |class: &Class| self.lanes[class.index()].may_send(self.window);
+        let ready = || OTHER_CLASSES.into_iter().filter(is_ready);
+        let has_turn =
+            |class: &Class| !ready().any(|other| self.lanes[other.index()].has_waited_for[class.index()]);
+        let other = ready().filter(has_turn).max_by_key(|class| Some(*class) == choice);
+        let control = Some(Class::Control).filter(is_ready);
+        if self.control_streak < CONTROL_BURST { control.or(other) } else { other.or(control) }
     }
 
     fn note_sent(&mut self, TransferId { class, number }: TransferId, ends_transfer: bool) {
@@ -139,7 +134,14 @@ impl<T> CheckedOutbound<T> {
                 self.auditor.reached(limits::CONTROL_BURST);
             }
             self.control_streak = 0;
-            self.last_served = class;
+            for other in OTHER_CLASSES {
+                let lane = &mut self.lanes[other.index()];
+                if other != class && lane.may_send(self.window) {
+                    lane.has_waited_for[class.index()] = true;
+                } else {
+                    lane.has_waited_for = [false; 4];
+                }
+            }
         }
     }
 
@@ -151,7 +153,7 @@ impl<T> CheckedOutbound<T> {
             in_flight.remove(index);
         }
         if let Some(result) = self.auditor.call(|| self.outbound.delivered(transfer)) {
-            self.auditor.compare("acceptance of an acknowledgement", result.is_ok(), index.is_some());
+            self.auditor.require_if_valid("an acknowledgement", result.is_ok(), index.is_some());
         }
         index.is_some()
     }
@@ -164,7 +166,7 @@ impl<T> CheckedOutbound<T> {
             lane.uncredited_frames -= frames;
         }
         if let Some(result) = self.auditor.call(|| self.outbound.credit(class, frames)) {
-            self.auditor.compare("acceptance of returned credit", result.is_ok(), is_owed);
+            self.auditor.require_if_valid("returned credit", result.is_ok(), is_owed);
         }
         is_owed
     }

@@ -1,5 +1,5 @@
-//! Coverage points for the engine's limits on the work of one call or batch. The code for the work that is
-//! left over runs only if a scenario exceeds the limit.
+//! Coverage points for the engine's bounded work and state. The code for what is left over runs only if a
+//! scenario exceeds the limit, or attacks the state while it exists.
 //!
 //! The invariant that models a limit counts its point.
 
@@ -12,11 +12,13 @@ pub(in crate::protections::streams) const FILES_OF_BATCH: &str = "limit/files-of
 pub(in crate::protections::streams) const FILES_OF_OPEN: &str = "limit/files-of-open";
 pub(in crate::protections::streams) const CALLS_OF_BATCH: &str = "limit/calls-of-batch";
 pub(in crate::protections::streams) const CONTROL_BURST: &str = "limit/control-burst";
+pub(in crate::protections::streams) const COPY_OF_MAIL: &str = "limit/copy-of-mail-in-custody";
+pub(in crate::protections::streams) const OPEN_BEYOND_BUDGET: &str = "limit/open-beyond-budget";
 
 pub(in crate::protections::streams) const POINTS: &[Point] = &[
     Point {
         id: RETIREMENTS,
-        says: "An admission retired 64 streams, and more were spent.",
+        says: "An admission retired as many streams as it may, and more were spent.",
         scenarios: &["spent-backlog"],
         per_thousand_seeds: 1_000,
     },
@@ -55,5 +57,17 @@ pub(in crate::protections::streams) const POINTS: &[Point] = &[
         says: "A control frame waited for another lane, because four had been sent in a row.",
         scenarios: &["hostile-peers"],
         per_thousand_seeds: 300,
+    },
+    Point {
+        id: COPY_OF_MAIL,
+        says: "A copy of a mail arrived over a connection while the mail was in custody.",
+        scenarios: &["custody-churn"],
+        per_thousand_seeds: 500,
+    },
+    Point {
+        id: OPEN_BEYOND_BUDGET,
+        says: "A node restarted while its store exceeded its budget.",
+        scenarios: &["tight-budget"],
+        per_thousand_seeds: 200,
     },
 ];

@@ -1,17 +1,23 @@
-//! Part of `commit/cost`: on a healthy disk, a batch fails only if it does not fit the store's byte budget.
+//! Part of `commit/cost`: on a healthy disk, a batch fails if and only if it does not fit the store's byte budget.
 //!
 //! The monitor in `cost.rs` keeps one `BudgetRefusals` per node, and passes it disk errors and batches. When
-//! a batch fails, it computes an upper bound on the size that the store would have had afterwards.
+//! a batch fails, it computes an upper bound on the size that the store would have had afterwards. When one is
+//! durable, it measures that size.
 
 use super::prelude::*;
+use crate::invariants::{FileId, FileVersion};
 use crate::protections::streams::model::store_budget::MAX_FRAME_BYTES;
 
-/// What is needed to judge the next failed batch of one incarnation.
+/// What is needed to judge the next batch of one incarnation.
 #[derive(Default)]
 pub(super) struct BudgetRefusals {
     /// The records of the latest batch, with the length of each new value, or `None` for a removal.
     records: Vec<(RecordName, Option<u32>)>,
     had_disk_error: bool,
+    /// An upper bound on the store's size, which saves measuring a store that is far from its budget.
+    most_bytes: Option<u64>,
+    /// The store's size before the latest batch, if that may exceed the budget.
+    bytes_before: Option<u64>,
 }
 
 impl BudgetRefusals {
@@ -19,22 +25,55 @@ impl BudgetRefusals {
         self.had_disk_error = true;
     }
 
-    pub(super) fn batch_closed(&mut self, records: &[(RecordName, Option<u32>)]) {
+    pub(super) fn batch_closed(
+        &mut self,
+        node: NodeId,
+        records: &[(RecordName, Option<u32>)],
+        now: &Now<'_>,
+    ) {
         self.records.clear();
         self.records.extend(records);
+        let lengths = records.iter().filter_map(|(_, length)| *length);
+        let most_growth: u64 = lengths.map(|length| u64::from(length) + MAX_FRAME_BYTES).sum();
+        let budget_bytes = now.budget.bytes(node).unwrap_or(u64::MAX);
+        let safe_bound = self.most_bytes.filter(|bytes| bytes + most_growth <= budget_bytes);
+        let bytes = safe_bound.unwrap_or_else(|| now.view.store_use(node).bytes);
+        self.most_bytes = Some(bytes + most_growth);
+        self.bytes_before = (bytes + most_growth > budget_bytes).then_some(bytes);
+    }
+
+    /// The node's budget, unless a disk error or damage may have made the store's own count of its bytes differ
+    /// from its files.
+    fn checkable_budget(&self, node: NodeId, now: &Now<'_>) -> Option<u64> {
+        let is_healthy = !self.had_disk_error && now.view.effects(node, now.life(node)).is_empty();
+        if is_healthy { now.budget.bytes(node) } else { None }
+    }
+
+    /// Checks that the durable batch has kept the store within its budget, or has not enlarged it.
+    pub(super) fn batch_durable(&self, node: NodeId, now: &Now<'_>) -> Result<(), String> {
+        let Some(bytes_before) = self.bytes_before else { return Ok(()) };
+        let Some(budget_bytes) = self.checkable_budget(node, now) else { return Ok(()) };
+        let mut bytes = now.view.store_use(node).bytes;
+        // The files of removed records are unlinked only after the batch.
+        for (record, _) in self.records.iter().filter(|(_, length)| length.is_none()) {
+            let lengths = now.view.surviving_versions(node, FileId::Record(*record)).into_iter();
+            let lengths = lengths.map(|version| match version {
+                FileVersion::Content(content) => content.len() as u64,
+                _ => 0,
+            });
+            bytes = bytes.saturating_sub(lengths.max().unwrap_or(0));
+        }
+        if bytes > budget_bytes.max(bytes_before) {
+            return Err(format!("wrote a batch that enlarged its store to {bytes} of {budget_bytes} bytes"));
+        }
+        Ok(())
     }
 
     /// Checks that the failed batch may have exceeded the budget.
     ///
     /// An error describes the violation, as the rest of a sentence that starts with the node's name.
     pub(super) fn batch_failed(&self, node: NodeId, now: &Now<'_>) -> Result<(), String> {
-        // After a disk error or damage, the store's own count of its bytes may differ from its files, so the
-        // failure cannot be judged.
-        let has_fault_changed_files = || !now.view.effects(node, now.life(node)).is_empty();
-        if self.had_disk_error || has_fault_changed_files() {
-            return Ok(());
-        }
-        let Some(budget_bytes) = now.budget.bytes(node) else { return Ok(()) };
+        let Some(budget_bytes) = self.checkable_budget(node, now) else { return Ok(()) };
         let used_bytes = now.view.store_use(node).bytes;
         let mut required_bytes = used_bytes;
         for &(record, length) in &self.records {
@@ -70,11 +109,11 @@ mod tests {
     use crate::protections::streams::model::store_budget::OpenedWithBudget;
     use groundhog_engine::host::observe::Step;
 
-    /// The violations if a batch with one new value of 100 bytes fails while the store has `free_bytes` left.
-    fn after_failed_batch(free_bytes: u64) -> Vec<String> {
+    /// A batch with one new value of 100 bytes has closed, in a store with a budget of 10,000.
+    fn with_closed_batch(used_bytes: u64) -> Ledger {
         let mut ledger = Ledger::checking(Cost::ID, Ledger::plan());
         ledger.observe(RECEIVER, &OpenedWithBudget(10_000));
-        ledger.view.store_use = StoreUse { bytes: 10_000 - free_bytes, records: 5 };
+        ledger.view.store_use = StoreUse { bytes: used_bytes, records: 5 };
         ledger.step_reported(RECEIVER, Step::Gathering);
         // The admission starts batch 1.
         ledger.engine_reported(RECEIVER, first_admission());
@@ -83,8 +122,26 @@ mod tests {
         let records = &[(receiver_record(SENDER, RECEIVER), Some(100))];
         let closed = CommitEvent::BatchClosed { batch: BatchNumber(1), transitions: 1, records };
         ledger.engine_reported(RECEIVER, Report::Commit(closed));
+        ledger
+    }
+
+    fn after_failed_batch(free_bytes: u64) -> Vec<String> {
+        let mut ledger = with_closed_batch(10_000 - free_bytes);
         ledger.batch_failed(RECEIVER, BatchNumber(1), 1);
         ledger.finish()
+    }
+
+    #[test]
+    fn a_durable_batch_may_not_take_the_store_beyond_its_budget() {
+        for (bytes_before, bytes_after, violations) in
+            [(9_950, 10_000, 0), (9_950, 10_001, 1), (10_500, 10_500, 0)]
+        {
+            let mut ledger = with_closed_batch(bytes_before);
+            ledger.view.store_use.bytes = bytes_after;
+            let durable = CommitEvent::BatchDurable { batch: BatchNumber(1) };
+            ledger.engine_reported(RECEIVER, Report::Commit(durable));
+            assert_eq!(ledger.finish().len(), violations);
+        }
     }
 
     #[test]

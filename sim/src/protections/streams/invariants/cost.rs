@@ -77,7 +77,7 @@ pub struct NodeCost {
     arrived_while_full: FxHashMap<Digest, u32>,
     /// When each unanswered reservation was requested. No event shows when it reaches the engine.
     reserving_since: FxHashMap<MessageId, SimTime>,
-    /// Checks that a batch fails without a disk error only if it may exceed the store's byte budget.
+    /// Checks that a batch fails without a disk error if and only if it would exceed the store's byte budget.
     budget_refusals: BudgetRefusals,
 }
 
@@ -249,7 +249,10 @@ impl NodeCost {
                 self.next_operation = self.next_operation.max(number + 1);
                 self.last_disk_answer_at = now.at;
                 if self.is_ready {
-                    if error.is_some() {
+                    // A refused batch removes its temporary files, although it has created none.
+                    if error.is_some_and(|kind| {
+                        (operation, kind) != (DiskOperation::Remove, DiskErrorKind::NotFound)
+                    }) {
                         self.budget_refusals.disk_failed();
                     }
                     findings.checked();
@@ -266,12 +269,13 @@ impl NodeCost {
                     if written as u64 > concurrent_files(&now.plan) {
                         findings.reached_id(limits::FILES_OF_BATCH);
                     }
-                    self.budget_refusals.batch_closed(records);
+                    self.budget_refusals.batch_closed(node, records, now);
                     self.check_closed_batch(node, records, transitions, now)?;
                 }
                 CommitEvent::BatchDurable { .. } => {
                     self.unsettled.clear();
                     self.allowance.batch_durable();
+                    self.budget_refusals.batch_durable(node, now)?;
                     // The results are due at the instant at which the directory flush completed.
                     if std::mem::take(&mut self.has_flushed_directory) && self.last_disk_answer_at < now.at {
                         return Err(format!(

@@ -6,6 +6,7 @@
 use super::excuses;
 use super::prelude::*;
 use crate::invariants::{Effect, FileId, FileVersion};
+use crate::protections::streams::coverage::limits;
 use crate::protections::streams::model::specified::MAX_RECORD_BYTES;
 use crate::protections::streams::model::store_budget::MAX_FRAME_BYTES;
 
@@ -132,6 +133,9 @@ impl Monitor for StoreLimits {
         match event {
             Event::World(World::Booted { node, .. }) => {
                 let found = bytes_beyond_budget(*node, now);
+                if found > 0 {
+                    findings.reached_id(limits::OPEN_BEYOND_BUDGET);
+                }
                 let excess = self.excess_bytes.at(*node);
                 if found > *excess {
                     *excess =

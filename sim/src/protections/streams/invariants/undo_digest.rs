@@ -13,6 +13,7 @@
 use super::prelude::*;
 use crate::protections::streams::model::reference_quota::ReferenceQuota;
 use crate::protections::streams::model::stores::changed_record;
+use groundhog_engine::host::observe::NO_STATE_DIGEST;
 use groundhog_engine::identity::signing::sha256;
 use groundhog_engine::streams::events::CustodyChange;
 
@@ -115,6 +116,9 @@ impl Monitor for UndoDigest {
             }
             // Expired mail has left the tables but may still be on disk, so correct digests can differ.
             Report::Commit(CommitEvent::BatchFailed { .. }) if state.custody_expired => findings.skipped(),
+            Report::Commit(CommitEvent::BatchFailed { state_digest: NO_STATE_DIGEST, .. }) => {
+                findings.skipped()
+            }
             Report::Commit(CommitEvent::BatchFailed { batch, state_digest, .. }) => {
                 state.check_rollback(*node, *batch, *state_digest, now, findings);
             }

@@ -6,11 +6,12 @@
 
 use super::draft::prelude::*;
 use crate::plan::keys::CRASHES;
-use crate::plan::keys::streams::ADVERSARIES;
+use crate::plan::keys::streams::{ADVERSARIES, MAIL};
 use crate::sorted::SortedMap;
 
 pub(crate) fn generate_replays(draft: &mut Draft<'_>) {
     let recorded_bursts = recorded_bursts(draft);
+    let absences = Absences::of(draft);
     let count = draft.fault_count(&ADVERSARIES.replays, "replays");
     for mut dice in draft.occurrence_streams(&ADVERSARIES.replays, count, "replay") {
         let Some(recorded) = dice.pick(&recorded_bursts) else {
@@ -25,12 +26,49 @@ pub(crate) fn generate_replays(draft: &mut Draft<'_>) {
         let attacker = neighbour.unwrap_or_else(|| draft.other_than(frame.destination, &mut dice));
         let at_us = match dice.aim {
             Some(aim) => aim.at_us,
-            None => dice.between(recorded.planned.at_us, draft.chaos_us - 1),
+            None => {
+                let mut span = (recorded.planned.at_us, draft.chaos_us - 1);
+                if let Some((from_us, until_us)) = absences.time_in_custody(&recorded.planned) {
+                    span = (from_us.min(span.1), until_us.min(span.1));
+                }
+                dice.between(span.0, span.1)
+            }
         };
         let new_destination = pick_new_destination(draft, &mut dice, attacker, frame.destination);
         let to = new_destination.unwrap_or(frame.destination);
         let readdressed = new_destination.is_some();
         draft.add_action(at_us, attacker, Act::Replay(Replay { frame, to, lane, readdressed }));
+    }
+}
+
+/// The times at which hubs are offline and get mail. A replay of that mail is aimed at its time in custody.
+#[derive(Default)]
+struct Absences {
+    /// The end of each, by its node and its start.
+    ends_us: SortedMap<(NodeId, u64), u64>,
+    /// The longest time from a return until the application takes the mail.
+    until_taken_us: u64,
+}
+
+impl Absences {
+    /// Call this while the draft has only the crashes of its mail episodes.
+    fn of(draft: &Draft<'_>) -> Self {
+        let mut absences = Self::default();
+        let has_absences = draft.scenario.distribution(&MAIL.absences).bounds().1 > 0;
+        let Some(mail) = draft.config.mail.filter(|_| has_absences) else { return absences };
+        absences.until_taken_us = mail.drain_every_us.saturating_add(mail.take_after_us);
+        for fault in &draft.faults {
+            if let (FaultKind::Crash { node, down_us, .. }, When::Time { us }) = (&fault.kind, fault.at) {
+                absences.ends_us.insert((*node, us), us.saturating_add(*down_us));
+            }
+        }
+        absences
+    }
+
+    /// The first and the last time at which the burst may be in custody, if it is sent as mail.
+    fn time_in_custody(&self, PlannedBurst { at_us, burst, .. }: &PlannedBurst) -> Option<(u64, u64)> {
+        let (_, end_us) = self.ends_us.range((burst.to, 0)..=(burst.to, *at_us)).last()?;
+        (at_us < end_us).then(|| (*end_us, end_us.saturating_add(self.until_taken_us)))
     }
 }
 

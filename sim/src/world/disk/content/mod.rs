@@ -122,7 +122,7 @@ impl FileContent {
         let end = offset + bytes.len();
         let replaces_whole_file = offset == 0 && end >= old_length;
         if replaces_whole_file {
-            self.visible = bytes.into();
+            self.visible = bytes.clone().into();
         } else {
             self.visible.write(offset, &bytes);
         }
@@ -130,7 +130,7 @@ impl FileContent {
         // bytes.
         let data_start = offset - offset % SECTOR_BYTES;
         let data_end = end.next_multiple_of(SECTOR_BYTES).min(self.visible.len());
-        let data = self.visible.read(data_start..data_end);
+        let data = if replaces_whole_file { bytes } else { self.visible.read(data_start..data_end) };
         let first_sector = (data_start / SECTOR_BYTES) as u32;
         let sector_count = (data_end - data_start).div_ceil(SECTOR_BYTES) as u32;
         let sectors = first_sector..first_sector + sector_count;

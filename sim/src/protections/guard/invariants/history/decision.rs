@@ -29,8 +29,6 @@ pub struct Decision {
     pub arrived_ms: u64,
     /// When the earliest undecided copy arrived. The time that the message has waited counts from here.
     pub arrived_at: SimTime,
-    /// The longest that the receiver's processors can have delayed the message.
-    pub busy_ns: u64,
     /// Whether the receiver's wall clock was set while the message waited.
     pub was_clock_set: bool,
     /// Whether the receiver's first verdict on this message was `replay`, and was given in this boot. If that

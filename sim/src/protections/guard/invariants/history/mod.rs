@@ -13,16 +13,19 @@ mod sequences;
 pub(super) use decision::{Acceptance, Decision};
 
 use super::records::{GuardRecord, peer_record_names};
-use crate::invariants::View;
+use crate::accounts::account;
+use crate::invariants::{RecordImage, View};
 use crate::ledger::mask::{EventMask, event_kinds};
-use crate::plan::processor_model::ProcessorModel;
 use crate::program::event::EventContext;
 use crate::program::prelude::*;
-use crate::program::settle_time::packet_bytes;
+use crate::protections::guard::format::{decode, regime_tag, storage_keys};
 use crate::protections::guard::{Config, Observed};
 use crate::world::network::REPLAYED;
 use decision::Signed;
+use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::identity::Did;
+use groundhog_engine::store::name::record_name;
 use receiver::{Receiver, Verdict};
 use rustc_hash::FxHashMap;
 
@@ -33,35 +36,21 @@ pub(super) const FILTER_CAPACITY: usize = 8_000;
 #[derive(Debug, Default)]
 pub struct History {
     config: Config,
+    seed: u64,
     signed: FxHashMap<MessageId, Signed>,
     receivers: FxHashMap<NodeId, Receiver>,
-    /// An upper bound on the processor time for one message.
-    message_work_ns: u64,
-    processor: ProcessorModel,
-    /// The most processor time of the disk operations in flight. Each takes it at its start, but is observed
-    /// only at its end.
-    unobserved_work_ns: u64,
     /// The name of each node's record in its peers' stores, by node index.
     record_names: Vec<RecordName>,
 }
 
 impl History {
     pub fn new(plan: &Plan) -> Self {
-        let config: Config = plan.config.read_validated();
-        let processor = plan.processor_model();
-        // One message costs a frame and a verification. Probes can be queued before it and cost the same.
-        Self {
-            config,
-            message_work_ns: plan.processor_time_ns(1, 1, packet_bytes(plan)) * config.load_factor(),
-            processor,
-            unobserved_work_ns: processor.file_cpu_ns.max(processor.flush_cpu_ns) * plan.concurrent_files(),
-            record_names: peer_record_names(plan),
-            ..Self::default()
-        }
+        let config = plan.config.read_validated();
+        Self { config, seed: plan.seed, record_names: peer_record_names(plan), ..Self::default() }
     }
 
     /// The events that [`event`](Self::event) reads.
-    pub const EVENT_KINDS: EventMask = event_kinds![Ready, Died, ClockSet, Intended, DiskAnswered, Seen];
+    pub const EVENT_KINDS: EventMask = event_kinds![Ready, Died, ClockSet, DiskAnswered, Seen];
 
     /// Records an event, and returns a decision if it accepts or refuses a message.
     pub(super) fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View) -> Option<Decision> {
@@ -82,28 +71,23 @@ impl History {
         Some(self.record_decision(at, &node_event, refusal, view))
     }
 
-    /// Records a boot, a crash, a fault or work that the workload has caused.
+    /// Records a boot, a crash or a fault.
     fn record_world_event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View) {
         match *event {
             Event::Ready { node, life } => {
-                self.receivers.entry(node).or_default().record_ready(
-                    node,
-                    life,
-                    &self.record_names,
-                    at,
-                    view,
-                );
+                let receiver = self.receivers.entry(node).or_default();
+                receiver.record_ready(node, life, &self.record_names, at, view);
+                receiver.inherited_durable.get_or_insert_with(|| {
+                    let inherited = (0..self.config.inherited_peers).map(NodeId);
+                    inherited
+                        .filter(|peer| has_durable_record(view, node, account(self.seed, *peer)))
+                        .collect()
+                });
             }
             Event::Died { node, .. } => self.receivers.entry(node).or_default().record_crash(),
             Event::ClockSet { node, .. } => self.receivers.entry(node).or_default().clock_set_at = Some(at),
-            // The workload asks the node to send a message, which costs it a signature.
-            Event::Intended { node, .. } => {
-                self.receivers.entry(node).or_default().add_work(at, self.message_work_ns)
-            }
-            Event::DiskAnswered { node, operation, error, .. } => {
-                let receiver = self.receivers.entry(node).or_default();
-                receiver.add_work(at, self.processor.disk_cost_ns(operation));
-                receiver.disk_failed |= error.is_some();
+            Event::DiskAnswered { node, error: Some(_), .. } => {
+                self.receivers.entry(node).or_default().disk_failed = true;
             }
             _ => {}
         }
@@ -122,8 +106,7 @@ impl History {
                 let signed = self.signed[&message];
                 let is_legacy = self.config.is_legacy(node, life);
                 let receiver = self.receivers.entry(node).or_default();
-                receiver.add_work(at, self.message_work_ns);
-                // A copy that an attacker has altered costs processor time, but does not count as an arrival.
+                // A copy that an attacker has altered does not count as an arrival.
                 if self.config.tampering(message, copy).is_none() {
                     receiver.record_arrival(message, &signed, at, now.0, is_legacy);
                 }
@@ -144,13 +127,16 @@ impl History {
         let record = GuardRecord::of_peer(node, signed.sender, self.record_names[signed.sender.index()]);
         let is_replayed = copy == REPLAYED;
         let verdict = Verdict { at, node, life, message, signed, record, refusal, is_replayed };
-        let receiver = self.receivers.entry(node).or_default();
-        let mut decision = receiver.record_verdict(&verdict, &self.config, view);
-        decision.busy_ns += self.unobserved_work_ns;
-        // The admission is queued after the verification, and so behind the work that has arrived since.
-        if self.processor.admission_ns > 0 {
-            decision.busy_ns += receiver.work_since_arrival_ns(message);
-        }
-        decision
+        self.receivers.entry(node).or_default().record_verdict(&verdict, &self.config, view)
     }
+}
+
+/// Whether the current boot has loaded a record which says that `peer` has declared a durable counter.
+fn has_durable_record(view: &dyn View, node: NodeId, peer: Did) -> bool {
+    storage_keys(peer).iter().any(|key| match view.loaded_record(node, record_name(key)).image {
+        RecordImage::Whole { value, .. } => {
+            matches!(decode(&value)[..], [_, regime, _] if regime != regime_tag(Regime::Unproven))
+        }
+        RecordImage::Absent | RecordImage::Torn => false,
+    })
 }

@@ -46,9 +46,8 @@ pub(super) struct Receiver {
     /// When the boot `life` became ready. It is the latest boot that did.
     ready_at: SimTime,
     life: Life,
-    /// When one core would finish all work that has arrived so far.
-    busy_until: SimTime,
-    total_work_ns: u64,
+    /// The peers whose inherited records declare a durable counter. `None` until the first boot is ready.
+    pub inherited_durable: Option<Vec<NodeId>>,
     /// When the wall clock was last set.
     pub clock_set_at: Option<SimTime>,
     /// Whether a disk operation has failed in this boot.
@@ -72,9 +71,6 @@ struct Copies {
     /// The number of copies that have arrived, in any boot.
     arrived: u32,
     arrived_at: SimTime,
-    busy_ns: u64,
-    /// The receiver's `total_work_ns` at `arrived_at`.
-    earlier_work_ns: u64,
     was_refused_as_replay: bool,
     arrived_ms: u64,
     /// The number of copies that have arrived and have no verdict yet.
@@ -139,17 +135,6 @@ impl Receiver {
         }
     }
 
-    /// Adds the processor time of a message or a disk operation to the node's backlog.
-    pub fn add_work(&mut self, at: SimTime, work_ns: u64) {
-        self.busy_until = self.busy_until.max(at).plus_ns(work_ns);
-        self.total_work_ns = self.total_work_ns.saturating_add(work_ns);
-    }
-
-    /// The processor time that was added after the arrival from which the wait of `message` counts.
-    pub fn work_since_arrival_ns(&self, message: MessageId) -> u64 {
-        self.messages.get(&message).map_or(0, |copies| self.total_work_ns - copies.earlier_work_ns)
-    }
-
     /// Records that a copy has arrived. `now_ms` and `is_legacy` describe the receiver.
     pub fn record_arrival(
         &mut self,
@@ -165,11 +150,8 @@ impl Receiver {
         copies.arrived += 1;
         copies.undecided += 1;
         copies.arrived_ms = now_ms;
-        // The work that is queued now is the longest that the processors can delay this copy.
-        copies.busy_ns = copies.busy_ns.max(self.busy_until.0 - at.0);
         if copies.undecided == 1 {
             copies.arrived_at = at;
-            copies.earlier_work_ns = self.total_work_ns;
         }
         *self.arrivals_by_sender.entry(signed.sender).or_default() += 1;
     }
@@ -221,7 +203,6 @@ impl Receiver {
             signed,
             arrived_ms: copies.arrived_ms,
             arrived_at: copies.arrived_at,
-            busy_ns: copies.busy_ns,
             // `None`, for a clock that was never set, is less than any `Some`.
             was_clock_set: self.clock_set_at >= Some(copies.arrived_at),
             was_refused_as_replay: copies.was_refused_as_replay,
@@ -272,7 +253,8 @@ impl Receiver {
         let may_meet_old_sequences = verdict.is_replayed
             && (self.may_be_in_upgrade_quarantine(verdict, config)
                 || self.may_have_evicted_peers(verdict.node, config));
-        let may_skip_migration = config.inherits(verdict.node, verdict.signed.sender);
+        let may_skip_migration =
+            self.inherited_durable.iter().flatten().any(|peer| *peer == verdict.signed.sender);
         config.checks_counters(verdict.node, self.life) && !may_meet_old_sequences && !may_skip_migration
     }
 

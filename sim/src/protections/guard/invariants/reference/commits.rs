@@ -4,7 +4,7 @@ use super::Mismatch;
 use super::tables::{Summary, Tables};
 use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::guard::events::Decision;
-use groundhog_engine::host::observe::{BatchNumber, RecordName};
+use groundhog_engine::host::observe::{BatchNumber, NO_STATE_DIGEST, RecordName};
 
 /// The number of transitions in a full batch. A full batch refuses further ones.
 const BATCH_LIMIT: usize = 65_536;
@@ -126,14 +126,22 @@ impl Commits {
 
     /// Rolls the model back, and compares the engine's state digest with that of the previous rollback. The
     /// digest covers state that verdicts rarely reveal, such as single bits of a filter.
-    pub fn on_batch_failed(&mut self, tables: &mut Tables, digest: [u8; 32]) -> Result<(), Mismatch> {
-        tables.roll_back();
+    pub fn on_batch_failed(
+        &mut self,
+        tables: &mut Tables,
+        digest: [u8; 32],
+        now_ns: u64,
+    ) -> Result<(), Mismatch> {
+        tables.roll_back(now_ns);
         self.in_flight_through = None;
         self.uncertain_records.extend(&self.in_flight_records);
         // Every reply after the last durable transition fails. `None` compares below every `Some`, so all of
         // them fail if no batch is durable yet.
         let is_lost = |transition: &u64, _: &PendingReply| Some(*transition) > self.durable_through;
         self.undelivered_failures += self.unreleased.remove_matching(is_lost).len();
+        if digest == NO_STATE_DIGEST {
+            return Ok(());
+        }
         let current =
             Rollback { digest, committed_changes: tables.committed_changes, summary: tables.summary() };
         if let Some(previous) = &self.last_rollback {

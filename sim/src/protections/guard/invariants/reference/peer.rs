@@ -98,7 +98,7 @@ impl PeerModel {
         current_filter.is_some_and(is_match) || (is_in_older_range && older_filter.is_some_and(is_match))
     }
 
-    /// Whether a cleanup removes the peer or makes it dormant.
+    /// Whether a cleanup at `now_ns` removes the peer or makes it dormant.
     pub fn is_expired(&self, now_ns: u64, limits: &GuardLimits) -> bool {
         let status = &self.status;
         let expires_ns =

@@ -121,8 +121,11 @@ impl RunningGuard {
             return Err(wrong_verdict(&call, actual, Decision::Refused { reason }));
         }
         let now_ns = context.monotonic_ns();
-        let expired_peers = self.tables.clean_up_if_due(now_ns);
-        self.check_expired(expired_peers)?;
+        if !self.expired_peers.is_empty() {
+            self.check_cleanup(now_ns)?;
+        } else if self.tables.is_cleanup_overdue(now_ns) {
+            return Err("kept an idle peer for more than the minute that CLEANUP_MS may be".to_owned());
+        }
 
         let signer = call.provenance.signer;
         let name = context.names.record_of(signer);
@@ -159,14 +162,12 @@ impl RunningGuard {
         Ok(())
     }
 
-    /// Checks that the engine has reported exactly the `expected` peers as expired.
-    fn check_expired(&mut self, expected: Vec<RecordName>) -> Result<(), Mismatch> {
-        expect_equal(
-            "expired the idle peers in",
-            std::mem::take(&mut self.expired_peers),
-            expected,
-            describe_records,
-        )
+    /// Checks the peers that the engine has reported for a cleanup, and applies it to the model.
+    fn check_cleanup(&mut self, now_ns: u64) -> Result<(), Mismatch> {
+        let mut reported = std::mem::take(&mut self.expired_peers);
+        reported.sort_unstable();
+        let expected = self.tables.clean_up(now_ns, &reported);
+        expect_equal("expired the idle peers in", reported, expected, describe_records)
     }
 
     /// Checks an event of the group commit in the boot `life`.
@@ -204,7 +205,7 @@ impl RunningGuard {
                     return Err(format!("failed batch {} without a disk error", batch.0));
                 }
                 self.latest_batch = None;
-                self.commits.on_batch_failed(tables, state_digest)?;
+                self.commits.on_batch_failed(tables, state_digest, context.monotonic_ns())?;
             }
             CommitEvent::Released { transition, depends } => {
                 match self.commits.on_released(tables, transition.0, depends)? {
@@ -231,10 +232,7 @@ impl RunningGuard {
             Step::Issued { call_id, result } => {
                 self.reservations.check_issued(*call_id, result, &mut self.commits)
             }
-            Step::CleanedUp => {
-                let expired_peers = self.tables.clean_up(context.monotonic_ns());
-                self.check_expired(expired_peers)
-            }
+            Step::CleanedUp => self.check_cleanup(context.monotonic_ns()),
             Step::StandingRead { .. } => Ok(()),
         }
     }

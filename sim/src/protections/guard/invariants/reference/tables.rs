@@ -12,7 +12,11 @@ use groundhog_engine::host::observe::RecordName;
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
-const CLEANUP_INTERVAL_NS: u64 = 60_000_000_000;
+/// The longest that a cleanup may be overdue when a message arrives.
+const MAX_CLEANUP_DELAY_NS: u64 = 60_000_000_000;
+
+/// The search for an overdue cleanup reads every peer, so it runs at most this often.
+const SEARCH_INTERVAL_NS: u64 = MAX_CLEANUP_DELAY_NS / 8;
 
 #[derive(Clone, Copy)]
 pub(super) struct Lease {
@@ -52,7 +56,8 @@ pub(super) struct Tables {
     pub committed_changes: u64,
     /// Until this time every sender is quarantined, because the guard's journal has lost changes.
     pub all_quarantined_until_ns: u64,
-    cleaned_at_ns: u64,
+    /// No cleanup can be overdue, or none is searched for, before this time.
+    next_search_ns: u64,
     /// The changes that can still be rolled back, oldest first, each with its transition.
     journal: VecDeque<(u64, Change)>,
 }
@@ -88,23 +93,26 @@ impl Tables {
             transition: 0,
             committed_changes: 0,
             all_quarantined_until_ns: 0,
-            cleaned_at_ns: now_ns,
+            next_search_ns: now_ns + MAX_CLEANUP_DELAY_NS,
             journal: VecDeque::new(),
         }
     }
 
-    /// Expires idle peers if a cleanup is due, and returns them.
-    pub fn clean_up_if_due(&mut self, now_ns: u64) -> Vec<RecordName> {
-        if now_ns < self.cleaned_at_ns + CLEANUP_INTERVAL_NS {
-            return Vec::new();
+    /// Whether a message that arrives now must start a cleanup. The guard may start one sooner.
+    pub fn is_cleanup_overdue(&mut self, now_ns: u64) -> bool {
+        if now_ns < self.next_search_ns {
+            return false;
         }
-        self.clean_up(now_ns)
+        self.next_search_ns = now_ns + SEARCH_INTERVAL_NS;
+        let due_ns = now_ns - MAX_CLEANUP_DELAY_NS;
+        self.peers.values().any(|peer| peer.is_expired(due_ns, &self.limits))
+            || !self.dormant_beyond_limit(due_ns, &[]).is_empty()
     }
 
     /// Expires idle peers, evicts the dormant ones beyond their limit, and returns both. An expired peer
-    /// becomes dormant if it has declared a durable counter, and is removed otherwise.
-    pub fn clean_up(&mut self, now_ns: u64) -> Vec<RecordName> {
-        self.cleaned_at_ns = now_ns;
+    /// becomes dormant if it has declared a durable counter, and is removed otherwise. `reported` is the guard's
+    /// own result, sorted, which decides among equal candidates for eviction.
+    pub fn clean_up(&mut self, now_ns: u64, reported: &[RecordName]) -> Vec<RecordName> {
         let expired = self.peers.iter().filter(|(_, peer)| peer.is_expired(now_ns, &self.limits));
         let mut expired: Vec<_> = expired.map(|(name, _)| *name).collect();
         for &name in &expired {
@@ -115,29 +123,40 @@ impl Tables {
                 self.peers.remove(&name);
             }
         }
-        for name in self.dormant_beyond_limit(now_ns) {
+        // A peer that expires and is evicted at once is reported twice.
+        let is_evicted =
+            |reports: &&[RecordName]| reports.len() > usize::from(expired.binary_search(&reports[0]).is_ok());
+        let evicted =
+            Vec::from_iter(reported.chunk_by(|a, b| a == b).filter(is_evicted).map(|reports| reports[0]));
+        for name in self.dormant_beyond_limit(now_ns, &evicted) {
             // This journals the peer, so that a rollback can bring it back.
             self.discard_sequences(name, now_ns);
             self.mark_dirty(name);
             self.peers.remove(&name);
             expired.push(name);
         }
+        expired.sort_unstable();
         expired
     }
 
     /// The dormant peers to evict. Those that are not `Durable` go first, and within each group those that
-    /// have been idle longest. Quarantined peers stay.
-    fn dormant_beyond_limit(&self, now_ns: u64) -> Vec<RecordName> {
+    /// have been idle longest. Quarantined peers stay. Of equal ones, the `preferred` go first.
+    fn dormant_beyond_limit(&self, now_ns: u64, preferred: &[RecordName]) -> Vec<RecordName> {
         let mut candidates = Vec::new();
         for (name, PeerModel { status, .. }) in &self.peers {
             if status.is_dormant && now_ns >= status.quarantined_until_ns {
                 let is_durable = status.regime == Regime::Durable;
-                candidates.push((is_durable, status.idle_since_ns, *name));
+                candidates.push((
+                    is_durable,
+                    status.idle_since_ns,
+                    preferred.binary_search(name).is_err(),
+                    *name,
+                ));
             }
         }
         candidates.sort_unstable();
         let excess = self.dormant_count().saturating_sub(self.limits.max_dormant_peers);
-        candidates.into_iter().take(excess).map(|(_, _, name)| name).collect()
+        candidates.into_iter().take(excess).map(|(.., name)| name).collect()
     }
 
     fn dormant_count(&self) -> usize {
@@ -259,7 +278,9 @@ impl Tables {
     }
 
     /// Undoes all changes that are not permanent.
-    pub fn roll_back(&mut self) {
+    pub fn roll_back(&mut self, now_ns: u64) {
+        // This may undo a cleanup, and the guard need not repeat that at once.
+        self.next_search_ns = now_ns + MAX_CLEANUP_DELAY_NS;
         self.dirty.clear();
         while let Some((_, change)) = self.journal.pop_back() {
             match change {

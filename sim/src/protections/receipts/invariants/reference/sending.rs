@@ -67,11 +67,17 @@ impl ActiveSend {
         self.due_at = due_at;
     }
 
-    /// The time from the close of the previous window to a retry. `retry` is 0 for the first one.
+    /// The least and the most jitter of a retry. The engine may choose which random number of the send it uses.
+    fn jitter_bounds(&self) -> [Duration; 2] {
+        // A random number scales the jitter from none at 0 to the maximum at `u16::MAX`.
+        let mut bounds = self.jitter.0.map(|random| MAX_JITTER * u32::from(random) / u32::from(u16::MAX));
+        bounds.sort_unstable();
+        bounds
+    }
+
+    /// The longest time from the close of the previous window to a retry. `retry` is 0 for the first one.
     fn delay_before(&self, retry: usize) -> Duration {
-        // The send's random number scales the jitter from none at 0 to the maximum at `u16::MAX`.
-        let jitter = MAX_JITTER * u32::from(self.jitter.0[retry]) / u32::from(u16::MAX);
-        RETRY_DELAYS[retry] + jitter
+        RETRY_DELAYS[retry] + self.jitter_bounds()[1]
     }
 
     fn describe_missing_step(&self) -> String {
@@ -88,10 +94,11 @@ impl ActiveSend {
         if step != self.next_step {
             return Err(format!("produced {step} for message {id}; the model expects {}", self.next_step));
         }
-        // A step is due at one instant.
-        let earliest = self.due_at;
-        let latest = self.due_at;
-        match timing_error(now, earliest, latest) {
+        let is_retry = matches!(step, SendStep::Write { .. }) && self.window.is_some();
+        let [least_jitter, most_jitter] = self.jitter_bounds();
+        let earliest =
+            if is_retry { self.due_at.saturating_sub(most_jitter - least_jitter) } else { self.due_at };
+        match timing_error(now, earliest, self.due_at) {
             Some(error) => Err(format!("produced {step} for message {id} {error}")),
             None => Ok(()),
         }

@@ -39,6 +39,8 @@ pub struct RegistryModel {
     expired: Vec<MessageId>,
     /// The newest certificate of each remembered signer, by its key.
     newest_certificates: SortedMap<[u8; 32], NewestCertificate>,
+    /// The signer of the latest reserved message, which cannot be the one that makes room for it.
+    latest_signer: [u8; 32],
     /// The caller sets this at the first difference, after which the model no longer describes the registry.
     pub has_diverged: bool,
 }
@@ -52,7 +54,7 @@ impl RegistryModel {
         call: &Call,
         mut reported_expired: Vec<MessageId>,
     ) -> Comparison {
-        let &Call { registry, message, stored_ids, delay_ns, ref step } = call;
+        let &Call { registry, message, stored_ids, last_evicted_signer, delay_ns, ref step } = call;
         let id = message.id;
         // A submission may wait only for its own authentication and handler, never for another submission.
         if delay_ns > 0 {
@@ -66,6 +68,7 @@ impl RegistryModel {
                 self.check_end(registry, message, handler.as_ref(), returned.as_ref())?
             }
         };
+        self.check_eviction(config, last_evicted_signer)?;
         let expected_ids = self.reserved.len() + self.overdue.len();
         if stored_ids != expected_ids {
             return Err(format!(
@@ -174,7 +177,7 @@ impl RegistryModel {
         }
         if let Some(certificate) = certificate {
             self.check_certificate(certificate)?;
-            self.remember_certificate(certificate, expires_at_s, limit);
+            self.remember_certificate(certificate, expires_at_s);
         }
         self.reserved.insert((expires_at_s, id));
         self.running.insert(id);
@@ -206,21 +209,26 @@ impl RegistryModel {
         }
     }
 
-    /// Records a signer's newest certificate. Beyond `limit` signers, forgets the other signer whose messages
-    /// expire first.
-    fn remember_certificate(
-        &mut self,
-        Certificate { signer, number }: Certificate,
-        expires_at_s: u32,
-        limit: usize,
-    ) {
-        let previous = self.newest_certificates.remove(&signer);
-        if self.newest_certificates.len() == limit {
-            let signers =
-                self.newest_certificates.iter().map(|(signer, newest)| (newest.last_expiry_s, *signer));
-            let (_, evicted) = signers.min().expect("a registry that reserves has room for one id");
-            self.newest_certificates.remove(&evicted);
+    /// Beyond the limit, forgets the signer that the engine has `evicted`. It must be one whose messages expire
+    /// first.
+    fn check_eviction(&mut self, config: &Config, evicted: Option<[u8; 32]>) -> Result<(), String> {
+        if self.newest_certificates.len() <= config.entry_limit() {
+            return Ok(());
         }
+        let others = self.newest_certificates.iter().filter(|(signer, _)| **signer != self.latest_signer);
+        let first_expiry_s = others.map(|(_, newest)| newest.last_expiry_s).min();
+        let evicted = evicted.filter(|signer| *signer != self.latest_signer);
+        match evicted.and_then(|signer| self.newest_certificates.remove(&signer)) {
+            Some(newest) if Some(newest.last_expiry_s) == first_expiry_s => Ok(()),
+            Some(_) => Err("evicted a signer although the messages of another expire earlier".to_owned()),
+            None => Err("evicted no signer although its table of signers was full".to_owned()),
+        }
+    }
+
+    /// Records a signer's newest certificate.
+    fn remember_certificate(&mut self, Certificate { signer, number }: Certificate, expires_at_s: u32) {
+        self.latest_signer = signer;
+        let previous = self.newest_certificates.get(&signer);
         let last_expiry_s = previous.map_or(expires_at_s, |newest| newest.last_expiry_s.max(expires_at_s));
         self.newest_certificates.insert(signer, NewestCertificate { number, last_expiry_s });
     }

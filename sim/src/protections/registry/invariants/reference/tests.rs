@@ -16,7 +16,7 @@ const CERTIFICATE: u64 = 5;
 fn call(expiry_s: u8, step: Step, StoredIds(stored_ids): StoredIds) -> Call {
     let message = Message { id: message_id(expiry_s), expires_at_s: expiry_s.into() };
     let registry = RegistryId { releases_rejected: true, probed: None };
-    Call { registry, message, step, stored_ids, delay_ns: 0 }
+    Call { registry, message, step, stored_ids, last_evicted_signer: None, delay_ns: 0 }
 }
 
 /// Labels the last argument of [`call`].

@@ -50,7 +50,7 @@ impl CheckedSentReferences {
         let frame = self.auditor.call(|| self.table.frame(payload, now)).unwrap_or_default();
         // The frame's two delegations, the origin's and the hop's, or `None` if the frame is malformed.
         let mentions = mentions(&frame);
-        self.auditor.compare("validity of a sent link frame", mentions.is_some(), true);
+        self.auditor.require(mentions.is_some(), "a malformed link frame was sent");
         for Mention { digest, stamp } in mentions.into_iter().flatten() {
             let needs_room = !self.uses.contains(digest) && self.uses.len() >= self.capacity;
             if needs_room && let Some(evicted) = self.uses.evict_oldest() {

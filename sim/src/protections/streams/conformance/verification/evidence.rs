@@ -17,7 +17,7 @@ impl Oracle {
     pub fn check_evidence(&mut self, evidence: &ForkEvidence, incoming: &Verified, auditor: &Auditor) {
         let Some(bytes) = auditor.call(|| evidence.encode()) else { return };
         let decoded = WireEvidence::decode(&bytes);
-        auditor.compare("the decoding of fork evidence", decoded.is_some(), true);
+        auditor.require(decoded.is_some(), "fork evidence cannot be decoded");
         let Some(wire) = decoded else { return };
         auditor.compare("the incoming digest in fork evidence", &wire.incoming_digest(), incoming.digest());
         auditor.compare("the accepted digest in fork evidence", &wire.accepted, evidence.accepted());
@@ -27,7 +27,10 @@ impl Oracle {
         // `complete` expects the transaction that was accepted first. It must fail if it is given the
         // incoming one instead.
         let completed = evidence.complete(incoming.transaction(), self.domain.network_id, self.domain.crypto);
-        auditor.compare("completion of fork evidence by the refused transaction", completed.is_ok(), false);
+        auditor.require(
+            completed.is_err(),
+            "the refused transaction was taken for the accepted one of its fork evidence",
+        );
     }
 
     /// Checks that this node has signed the evidence.
@@ -35,7 +38,7 @@ impl Oracle {
         let witness = &wire.witness;
         let is_signed =
             self.domain.verifies(&witness.delegation.delegatee, &Claim::of_witness(wire), &witness.signature);
-        auditor.compare("the validity of the signature on fork evidence", is_signed, true);
+        auditor.require(is_signed, "fork evidence has an invalid signature");
         auditor.compare("the witness of a fork", self.delegator(&witness.delegation), Some(self.account));
     }
 

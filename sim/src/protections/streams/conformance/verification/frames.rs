@@ -155,7 +155,7 @@ impl Oracle {
         };
         auditor.compare("the number of frames of a forwarded message", frames.len(), expected_frames);
         let is_unchanged = sent.as_ref().is_some_and(|(_, encoded)| *encoded == received);
-        auditor.compare("the integrity of a forwarded transaction", is_unchanged, true);
+        auditor.require(is_unchanged, "forwarding changed a transaction");
         let hop = sent.and_then(|(payload, _)| self.delegator(&payload.hop.delegation));
         auditor.compare("the hop that signed a forwarded frame", hop, Some(self.account));
     }

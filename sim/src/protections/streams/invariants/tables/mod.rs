@@ -13,6 +13,7 @@ mod shares;
 mod tests;
 
 use super::prelude::*;
+use crate::protections::streams::coverage::limits;
 use crate::sorted::SortedSet;
 use crate::words::counted;
 use contents::Contents;
@@ -98,6 +99,9 @@ impl Tables {
         let Some(model) = &mut state.model else { return };
         if let Report::Own(EngineEvent::Transition { table: Table::Receiver, record, .. }) = report {
             model.count_leftover_streams(*record, now, findings);
+            if model.meets_mail_in_custody(*record) {
+                findings.reached_id(limits::COPY_OF_MAIL);
+            }
         }
         let Err(mistake) = model.check(report, now) else { return };
         state.model = None;

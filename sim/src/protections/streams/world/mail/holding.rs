@@ -58,6 +58,10 @@ impl StreamsWorld<'_> {
     pub fn hold_mail(&mut self, holder: NodeId, inbound: &Inbound, mail_id: MailId, payload: &Payload) {
         let MailId { message, transaction } = mail_id;
         let to = inbound.tag.name.destination;
+        // Mail reaches its holder without crossing a link, so this is where an attacker can record it.
+        if inbound.tag.chunk_index.is_none() {
+            self.streams_mut().recorder.record_frame(&inbound.tag.name, payload.encoded());
+        }
         self.expire_mail();
         let Replication { step, pushed_out } = self.replicate_mail(holder, to, payload, &transaction.digest);
         if let MailStep::Held { .. } = step {

@@ -99,11 +99,8 @@ impl Process {
     fn check_refusal(&self, refused: &Verified, error: &AdmitError) {
         let is_misrouted =
             matches!(error, AdmitError::NotDestination { .. } | AdmitError::ChunkEnvelope { .. });
-        self.pipeline_auditor.compare(
-            "refusal of a whole message that ends here as misrouted",
-            is_misrouted,
-            false,
-        );
+        self.pipeline_auditor
+            .require(!is_misrouted, "a whole message for this node was refused as misrouted");
         if let AdmitError::Fork { evidence, .. } = error
             && self.evidence_auditor.is_selected()
         {
@@ -117,11 +114,8 @@ impl Process {
             };
             let is_real_fork = evidence.accepted() != refused.digest()
                 && self.with_world(|world| world.streams().submitted.contains(&accepted));
-            self.evidence_auditor.compare(
-                "an earlier arrival of the digest that fork evidence calls accepted",
-                is_real_fork,
-                true,
-            );
+            self.evidence_auditor
+                .require(is_real_fork, "fork evidence calls a digest accepted that has never arrived");
         }
     }
 

@@ -49,8 +49,8 @@ async fn drain_invalid_mail(process: &Process, action: ActionId) {
     // The closure is called if the engine deletes the mail, which it must do unless it defers it.
     process.engine.drain_inbox(inbox, &VerdictRecorder, |_| is_discarded = true).await;
     process.framing_auditor.compare("the verdict on an invalid mail", verdict, expected);
-    process.framing_auditor.compare(
-        "deletion of an invalid mail",
+    process.framing_auditor.require_deletion(
+        "an invalid mail",
         is_discarded,
         expected != MailVerdict::Deferred,
     );

@@ -61,7 +61,8 @@ impl MailApplication<'_> {
         self.process.if_alive(|world| {
             let untaken = &world.volatile(self.process.node).untaken.waiting;
             let is_untaken = untaken.iter().any(|(_, other)| other.transaction.digest == transaction.digest);
-            self.auditor.compare("readmission of untaken mail", is_untaken, false);
+            self.auditor
+                .require(!is_untaken, "a mail was admitted again before the application had taken it");
         });
     }
 }

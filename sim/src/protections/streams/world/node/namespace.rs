@@ -67,11 +67,7 @@ impl NamespaceApplication {
         if let Some(boots) = machine.alive(|world| boots_of_account(world, machine.id())) {
             // A counter above the number of boots shows that the engine accepted a damaged file. That is
             // unsafe, because other damage could lower the counter and so repeat an epoch.
-            auditor.compare(
-                "whether the boot counter exceeds the number of boots",
-                incarnation > boots,
-                false,
-            );
+            auditor.require(incarnation <= boots, "the boot counter exceeds the number of boots");
         }
         let epoch = Epoch(u128::from(incarnation).to_be_bytes());
         let receiver = ReferenceNamespace::open(NAME, epoch).expect("the name is valid");

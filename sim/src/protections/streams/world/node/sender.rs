@@ -171,7 +171,7 @@ fn check_signed(draft: &Draft<'_>, signed: &SignedTransaction, auditor: &Auditor
     let drafted_header =
         (draft.destination, draft.id, draft.sequence, draft.reply_via, draft.issued, draft.lifetime_ms);
     auditor.compare("the header of a signed transaction", signed_header, drafted_header);
-    auditor.compare("the integrity of signed data", *signed.data() == draft.data, true);
+    auditor.require(*signed.data() == draft.data, "signing changed the data of a transaction");
 }
 
 /// The message's kind, its id and zero padding, wrapped in a namespace payload if its burst (the action that

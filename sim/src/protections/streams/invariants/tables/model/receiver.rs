@@ -20,6 +20,9 @@ use groundhog_engine::streams::slots::CapacityLimit;
 /// The most streams that one admission retires.
 const MAX_RETIREMENTS: u32 = 64;
 
+/// The fewest that it retires if more are spent. With only one, a table of spent streams would never shrink.
+const MIN_RETIREMENTS: u32 = 2;
+
 impl Model {
     /// Checks that the current admission may retire the stream of `record`, and removes it from the model.
     /// The stream must exist and be spent.
@@ -27,7 +30,9 @@ impl Model {
         let call = self.current_call()?;
         call.retirements += 1;
         if call.retirements > MAX_RETIREMENTS {
-            return Err(format!("retired more than {MAX_RETIREMENTS} streams in one admission"));
+            return Err(format!(
+                "retired more than {MAX_RETIREMENTS} streams in one admission (SWEPT_AT_A_TIME)"
+            ));
         }
         let wall = call.wall;
         let stream =
@@ -72,10 +77,18 @@ impl Model {
         Ok(())
     }
 
+    /// Whether the current admission is a copy of mail in custody that has arrived over a connection.
+    pub fn meets_mail_in_custody(&self, record: RecordName) -> bool {
+        self.call.as_ref().is_some_and(|call| {
+            call.introducer.is_some_and(|introducer| introducer != Introducer::Inbox)
+                && self.contents.custody.contains(&call.mail(record))
+        })
+    }
+
     /// Counts the coverage points that the current admission reaches by leaving spent streams in the table. Call this
     /// before its decision is checked.
     pub fn count_leftover_streams(&self, record: RecordName, now: &Now<'_>, found: &mut Found) {
-        let Some(Call { wall, introducer: Some(introducer), retirements: MAX_RETIREMENTS, .. }) = self.call
+        let Some(Call { wall, introducer: Some(introducer), retirements: MIN_RETIREMENTS.., .. }) = self.call
         else {
             return;
         };
@@ -95,11 +108,11 @@ impl Model {
         }
     }
 
-    /// An admission must retire every spent stream, up to its limit.
+    /// An admission must retire spent streams, but may choose where to stop.
     fn check_no_spent_stream_remains(&self, call: &Call) -> Result<(), String> {
         let is_admission = call.introducer.is_some();
         if is_admission
-            && call.retirements < MAX_RETIREMENTS
+            && call.retirements < MIN_RETIREMENTS
             && let Some(stream) = self.contents.spent_streams(call.wall).next()
         {
             return Err(format!("did not retire a stream at {} that expired at {}", call.wall, stream.spent));

@@ -57,7 +57,7 @@ impl SimLane<'_> {
                 // `SimLane::receive` clears this flag when the engine asks for the next frame. If it is still
                 // set, the engine has waited for the verdict instead.
                 let has_waited = self.must_receive_before_verdict.load(Ordering::Relaxed);
-                auditor.compare("waiting for a verdict before taking the next frame", has_waited, false);
+                auditor.require(!has_waited, "a lane waited for a verdict before it took its next frame");
             }
             _ => {}
         }
@@ -70,7 +70,10 @@ impl SimLane<'_> {
         let framing = &self.process.framing_auditor;
         // `SimLane::release` clears this flag.
         let is_previous_released = !self.has_unreleased_rejection.swap(true, Ordering::Relaxed);
-        framing.compare("release of the previous rejected frame", is_previous_released, true);
+        framing.require(
+            is_previous_released,
+            "a lane took its next frame before it had released a rejected one",
+        );
         if matches!(error, ReceiveError::OtherDestination(_)) {
             let routed_to = inbound.tag.name.destination;
             framing.compare(

@@ -135,7 +135,7 @@ impl SimLane<'_> {
         let Process { node, life, .. } = *self.process;
         let frames: SmallVec<[Bytes; 1]> = payloads.iter().map(|payload| payload.encoded().clone()).collect();
         let is_first = frame.forwarded.set(frames.clone()).is_ok();
-        self.process.pipeline_auditor.compare("repeated forwarding of a frame", !is_first, false);
+        self.process.pipeline_auditor.require(is_first, "a frame was forwarded twice");
         self.process.if_alive(|world| {
             world.record_observed(&Observed::Relayed { message: frame.inbound.message, node, life });
             world.push_relayed(node, &frame.inbound, &frames);
