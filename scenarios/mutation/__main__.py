@@ -21,7 +21,7 @@ from mutants import GROUPS, Mutant, find_mutants
 from regressions import Regression, read_regressions
 from scores import REGRESSIONS, print_scores, read_floors
 from search import Search, Verdict
-from trials import Trial, corpus_trials, nightly_trials, scenario_trials
+from trials import Trial, corpus_trials, nightly_trials, scenario_trials, sweep_trials
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
@@ -44,14 +44,16 @@ def parse_arguments() -> argparse.Namespace:
     add = parser.add_argument
     add("filters", nargs="*", metavar="FILTER", help="an id, name, group or part of a path [default: all]")
     add("--regressions", action="store_true", help="run the realistic regressions against nightly's phases")
+    add("--harmless", action="store_true", help="run the harmless edits instead, and fail if one is reported")
     seeds_help = f"seeds per scenario [default: {MUTANT_SEEDS}, or {REGRESSION_SEEDS} with --regressions]"
     add("--seeds", type=positive_integer, help=seeds_help)
-    add("--scenario", action="append", help="run only this scenario, or `corpus`; repeatable")
+    add("--scenario", action="append", help="run only this scenario, `corpus` or `sweep`; repeatable")
     add("--jobs", type=positive_integer, default=os.cpu_count(), help="number of parallel runs")
     add("--excluded", action="store_true", help="fail if an excluded mutant has an effect")
     add("--list", action="store_true", help="list the edits and check that they still apply")
     add("--no-build", action="store_true", help="reuse the last build; scenarios are read again")
     options = parser.parse_args()
+    options.regressions |= options.harmless
     if options.regressions and options.excluded:
         parser.error("--excluded applies only to mechanical mutants")
     options.seeds = options.seeds or (REGRESSION_SEEDS if options.regressions else MUTANT_SEEDS)
@@ -118,6 +120,8 @@ def measure_group(
     trials = []
     for protection in GROUPS[group].protections:
         trials += scenario_trials(ROOT, protection, options.seeds) + corpus_trials(ROOT, WORK, protection)
+    if group == "shared":
+        trials += sweep_trials(ROOT)
     search = Search(BINARY, select_trials(trials, options.scenario, group), WORK)
 
     def judge(mutant: Mutant) -> Verdict:
@@ -173,11 +177,15 @@ def print_list(edits: Sequence[Mutant | Regression], exclusions: dict[str, str])
 def main() -> int:
     options = parse_arguments()
     mutants = find_mutants(ROOT)
-    regressions = read_regressions(ROOT, HERE / "regressions.toml")
+    faulty = read_regressions(ROOT, HERE / "regressions.toml")
+    harmless = read_regressions(ROOT, HERE / "harmless.toml")
+    regressions = faulty + harmless
     exclusions = read_exclusions(mutants)
     floors = read_floors(HERE / "floors.toml")
     selected_mutants = [] if options.regressions else select_edits(mutants, options.filters)
-    selected_regressions = select_edits(regressions, options.filters) if options.regressions else []
+    selected_regressions = []
+    if options.regressions:
+        selected_regressions = select_edits(harmless if options.harmless else faulty, options.filters)
     if options.list:
         print_list([*selected_mutants, *selected_regressions], exclusions)
         return 0
@@ -186,6 +194,10 @@ def main() -> int:
         build(ROOT, WORK, mutants, regressions)
     elif not BINARY.exists():
         raise MeasurementError("nothing has been built yet; run without --no-build")
+    if options.harmless:
+        verdicts = measure_regressions(selected_regressions, options)
+        # An edit that no run has reached shows nothing.
+        return 1 if verdicts.keys() & {"killed", "unclear", "unreached"} else 0
     if options.regressions:
         tallies = {REGRESSIONS: measure_regressions(selected_regressions, options)}
     else:

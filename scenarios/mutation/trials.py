@@ -1,7 +1,7 @@
 """Defines the trials, and runs one with a mutant enabled.
 
 A trial is one groundhog command that may detect (kill) a mutant: a range of seeds of a scenario, a baseline
-check, or the regression corpus of a protection.
+check, a sweep, or the regression corpus of a protection.
 """
 
 import json
@@ -25,13 +25,24 @@ PASSED = (0, 6)
 FIRST_FRESH_SEED = 1_000_000
 # Mechanical mutants meet the corpus along with the stage that completes 8 seeds.
 CORPUS_STAGE = 3
+# Sweeps are the most costly trials, so they come after all seeds.
+SWEEP_STAGE = 100
+# The plans of the error sweeps, each with the second at which the batch that it is about begins.
+SWEEPS = {
+    "new-record": 0,
+    "guard-files": 0,
+    "overwrite": 0.6,
+    "retired-record": 7,
+    "full-budget": 7,
+    "guard-journal": 0.208,
+}
 # The line that `switch.rs` prints for each mutant that a run reaches.
 REACHED = re.compile(r"reached-mutant (\w+)\n")
 
 
 @dataclass(frozen=True)
 class Trial:
-    # A scenario's name or `corpus`, optionally followed by a space and details.
+    # A scenario's name, `corpus` or `sweep`, optionally followed by a space and details.
     name: str
     # Trials of a later stage run only for mutants that survived the earlier stages.
     stage: int
@@ -42,7 +53,7 @@ class Trial:
 
     @property
     def scenario(self) -> str:
-        """The scenario's name, or `corpus`."""
+        """The scenario's name, `corpus` or `sweep`."""
         return self.name.split()[0]
 
     def is_kill(self, result: "TrialResult") -> bool:
@@ -118,6 +129,16 @@ def nightly_trials(root: Path, work: Path, protection: str, seeds: int) -> list[
             run = (*run_arguments(file, FIRST_FRESH_SEED, end_seed), "--swarm")
             name = f"{file.stem} {FIRST_FRESH_SEED}..{end_seed} --swarm"
             trials.append(Trial(name, stage=0, arguments=run, inputs=(file,)))
+    return trials
+
+
+def sweep_trials(root: Path) -> list[Trial]:
+    trials = []
+    for name, start_s in SWEEPS.items():
+        plan = root / "scenarios/plans" / f"{name}.json"
+        # Node 1 is the receiver.
+        arguments = ("sweep", str(plan), f"--from={start_s}", "--errors=1", "--depth=1", "--node=1")
+        trials.append(Trial(f"sweep {name}", SWEEP_STAGE, arguments, inputs=(plan,)))
     return trials
 
 
