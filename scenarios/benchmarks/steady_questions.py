@@ -4,6 +4,7 @@ Usage: steady_questions.py BINARY [--questions N] [--seed N] [--jobs N]
 
 The varied keys take turns, and come from `groundhog list keys`. A key counts as a limit, capacity or load if it decides
 whether a short run passes, so a new one needs no edit here. `max` is not asked for: it holds only for the simulated time.
+Every fifth question is a built-in one about mail or floods, with random settings.
 """
 
 import argparse
@@ -39,6 +40,8 @@ SAFE_VALUES = 3
 
 LONG_RUNS = 4
 REQUIREMENT_MISSED = 5
+BUILT_IN_EVERY = 5
+HOUR_MS = 3_600_000
 
 
 @dataclass(frozen=True)
@@ -47,6 +50,8 @@ class Question:
     settings: Settings
     key: str
     requirement: str
+    # The highest safe answer, if the limits imply one. A run would share any best case of the search's workload.
+    highest_safe: float = float("inf")
 
     def command(self, subcommand: str, settings: Settings) -> list[str]:
         options = [part for key, value in (self.settings | settings).items() for part in ("--set", f"{key}={value}")]
@@ -93,6 +98,27 @@ def random_question(dice: random.Random, scenario: str, key: str) -> Question:
     return Question(scenario, settings, key, requirement)
 
 
+def built_in_question(dice: random.Random) -> tuple[Question, tuple[int, int]]:
+    no_stall = "custody-stalls.longest==0"
+    lifetime_ms = dice.randint(2, 120) * HOUR_MS
+    mail: Settings = {"mail.origins": dice.randint(1, 4), "mail.mails": dice.randint(6, 14)}
+    losses: Settings = {"mail.lost_per_day": dice.randint(3, 20)}
+    custody: Settings = {"config.custody_entries": dice.randint(16, 128)}
+    flood: Settings = {"adversaries.party_slots": dice.randint(1, 8), "adversaries.flood_keys": dice.randint(60, 200)}
+    senders: Settings = {"traffic.senders": dice.randint(70, 120)}
+    absence = Question("mail-absence", mail | {"mail.lifetime_ms": lifetime_ms}, "mail.away_ms", "losses==0", lifetime_ms)
+    return dice.choice(
+        [
+            (absence, (HOUR_MS, 168 * HOUR_MS)),
+            (Question("mail-absence", mail, "mail.carrier_bytes", "losses==0"), (1_000, 10_000_000)),
+            (Question("custody-backlog", mail, "config.custody_entries", no_stall), (2, 256)),
+            (Question("custody-loss-rate", losses, "config.custody_entries", no_stall), (8, 256)),
+            (Question("custody-loss-rate", custody, "mail.lost_per_day", no_stall), (1, 32)),
+            (Question("honest-floor", flood | senders, "config.slot_pool", "refused==0"), (1, 3_328)),
+        ]
+    )
+
+
 def probe(binary: str, question: Question) -> tuple[int, int] | None:
     """Returns a range in which the key decides whether a short run passes, if there is one."""
     passing: list[int] = []
@@ -123,10 +149,14 @@ def questions(binary: str, dice: random.Random) -> Iterator[tuple[Question, tupl
         if key.partition(".")[0] in [own_section, *COMMON_SECTIONS]
     ]
     dice.shuffle(candidates)
+    asked = 0
     for scenario, key in itertools.cycle(candidates):
         question = random_question(dice, scenario, key)
         if bounds := probe(binary, question):
             yield question, bounds
+            asked += 1
+            if asked % (BUILT_IN_EVERY - 1) == 0:
+                yield built_in_question(dice)
 
 
 def check_command(question: Question, answer: float, long_run_command: str) -> list[str]:
@@ -142,6 +172,14 @@ def check_command(question: Question, answer: float, long_run_command: str) -> l
     return [*question.command("run", settings), "--seed", "1000", "--no-shrink"]
 
 
+def built_in_check_command(question: Question, trial_command: str) -> list[str]:
+    """Repeats the longest trial of an answer with other seeds."""
+    words = shlex.split(trial_command)
+    options = [part for option, value in itertools.pairwise(words) if option == "--set" for part in (option, value)]
+    seeds = ["--from", "1000", "--seeds", str(LONG_RUNS)]
+    return ["run", question.scenario, *options, "--require", question.requirement, *seeds, "--no-shrink"]
+
+
 def judge(binary: str, jobs: str, question: Question, bounds: tuple[int, int]) -> tuple[str, str]:
     """Returns `safe`, `unsafe` or `unanswered`, and a command that shows it."""
     search = [*question.command("size", {}), "--vary", f"{question.key}={bounds[0]}..{bounds[1]}", "--precision", "5"]
@@ -153,7 +191,13 @@ def judge(binary: str, jobs: str, question: Question, bounds: tuple[int, int]) -
         return "unanswered", f"{shlex.join(search)}: {result['answer']}"
     long_runs = {run["value"]: run["repeat"] for run in result["long_runs"]}
     for answer in bounds if result["status"] == "all-pass" else [result["last_good"]]:
-        check = check_command(question, answer, long_runs[answer])
+        if answer > question.highest_safe:
+            return "unsafe", f"{shlex.join(search)}: {answer} exceeds {question.highest_safe}"
+        if question.scenario in OWN_SECTIONS:
+            check = check_command(question, answer, long_runs[answer])
+        else:
+            trials = {trial["value"]: trial["repeat"] for trial in result["trials"]}
+            check = built_in_check_command(question, (trials | long_runs)[answer])
         code = subprocess.run([binary, *check], capture_output=True, check=False).returncode
         if code != 0:
             return "unsafe", f"{shlex.join(search)}, checked with exit code {code} by {shlex.join(check)}"

@@ -25,6 +25,11 @@ const NO_TRAFFIC: &str =
 const EVEN_LOSSES: &str =
     "Mails are lost at even intervals, which is the best case; size for the rate of your worst week.";
 
+const ABSENCE_BESIDE_LOSSES: &str =
+    "An absence starts at a random time, and may miss the most lost mail in custody.";
+
+const STALL_TIMING: &str = "Each custody stall loses 64 mails, and sends its mail from 1/8 to 5/8 of an absence, so it does not test their lifetime.";
+
 /// Sentences about the scenario of a trial. `None` if it has neither traffic nor faults.
 pub fn describe(trial: &Trial) -> Option<String> {
     let scenario = &trial.scenario;
@@ -36,6 +41,12 @@ pub fn describe(trial: &Trial) -> Option<String> {
     }
     if max_value(scenario, MAIL.lost_per_day.path) > 0 {
         sentences.push(EVEN_LOSSES.to_owned());
+        if max_value(scenario, MAIL.absences.path) > 0 {
+            sentences.push(ABSENCE_BESIDE_LOSSES.to_owned());
+        }
+    }
+    if max_value(scenario, MAIL.stalls.path) > 0 || max_value(scenario, MAIL.resets.path) > 0 {
+        sentences.push(STALL_TIMING.to_owned());
     }
     (!sentences.is_empty()).then(|| sentences.join(" "))
 }

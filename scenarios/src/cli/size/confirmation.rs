@@ -1,13 +1,17 @@
 //! Lengthens a trial into a confirmation without changing its question.
 //!
-//! `size` confirms its answer in runs of twice the length. A [`Series`] is given either as a rate or as a
+//! `size` confirms its answer in runs of at least twice the length. A [`Series`] is given either as a rate or as a
 //! count per run. Rates stay the same in a longer measured time, and a count of several is turned into one. A
 //! single fault would be diluted, so with it only the warm-up is lengthened.
 
 use super::experiment::max_value;
 use crate::support::scenario_file::Setting;
+use crate::support::sizing::batches::{Batch, WARMUPS_FOR_BATCHES};
 use crate::support::sizing::column::Unit;
 use crate::support::sizing::requirement::Check;
+use crate::support::sizing::sequential::LARGE_RUN_MESSAGES;
+use crate::support::sizing::steady_state::Lengths;
+use groundhog_sim::plan::cycles::Load;
 use groundhog_sim::plan::keys::TRAFFIC;
 use groundhog_sim::plan::keys::streams::MAIL;
 use groundhog_sim::plan::series::{Series, fitted_duration_us};
@@ -17,6 +21,9 @@ use groundhog_sim::traffic::AMOUNT_KEYS;
 const WARMUP_KEY: &Key = &TRAFFIC.warmup_ms;
 const DURATION_KEY: &Key = &TRAFFIC.duration_ms;
 const LOSS_DAYS_KEY: &Key = &MAIL.lost_for_days;
+
+/// Longer runs would take too much memory if several ran at once.
+const MAX_BATCHED_MESSAGES: f64 = 400_000.0;
 
 /// Whether the scenario has steady traffic, which any of the keys for its amount turns on.
 pub fn has_traffic(scenario: &Scenario) -> bool {
@@ -92,6 +99,30 @@ pub fn length_settings(scenario: &Scenario, settings: &[Setting], checks: &[Chec
         lengths.push((LOSS_DAYS_KEY, 2 * max_value(scenario, LOSS_DAYS_KEY.path)));
     }
     settings_for(lengths, settings)
+}
+
+/// The settings that confirm a large trial in a few long runs, each of which warms up once and is split into
+/// batches. `None` if the warm-up is a small part of the trial, or a requirement is not measured in batches.
+pub fn settings_for_batches(
+    scenario: &Scenario,
+    fixed: &[Setting],
+    checks: &[Check],
+) -> Option<Vec<Setting>> {
+    let load = Load::of(scenario);
+    let trial = Lengths::of(&load);
+    let batched = Lengths { duration_ms: trial.warmup_ms * WARMUPS_FOR_BATCHES, ..trial };
+    let messages = |lengths: Lengths| load.rate_per_s * lengths.whole_ms() / 1e3;
+    let has_batches = |check: &Check| {
+        check.column.unit == Unit::Percent
+            && Batch::default().percent(&check.column.name).is_some()
+            && !check.is_worst_case()
+    };
+    let is_worthwhile = batched.duration_ms >= 2 * (trial.warmup_ms + trial.duration_ms)
+        && messages(trial) > LARGE_RUN_MESSAGES
+        && messages(batched) <= MAX_BATCHED_MESSAGES
+        && batched.duration_ms <= DURATION_KEY.range.end().unsigned_abs();
+    let settings = settings_for(vec![(DURATION_KEY, batched.duration_ms.cast_signed())], fixed);
+    (is_worthwhile && checks.iter().all(has_batches) && !settings.is_empty()).then_some(settings)
 }
 
 /// Sets each key to its value, or to the highest that it allows. Leaves out zeros and the keys of `fixed`.

@@ -15,6 +15,9 @@ const MIN_MESSAGES: u64 = 2_000;
 /// they are this many times longer.
 const MIN_WARMUPS: u64 = 2;
 
+/// The measured time, in warm-ups, with which a run has batches even if its arrivals are uneven.
+pub const WARMUPS_FOR_BATCHES: u64 = BATCHES as u64 * MIN_WARMUPS + 1;
+
 /// The messages that were offered in one batch, by their final outcome.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Batch {

@@ -29,6 +29,9 @@ const NEAR_MISS: f64 = 3.0;
 /// A proof needs room for about six clusters even if none is observed, and for twice that if a few are.
 const CLUSTERS_FOR_PROOF: f64 = 12.0;
 
+/// A proof goes on while an improvement by one standard error would let it pass. Large runs are too costly for that.
+const HOPE_OF_LARGE_RUNS: f64 = 0.25;
+
 /// How a trial is judged.
 #[derive(Clone, Copy, Debug)]
 pub struct Method {
@@ -37,6 +40,7 @@ pub struct Method {
     pub has_faults: bool,
     /// Whether the parts of one run are alike, so that its batches are samples.
     pub is_stationary: bool,
+    pub has_large_runs: bool,
     /// `None` if the trial only guides the search, and so passes by its measured values alone.
     pub looks: Option<Looks>,
     /// The most seeds that the trial may run.
@@ -178,6 +182,7 @@ pub struct Assessment {
     pub cluster: f64,
     /// The fewest seeds that allow enough events for a proof, if it limits a number of them. Otherwise 0.
     pub seeds_for_share: u64,
+    pub samples_per_seed: u64,
 }
 
 impl Assessment {
@@ -202,6 +207,7 @@ impl Assessment {
                 .map(|excess| Reading { excess, noise: 0.0 }),
             cluster: 0.0,
             seeds_for_share: 0,
+            samples_per_seed: 1,
         };
         match Estimate::new(check, pooled) {
             None => measured,
@@ -251,7 +257,10 @@ impl Assessment {
         let fails_clearly = !self.holds && (is_gross_miss || is_proven_miss);
         let may_hold = match method.looks {
             None => ratio < NEAR_MISS || method.variation == Variation::Outliers,
-            Some(_) => evidence.may_hold_after(method.max_seeds),
+            Some(_) => evidence.may_hold_after(
+                method.max_seeds,
+                if method.has_large_runs { HOPE_OF_LARGE_RUNS } else { 1.0 },
+            ),
         };
         let cluster = if ratio < NEAR_MISS { evidence.cluster() } else { 0.0 };
         let seeds_for_share = evidence.count.map_or(0.0, |noise| {
@@ -265,6 +274,7 @@ impl Assessment {
             may_fail: !has_spread || evidence.may_fail_after(method.max_seeds),
             cluster,
             seeds_for_share: seeds_for_share.ceil() as u64,
+            samples_per_seed: evidence.batches,
             ..self
         }
     }
@@ -326,6 +336,7 @@ mod tests {
         variation: Variation::Jitter,
         has_faults: false,
         is_stationary: false,
+        has_large_runs: false,
         looks: Some(Looks::One),
         max_seeds: 32,
         planned_seeds: 16,

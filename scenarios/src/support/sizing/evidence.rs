@@ -92,14 +92,14 @@ impl Evidence {
         self.mean > self.threshold && self.is_significant(self.mean, self.seeds, Looks::One)
     }
 
-    /// Whether the requirement would hold after `seeds` in all, if the mean improved by a little more than one
-    /// standard error.
-    pub fn may_hold_after(&self, seeds: u64) -> bool {
+    /// Whether the requirement would hold after `seeds` in all, if the mean improved by a little more than
+    /// `hope` standard errors.
+    pub fn may_hold_after(&self, seeds: u64, hope: f64) -> bool {
         let samples = self.seeds * self.batches;
         if samples < MIN_SAMPLES_TO_GIVE_UP {
             return true;
         }
-        let hoped = self.mean - self.standard_error() * (1.0 + 2.0 / samples as f64);
+        let hoped = self.mean - hope * self.standard_error() * (1.0 + 2.0 / samples as f64);
         let hoped = if self.count.is_some() { hoped.max(0.0) } else { hoped };
         hoped <= self.threshold && self.is_significant(hoped, seeds, Looks::Repeated)
     }

@@ -59,6 +59,8 @@ pub struct Workload {
     pub variation: Variation,
     /// The messages in one run.
     pub messages: f64,
+    /// The independent samples of every requirement in one run. More than one if the run has batches.
+    pub samples_per_seed: u64,
     /// Whether one bad seed violates some requirement.
     pub has_worst_case: bool,
     /// Whether some requirement needs a confidence bound.
@@ -138,10 +140,17 @@ impl SeedRange {
             max = max.max(workload.seeds_for(MAX_MESSAGES, 12, MAX_SEEDS));
             // Half of these seeds are enough if no event occurs. If even they are too many, nothing is gained.
             if workload.seeds_for_share / 2 <= MAX_SEEDS_FOR_SMALL_SHARE {
-                max = max.max(workload.seeds_for_share.min(MAX_SEEDS_FOR_SMALL_SHARE));
+                // With large runs, a slightly safer value costs less than the proof of one with many events.
+                let is_large = workload.messages > LARGE_RUN_MESSAGES;
+                let seeds = if is_large {
+                    (2 * workload.seeds_for_share).div_ceil(3)
+                } else {
+                    workload.seeds_for_share
+                };
+                max = max.max(seeds.min(MAX_SEEDS_FOR_SMALL_SHARE));
             }
         }
-        Self { first: 2, to_pass, max }
+        Self { first: 2_u64.div_ceil(workload.samples_per_seed), to_pass, max }
     }
 
     /// The number of seeds in which a proof is meant to succeed. The rest are for a value that turns out harder
@@ -176,8 +185,9 @@ impl SeedRange {
 }
 
 impl Workload {
-    /// The number of seeds that have `messages` in all, within bounds.
+    /// The number of seeds that have `messages` in all, but at least `fewest` samples and at most `most` seeds.
     fn seeds_for(self, messages: f64, fewest: u64, most: u64) -> u64 {
+        let fewest = fewest.div_ceil(self.samples_per_seed);
         ((messages / self.messages.max(1.0)).ceil() as u64).clamp(fewest, most)
     }
 }

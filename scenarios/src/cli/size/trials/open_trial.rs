@@ -85,6 +85,10 @@ impl OpenTrial {
             if let Some(stretched) = scale.and_then(|scale| stretch.to(scale, &settings)) {
                 length_settings = stretched.settings;
                 stretch_factor = Some(stretched.factor);
+            } else if randomness.is_stationary()
+                && let Some(batched) = confirmation::settings_for_batches(trial, &settings, checks)
+            {
+                length_settings = batched;
             } else {
                 length_settings = confirmation::length_settings(trial, &settings, checks);
             }
@@ -216,6 +220,7 @@ impl OpenTrial {
                 variation: randomness.variation(),
                 has_faults: randomness.has_faults,
                 is_stationary: randomness.is_stationary(),
+                has_large_runs: self.trial.metrics.messages > LARGE_RUN_MESSAGES,
                 looks: experiment.is_decisive(phase).then_some(looks),
                 max_seeds,
                 planned_seeds: proof.planned(),
@@ -275,6 +280,12 @@ fn workload(trial: &Trial, checks: &[Check]) -> Workload {
     Workload {
         variation: trial.randomness.variation(),
         messages: trial.metrics.messages,
+        samples_per_seed: trial
+            .assessments
+            .iter()
+            .map(|assessment| assessment.samples_per_seed)
+            .min()
+            .unwrap_or(1),
         has_worst_case: checks.iter().any(Check::is_worst_case),
         has_mean: !checks.iter().all(Check::is_worst_case),
         seeds_for_share: trial

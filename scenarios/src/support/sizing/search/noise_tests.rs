@@ -89,6 +89,7 @@ impl SyntheticOracle {
 
     fn range(&self, goal: Goal, seeds_for_share: u64) -> SeedRange {
         let workload = Workload {
+            samples_per_seed: 1,
             variation: Variation::Messages,
             messages: self.refusals.messages,
             has_worst_case: false,
@@ -112,6 +113,7 @@ impl SyntheticOracle {
             variation: Variation::Messages,
             has_faults: false,
             is_stationary: false,
+            has_large_runs: false,
             looks: (goal != Goal::Guide).then_some(Looks::Repeated),
             max_seeds: self.range(goal, seeds_for_share).max,
             planned_seeds: self.range(Goal::Prove, seeds_for_share).planned(),
