@@ -154,7 +154,7 @@ fn flood_remark(totals: &Totals) -> Option<String> {
     let refused = column_sum(totals, ATTACKERS, "streams refused")?;
     if refused > 0 {
         return Some(format!(
-            "attackers opened {} and were refused {}",
+            "attackers opened {}, and {} more were refused",
             counted(opened, "stream"),
             count(refused)
         ));

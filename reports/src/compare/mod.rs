@@ -69,10 +69,10 @@ impl Comparison<'_> {
     }
 
     /// Whether the comparison shows anything: either some latency percentile can be compared, or all
-    /// scenarios are identical.
+    /// scenarios have identical metrics.
     fn has_enough_data(&self) -> bool {
         self.scenarios.iter().any(|pair| pair.highest_percentiles().next().is_some())
-            || self.scenarios.iter().all(ScenarioPair::is_identical)
+            || self.scenarios.iter().all(ScenarioPair::has_same_metrics)
     }
 }
 

@@ -47,7 +47,7 @@ impl Comparison<'_> {
         }
         let compared = self.compared_percentiles();
         if compared.is_empty() {
-            // `has_enough_data` now means that every scenario is identical on both sides.
+            // `has_enough_data` now means that every scenario has the same metrics on both sides.
             let sentence = if self.has_enough_data() {
                 "Not slower."
             } else {

@@ -143,9 +143,9 @@ impl<'a> ScenarioPair<'a> {
         self.first_seed.is_none() && self.differences().next().is_none()
     }
 
-    /// Whether both ran the same seeds, at least one, and nothing differs apart from new metrics.
-    pub(super) fn is_identical(&self) -> bool {
-        self.has_common_seed && self.has_same_seeds && self.is_unchanged()
+    /// Whether both ran the same seeds, at least one, with the same metrics. Their events may differ.
+    pub(super) fn has_same_metrics(&self) -> bool {
+        self.has_common_seed && self.has_same_seeds && self.differences().next().is_none()
     }
 
     /// The label of a latency metric, such as `p99` or `max`. Returns `None` for other metrics and for

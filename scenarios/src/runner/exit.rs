@@ -51,7 +51,12 @@ pub fn print_with_diagram(failures: &[Failure], json: bool, diagram: Option<&Seq
         let comes_before = |failure: &mut Failure| failure.exit <= Exit::Broken && failure.exit != Exit::Slow;
         let others: Vec<_> = failures.extract_if(.., comes_before).collect();
         print_failures(&others, json);
-        text::out(&take_case(&mut featured, diagram, text::width()));
+        let case = take_case(&mut featured, diagram, text::width());
+        // Without a heading, the plan would seem to belong to the failure above it.
+        if !others.is_empty() && !case.is_empty() {
+            text::out(&format!("\nThe case of {}, which is described last:", featured.what));
+        }
+        text::out(&case);
         failures.push(featured);
     }
     print_failures(&failures, json)

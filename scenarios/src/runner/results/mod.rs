@@ -9,6 +9,7 @@
 
 pub mod causes;
 pub mod failures;
+mod first_violation;
 pub mod history;
 pub mod history_file;
 mod merge;

@@ -38,6 +38,11 @@ impl Results<'_> {
     }
 
     fn print_metrics(&self, report: &Report<'_>, options: TerminalOptions) {
+        if self.is_nightly()
+            && let Some(first) = super::first_violation::describe(report)
+        {
+            text::out(&(groundhog_reports::block(&[first], text::width(), options.colour) + "\n"));
+        }
         if self.is_nightly() && !options.verbose {
             // The short form: one row per phase, and one per scenario that did not pass.
             text::out(&terminal_nightly(report, options));
