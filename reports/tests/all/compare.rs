@@ -194,7 +194,7 @@ fn costs_are_judged_per_delivered_message_and_deliveries_per_intended_one() {
 }
 
 #[test]
-fn sides_with_too_few_messages_pass_only_if_nothing_differs() {
+fn sides_with_too_few_messages_pass_only_if_no_metric_differs() {
     let mut before = passing_outcome(7);
     before.figures.shift_remove("latency");
     let mut after = before.clone();
@@ -205,6 +205,9 @@ fn sides_with_too_few_messages_pass_only_if_nothing_differs() {
     assert!(exit == Exit::NothingChecked && failures[0].saw.ends_with("run more seeds"), "{failures:?}");
     assert_eq!(verdict(&before, &before), Exit::Passed);
     assert_eq!(first_line(&before, &before), "Not slower. Nothing differs in 1 scenario.");
+    let mut reordered = before.clone();
+    reordered[0].fingerprints.values_mut().for_each(|fingerprint| fingerprint.push('0'));
+    assert_eq!(verdict(&before, &reordered), Exit::Passed, "only the events differ");
     let mut no_seeds = measure_campaign(&[("a", &[])]);
     no_seeds[0].may_rise_percent.clear();
     assert_eq!(verdict(&no_seeds, &no_seeds), Exit::NothingChecked, "no seed was run");

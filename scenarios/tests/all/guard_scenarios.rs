@@ -35,6 +35,15 @@ fn a_failed_batch_restores_the_aliases_and_key_of_a_peer() {
 }
 
 #[test]
+fn processor_costs_do_not_excuse_a_wait_for_the_disk() {
+    let run =
+        "run journal-full-disk --bug one-flush-at-a-time --set traffic.duration_ms=50 --no-shrink --json";
+    let summary =
+        stdout_json(&groundhog_in(tempfile::tempdir().unwrap().path(), &Vec::from_iter(run.split(' '))));
+    assert!(summary["failures"].to_string().contains("guard/commit-cost"), "{}", summary["failures"]);
+}
+
+#[test]
 fn a_stale_replay_of_a_lost_message_is_not_an_outage() {
     // Half of the messages are lost, and are replayed ten minutes later, when they are stale.
     let metrics = metrics_of(

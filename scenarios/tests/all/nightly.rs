@@ -68,7 +68,11 @@ fn nightly_until(
 fn an_injected_bug_is_found_and_shrunk_but_not_offered_for_the_corpus() {
     let folder = tempfile::tempdir().expect("a folder");
     let options = [SMALL_SCENARIO, "--bug", "no-registry", "--seeds", "2"];
-    assert_bug_was_shrunk(folder.path(), &groundhog_in(folder.path(), &[NIGHTLY, &options].concat()));
+    let output = groundhog_in(folder.path(), &[NIGHTLY, &options].concat());
+    assert_bug_was_shrunk(folder.path(), &output);
+    let text = stdout(&output);
+    let (first_lines, _) = text.split_once("\n\n").expect("a paragraph");
+    assert!(first_lines.contains("was violated first") && first_lines.contains("engine/src/"), "{text}");
 }
 
 #[test]

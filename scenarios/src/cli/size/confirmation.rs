@@ -152,3 +152,31 @@ pub fn check_undiluted(scenario: &Scenario, check: &Check) -> Result<(), String>
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::support::scenario_file;
+    use crate::support::sizing::metrics::Metrics;
+    use crate::support::sizing::requirement::Requirement;
+    use groundhog_reports::Totals;
+
+    #[test]
+    fn only_a_large_trial_of_a_share_is_confirmed_in_batches() {
+        let metrics = Metrics::of(&Totals { seeds: 1, intended: 1, dispatched: 1, ..Totals::new("test") });
+        for (rate_per_s, requirement, expected) in [
+            (40, "undelivered<=1%", Some("2700000")),
+            (4, "undelivered<=1%", None),
+            (40, "undelivered==0", None),
+        ] {
+            let text = format!(
+                "format = 1\nname = 'test'\nnodes = 2\n\
+                 traffic = {{ senders = 1, rate_per_s = {rate_per_s}, warmup_ms = 300000, duration_ms = 300000 }}"
+            );
+            let scenario = scenario_file::read("test.toml", &text, &[]).unwrap();
+            let check = Requirement::parse(requirement).unwrap().resolve(&[&metrics]).unwrap();
+            let settings = settings_for_batches(&scenario, &[], &[check]);
+            assert_eq!(settings.as_ref().map(|settings| settings[0].value.as_str()), expected);
+        }
+    }
+}

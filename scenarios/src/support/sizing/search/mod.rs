@@ -322,25 +322,23 @@ impl<O: Oracle> Search<'_, O> {
     }
 
     /// Whether trials inside the boundary would only measure noise.
-    fn is_within_noise(&self, Boundary { good, bad }: Boundary) -> bool {
+    fn is_within_noise(&self, boundary @ Boundary { good, bad }: Boundary) -> bool {
         let width = u128::from(good.abs_diff(bad));
         if width > self.max_concession(good).max(self.max_concession(bad)) {
             return false;
         }
         let passing = self.oracle.reading(good);
-        let failing = self.oracle.reading(bad);
         if self.goal() == Goal::Prove {
-            // Next to a value that is unsure, another proof would probably end unsure too. A value without any
-            // miss has no reading of its own.
+            // Next to a value that is unsure, another proof would probably end unsure too.
             let is_next_to_doubt = self.oracle.has_large_runs(good)
                 && !self.oracle.fails_clearly(bad)
                 && width <= self.max_concession(good) / 2
-                && passing.or(failing).is_some_and(|reading| reading.noise > 0.0);
+                && self.oracle.worst_case(boundary).is_none();
             let is_close =
                 |reading: Reading| reading.noise > 0.0 && -reading.excess <= CLOSE_ENOUGH * reading.noise;
             return is_next_to_doubt || passing.is_some_and(is_close);
         }
-        passing.zip(failing).is_some_and(|(passing, failing)| {
+        passing.zip(self.oracle.reading(bad)).is_some_and(|(passing, failing)| {
             let noise = passing.noise.max(failing.noise);
             noise > 0.0 && failing.excess - passing.excess <= 2.0 * noise
         })

@@ -249,11 +249,12 @@ fn a_late_message_is_not_written() {
 }
 
 #[test]
-fn an_idle_peer_expires_after_exactly_its_maximum_age() {
-    // The maximum age is one hour. From then on, a verdict is wrong unless the guard has first reported the
+fn an_idle_peer_expires_within_a_minute_of_its_maximum_age() {
+    // The maximum age is one hour. A minute later, a verdict is wrong unless the guard has first reported the
     // peer as expired, which this history never does.
+    let overdue_ns = HOUR_NS + HOUR_NS / 60;
     let kept_for = |ns| [Durable, WaitNs(ns), Verdict(6, ADVANCE)];
-    assert_distinguishes(&kept_for(HOUR_NS - 1), &kept_for(HOUR_NS), "idle peers");
+    assert_distinguishes(&kept_for(overdue_ns - 1), &kept_for(overdue_ns), "idle peer");
 }
 
 #[test]
@@ -296,5 +297,5 @@ fn a_verified_message_is_judged_at_once() {
     // The node has no signature to verify, so nothing excuses any delay.
     let judged_after = |ns| violations(CommitCost::default(), &[WaitNs(ns), Verdict(5, ADVANCE)]);
     assert_eq!(judged_after(0), "");
-    assert!(judged_after(1).contains("before judging it"));
+    assert!(judged_after(1).contains("after its processors had finished"));
 }

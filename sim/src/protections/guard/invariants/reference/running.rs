@@ -124,7 +124,7 @@ impl RunningGuard {
         if !self.expired_peers.is_empty() {
             self.check_cleanup(now_ns)?;
         } else if self.tables.is_cleanup_overdue(now_ns) {
-            return Err("kept an idle peer for more than the minute that CLEANUP_MS may be".to_owned());
+            return Err("kept an idle peer for more than a minute too long (CLEANUP_MS)".to_owned());
         }
 
         let signer = call.provenance.signer;

@@ -96,9 +96,11 @@ impl ActiveSend {
         }
         let is_retry = matches!(step, SendStep::Write { .. }) && self.window.is_some();
         let [least_jitter, most_jitter] = self.jitter_bounds();
-        let earliest =
-            if is_retry { self.due_at.saturating_sub(most_jitter - least_jitter) } else { self.due_at };
-        match timing_error(now, earliest, self.due_at) {
+        let is_due_at = |instant| timing_error(now, instant, instant).is_none();
+        if is_retry && is_due_at(self.due_at.saturating_sub(most_jitter - least_jitter)) {
+            return Ok(());
+        }
+        match timing_error(now, self.due_at, self.due_at) {
             Some(error) => Err(format!("produced {step} for message {id} {error}")),
             None => Ok(()),
         }

@@ -117,6 +117,24 @@ fn capacity_is_checked_before_the_certificate() {
 }
 
 #[test]
+fn any_signer_whose_messages_expire_first_may_be_evicted() {
+    let admit = |signer: u8, expiry_s: u8, now_s, stored_ids| {
+        let certificate = Certificate { signer: [signer; 32], number: CERTIFICATE };
+        let step = decided_at(now_s, Authentication::Passed(Some(certificate)), None);
+        let message = Message { id: message_id(signer), expires_at_s: expiry_s.into() };
+        Call { message, ..call(expiry_s, step, StoredIds(stored_ids)) }
+    };
+    for (second_expiry_s, evicted, is_allowed) in
+        [(10, 1, true), (10, 2, true), (11, 1, true), (11, 2, false)]
+    {
+        let history = [admit(1, 10, 0, 1), admit(2, second_expiry_s, 0, 2)];
+        // The handlers of the expired ids are still running.
+        let third = Call { last_evicted_signer: Some([evicted; 32]), ..admit(3, 30, 20, 3) };
+        assert_eq!(check_after(&history, third, &[1, 2]).is_ok(), is_allowed);
+    }
+}
+
+#[test]
 fn a_submission_waits_for_no_other() {
     let first = call(10, admitted_at(0), StoredIds(1));
     let second = || call(11, admitted_at(0), StoredIds(2));
