@@ -1,6 +1,6 @@
 //! A real node for `groundhog exec`, which tests the system calls of `NativeMachine`.
 //!
-//! Usage: `exec_node streams|guard-files|guard-journal`. The store is in the current directory.
+//! Usage: `exec_node streams|guard-files|guard-journal`. It keeps its store below `node/`.
 
 use groundhog_engine::bugs::Bugs;
 use groundhog_engine::guard::{Guard, GuardConfig, JournalOptions, Message};
@@ -122,7 +122,7 @@ async fn main() -> Result<()> {
     if !["streams", "guard-files", "guard-journal"].contains(&kind.as_str()) {
         return Err(USAGE.into());
     }
-    let host = NativeMachine::new(Path::new("."))?.host();
+    let host = NativeMachine::new(Path::new("node"))?.host();
     let mut protection = None;
     for line in std::io::stdin().lines() {
         let answer = match serde_json::from_str(&line?)? {

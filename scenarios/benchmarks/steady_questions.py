@@ -103,6 +103,8 @@ def built_in_question(dice: random.Random) -> tuple[Question, tuple[int, int]]:
     lifetime_ms = dice.randint(2, 120) * HOUR_MS
     mail: Settings = {"mail.origins": dice.randint(1, 4), "mail.mails": dice.randint(6, 14)}
     losses: Settings = {"mail.lost_per_day": dice.randint(3, 20)}
+    if dice.random() < 0.5:
+        losses |= mail | {"mail.absences": 1, "mail.away_ms": HOUR_MS, "mail.take_after_us": "20s"}
     custody: Settings = {"config.custody_entries": dice.randint(16, 128)}
     flood: Settings = {"adversaries.party_slots": dice.randint(1, 8), "adversaries.flood_keys": dice.randint(60, 200)}
     senders: Settings = {"traffic.senders": dice.randint(70, 120)}

@@ -36,15 +36,30 @@ pub fn print_failures(failures: &[Failure], json: bool) -> Exit {
 /// standard error.
 pub fn print_with_statistics(failures: &[Failure], json: bool, print_statistics: impl FnOnce()) -> Exit {
     print_statistics();
+    print_with_featured_diagram(failures, json, /* follows_a_failure */ false)
+}
+
+/// `follows_a_failure` is whether the earlier output has named a violation, to which the case could seem to belong.
+pub fn print_with_featured_diagram(failures: &[Failure], json: bool, follows_a_failure: bool) -> Exit {
     // Only one violation gets a diagram, so that the others stay in view. It is left out if its columns are
     // too wide for the output.
     let diagram = featured_violation(failures).and_then(|index| failures[index].story.as_ref());
-    print_with_diagram(failures, json, diagram.filter(|diagram| fits(diagram, text::width())))
+    print_with_diagram(
+        failures,
+        json,
+        diagram.filter(|diagram| fits(diagram, text::width())),
+        follows_a_failure,
+    )
 }
 
 /// Prints the failures. The [featured violation](featured_violation) follows all that are no worse, except
 /// for slowdowns. It is preceded by its case and `diagram`.
-pub fn print_with_diagram(failures: &[Failure], json: bool, diagram: Option<&SequenceDiagram>) -> Exit {
+pub fn print_with_diagram(
+    failures: &[Failure],
+    json: bool,
+    diagram: Option<&SequenceDiagram>,
+    follows_a_failure: bool,
+) -> Exit {
     let mut failures = failures.to_vec();
     if !json && let Some(index) = featured_violation(&failures) {
         let mut featured = failures.remove(index);
@@ -53,7 +68,7 @@ pub fn print_with_diagram(failures: &[Failure], json: bool, diagram: Option<&Seq
         print_failures(&others, json);
         let case = take_case(&mut featured, diagram, text::width());
         // Without a heading, the plan would seem to belong to the failure above it.
-        if !others.is_empty() && !case.is_empty() {
+        if (follows_a_failure || !others.is_empty()) && !case.is_empty() {
             text::out(&format!("\nThe case of {}, which is described last:", featured.what));
         }
         text::out(&case);

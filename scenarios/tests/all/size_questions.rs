@@ -285,10 +285,11 @@ fn an_absence_may_not_outlast_the_lifetime_of_mail() {
 }
 
 #[test]
-fn lost_mail_does_not_take_the_mail_of_absences_with_it() {
+fn an_absence_meets_the_most_lost_mail_and_does_not_lose_its_own() {
     let absences = "--set mail.origins=4 --set mail.mails=10 --set mail.take_after_us=20s --set mail.away_ms=10m \
-                    --set mail.absences=1 --set mail.period_ms=2d";
-    let question = "custody-entries --by mail.lost_per_day=3 --vary config.custody_entries=50,62 --seeds 1";
+                    --set mail.absences=1";
+    let question =
+        "custody-entries --by mail.lost_per_day=3 --vary config.custody_entries=59,62 --seeds 1 --long-run 0";
     // Three lost mails a day hold 22 entries, and an absence needs 40 more.
     assert_eq!(run_size(&format!("{question} {absences}"))[0]["last_good"], 62);
 }

@@ -172,7 +172,7 @@ impl Metrics {
         if self.messages.is_undelivered(message) {
             let loss = Attack::action("lost-mail", Family::Custody);
             self.messages.effects.attack(self.now, loss, Site::Inbox(receiver));
-            self.lost(message);
+            self.messages.fail(self.now, message, Failure::LostAtCarriers);
         }
     }
 

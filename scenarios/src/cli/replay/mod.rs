@@ -167,7 +167,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         replay(arguments, &plan, &run_settings)
     })?;
     let (failures, diagram) = replay_result?;
-    Ok(print_with_diagram(&failures, arguments.json, diagram.as_ref()))
+    Ok(print_with_diagram(&failures, arguments.json, diagram.as_ref(), /* follows_a_failure */ false))
 }
 
 /// Prints the diagram or the listing, and returns the failures of the run. The diagram of a violation is

@@ -25,8 +25,7 @@ const NO_TRAFFIC: &str =
 const EVEN_LOSSES: &str =
     "Mails are lost at even intervals, which is the best case; size for the rate of your worst week.";
 
-const ABSENCE_BESIDE_LOSSES: &str =
-    "An absence starts at a random time, and may miss the most lost mail in custody.";
+const ABSENCES: &str = "Each absence gets mail.origins times mail.mails mails, however long it is, and the first is sent at once.";
 
 const STALL_TIMING: &str = "Each custody stall loses 64 mails, and sends its mail from 1/8 to 5/8 of an absence, so it does not test their lifetime.";
 
@@ -41,9 +40,9 @@ pub fn describe(trial: &Trial) -> Option<String> {
     }
     if max_value(scenario, MAIL.lost_per_day.path) > 0 {
         sentences.push(EVEN_LOSSES.to_owned());
-        if max_value(scenario, MAIL.absences.path) > 0 {
-            sentences.push(ABSENCE_BESIDE_LOSSES.to_owned());
-        }
+    }
+    if max_value(scenario, MAIL.absences.path) > 0 {
+        sentences.push(ABSENCES.to_owned());
     }
     if max_value(scenario, MAIL.stalls.path) > 0 || max_value(scenario, MAIL.resets.path) > 0 {
         sentences.push(STALL_TIMING.to_owned());

@@ -45,7 +45,7 @@ pub(super) fn describe(report: &Report<'_>) -> Option<Failure> {
         Some(Failure { repeat: violation.repeat.clone(), ..failure })
     })?;
     Some(match checked_code(&failure.what) {
-        Some(path) => failure.detail("checks", path),
+        Some(path) => failure.detail("look in", path),
         None => failure,
     })
 }

@@ -7,7 +7,7 @@
 use super::report::ReportContents;
 use super::{LastWrite, Results, State};
 use crate::runner::campaign::monitor::{Monitor, Reason};
-use crate::runner::exit::{folder_timestamp, print_with_statistics};
+use crate::runner::exit::{folder_timestamp, print_with_featured_diagram};
 use crate::support::Result;
 use crate::support::file_names::stem_among;
 use crate::support::print::github;
@@ -151,11 +151,10 @@ impl Results<'_> {
         if self.is_nightly() {
             github::publish(&report);
         }
-        print_with_statistics(
-            &self.with_one_unfinished_verdict(&contents.failures, state),
-            self.summary_options.json,
-            || self.print_statistics(&report, report_path.as_deref()),
-        )
+        let failures = self.with_one_unfinished_verdict(&contents.failures, state);
+        self.print_statistics(&report, report_path.as_deref());
+        let follows_a_failure = self.is_nightly();
+        print_with_featured_diagram(&failures, self.summary_options.json, follows_a_failure)
     }
 
     /// Writes the report of the command's only run. Without an output folder, only a failure is written.

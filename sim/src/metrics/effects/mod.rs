@@ -40,6 +40,8 @@ pub(super) enum Failure {
     /// Its receiver took it for a message that it had seen, or could not record it.
     #[cfg(feature = "streams")]
     Discarded,
+    #[cfg(feature = "streams")]
+    LostAtCarriers,
 }
 
 /// What has happened to an undelivered message.
@@ -238,6 +240,8 @@ impl FaultEffects {
             },
             #[cfg(feature = "streams")]
             Failure::Discarded => by_any().or_else(|| self.periods.latest_at_ends(route, Family::Storage)),
+            #[cfg(feature = "streams")]
+            Failure::LostAtCarriers => self.periods.latest_at(Site::Inbox(route.receiver)).next(),
         };
         journey.general_refusal = match failure {
             Failure::Refused(reason) if self.refusal_families.get(reason).is_none() => Some(reason),

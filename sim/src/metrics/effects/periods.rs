@@ -135,7 +135,7 @@ impl Periods {
     }
 
     /// The latest period of each kind at a site, the newest first.
-    fn latest_at(&self, site: Site) -> impl Iterator<Item = PeriodIndex> {
+    pub fn latest_at(&self, site: Site) -> impl Iterator<Item = PeriodIndex> {
         self.by_site.get(&site).into_iter().flat_map(|history| history.latest.iter().rev().copied())
     }
 

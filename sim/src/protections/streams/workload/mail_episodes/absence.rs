@@ -8,6 +8,9 @@ use crate::protections::streams::workload::draft::Draft;
 use crate::protections::streams::{MailAct, MailPlan};
 use crate::units::NodeId;
 
+/// An upper bound on the restarts, and on the drain intervals, that follow the return from an absence.
+const RESTARTS_AND_DRAINS: u64 = 8;
+
 /// The longest delay from the start of an absence until its first mail.
 const FIRST_MAIL_US: u64 = 50_000;
 
@@ -71,7 +74,7 @@ impl MailEpisode<'_, '_> {
     /// Adds one absence. `total_absences` is the number of absences of all hubs together.
     pub(super) fn add_absence(mut self, total_absences: u64) {
         let absence = Absence::sample(self.draft, &mut self.dice);
-        let start_us = self.sample_absence_start_us(total_absences);
+        let start_us = self.sample_absence_start_us(total_absences, absence.away_us);
         let origins = self.pick_origins(absence.origin_count);
         if origins.is_empty() {
             return;
@@ -93,14 +96,20 @@ impl MailEpisode<'_, '_> {
     }
 
     /// Each absence of a hub gets its own part of the fault period, and starts in the first eighth of that
-    /// part.
-    fn sample_absence_start_us(&mut self, total_absences: u64) -> u64 {
+    /// part. Lost mail fills custody for a week, so with it the absences count back from the end of the period.
+    fn sample_absence_start_us(&mut self, total_absences: u64, away_us: u64) -> u64 {
         let hubs = self.draft.hubs.len() as u64;
         let absences_per_hub = (total_absences / hubs).max(1);
         let part_us = self.draft.chaos_us / absences_per_hub.saturating_add(1);
         // `index` counts the absences of all hubs together.
         let part_index = self.index / hubs;
-        part_index * part_us + self.dice.below(part_us / 8 + 1) + OPEN_US
+        let offset_us = part_index * part_us + self.dice.below(part_us / 8 + 1) + OPEN_US;
+        if self.draft.scenario.distribution(&MAIL.lost_per_day).bounds().1 == 0 {
+            return offset_us;
+        }
+        let MailPlan { drain_every_us, take_after_us, .. } = self.mail;
+        let length_us = away_us + RESTARTS_AND_DRAINS * (OPEN_US + drain_every_us) + take_after_us;
+        self.draft.chaos_us.saturating_sub(offset_us + length_us).max(OPEN_US)
     }
 
     /// Adds the faults that follow the hub's return, one after another, from its first drain pass on.
