@@ -7,6 +7,7 @@ use groundhog_engine::host::observe::RecordName;
 use std::sync::Arc;
 
 /// The changes since the previous state of a journal, if frames were only appended.
+#[cfg_attr(not(feature = "guard"), allow(dead_code, reason = "only the invariants of the guard read it"))]
 pub(crate) struct Appended {
     pub first_block: usize,
     pub names: Vec<RecordName>,

@@ -67,7 +67,7 @@ impl Absences {
 
     /// The first and the last time at which the burst may be in custody, if it is sent as mail.
     fn time_in_custody(&self, PlannedBurst { at_us, burst, .. }: &PlannedBurst) -> Option<(u64, u64)> {
-        let (_, end_us) = self.ends_us.range((burst.to, 0)..=(burst.to, *at_us)).last()?;
+        let (_, end_us) = self.ends_us.range((burst.to, 0)..=(burst.to, *at_us)).next_back()?;
         (at_us < end_us).then(|| (*end_us, end_us.saturating_add(self.until_taken_us)))
     }
 }
