@@ -31,7 +31,7 @@ fn a_million_stalls_or_crashes_are_refused() {
 }
 
 #[test]
-#[ignore = "exhaustive: takes ten minutes"]
+#[ignore = "exhaustive: takes 25 minutes"]
 fn exhaustive_every_key_at_its_maximum_is_planned_or_refused() {
     let mut problems = Vec::new();
     for (protection, scenario) in [

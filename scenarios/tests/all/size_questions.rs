@@ -288,8 +288,7 @@ fn an_absence_may_not_outlast_the_lifetime_of_mail() {
 fn an_absence_meets_the_most_lost_mail_and_does_not_lose_its_own() {
     let absences = "--set mail.origins=4 --set mail.mails=10 --set mail.take_after_us=20s --set mail.away_ms=10m \
                     --set mail.absences=1";
-    let question =
-        "custody-entries --by mail.lost_per_day=3 --vary config.custody_entries=59,62 --seeds 1 --long-run 0";
+    let question = "custody-entries --by mail.lost_per_day=3 --vary config.custody_entries=59,62 --seeds 1";
     // Three lost mails a day hold 22 entries, and an absence needs 40 more.
     assert_eq!(run_size(&format!("{question} {absences}"))[0]["last_good"], 62);
 }
