@@ -41,7 +41,7 @@ fn checked_code(invariant: &str) -> Option<String> {
 pub(super) fn describe(report: &Report<'_>) -> Option<Failure> {
     let failure = in_new_seeds(report).or_else(|| {
         let violation = report.failures.iter().find(|failure| failure.exit == Exit::Broken)?;
-        let failure = Failure::new(Exit::Broken, &violation.what, "failed before any new seed did");
+        let failure = Failure::new(Exit::Broken, &violation.what, "failed outside the new seeds");
         Some(Failure { repeat: violation.repeat.clone(), ..failure })
     })?;
     Some(match checked_code(&failure.what) {
