@@ -109,6 +109,13 @@ fn messages_behind_many_copies_on_a_slow_link_are_not_stuck() {
 }
 
 #[test]
+fn messages_behind_many_copies_on_a_slow_processor_are_not_stuck() {
+    let settings = "nodes=2 load.bursts=1 load.messages=8 load.every_us=0 load.replays=0 \
+        registry.connections=64 machines.admission_ns=1s";
+    assert_passes("handler-rejects", "1", settings);
+}
+
+#[test]
 fn messages_behind_one_large_batch_on_a_slow_disk_are_not_stuck() {
     let settings = "nodes=6 crypto=keyed-hash machines.metadata_us=411575 handlers.lasts_ms=14277 \
         handlers.stalls=2 mail.lifetime_ms=66734750 mail.floods=186 time.settle_ms=20763";

@@ -22,8 +22,8 @@ pub use crate::compat::keys::receipts::*;
 use crate::metrics::Instrument;
 use crate::plan::cycles::{Cycle, Load};
 use crate::plan::{Key, Scenario};
-use crate::program::WITHHELD;
 use crate::program::prelude::*;
+use crate::program::{WITHHELD, settle_time};
 use groundhog_engine::receipts::ReceiptsConfig;
 use serde::Deserialize;
 use std::num::{NonZeroU32, NonZeroUsize};
@@ -131,7 +131,9 @@ impl Program for Receipts {
         // A handler starts after its receipt is written. If that write stalls, the engine gives it up only
         // after a whole receipt window.
         let stall_ms = if faults.failed_writes_per_mille > 0 { timing.longest_window_ms() } else { 0 };
-        handler_ms.saturating_mul(handler_rounds).saturating_add(stall_ms)
+        let processor_ms =
+            settle_time::work_ms(plan, messages.saturating_mul(timing.attempts.get().into()), 0);
+        handler_ms.saturating_mul(handler_rounds).saturating_add(stall_ms).saturating_add(processor_ms)
     }
 
     fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {

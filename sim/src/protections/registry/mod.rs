@@ -22,6 +22,7 @@ use crate::metrics::Instrument;
 use crate::plan::Scenario;
 use crate::plan::cycles::{Cycle, Load};
 use crate::program::prelude::*;
+use crate::program::settle_time;
 use crate::protections::probes::PROBER;
 use calls::ProbedRegistry;
 use node::client::Client;
@@ -115,16 +116,19 @@ impl Program for Registry {
         invariants::all()
     }
 
-    /// An upper bound on the time to finish the messages. They run concurrently, so their number is
-    /// irrelevant.
-    fn work_ms(&self, plan: &Plan, _: u64) -> u64 {
-        let Config { tries, again_ms, authentication_ms, handler_ms, late_copies, valid_for_s, .. } =
-            plan.config.read_validated();
+    /// An upper bound on the time to finish the messages. They run concurrently, and share only the processors.
+    fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
+        let config: Config = plan.config.read_validated();
+        let Config { tries, again_ms, authentication_ms, handler_ms, late_copies, valid_for_s, .. } = config;
+        let forgeries = u64::from(config.forged_per_mille > 0);
+        let copies =
+            (forgeries + tries * config.connections + late_copies) * config.release_policies().len() as u64;
+        let processor_ms = settle_time::work_ms(plan, messages.saturating_mul(copies), 0);
         // The late copies start shortly before the message expires.
         let late_copies_ms =
             if late_copies == 0 { 0 } else { valid_for_s * 1_000 + late_copies * LATE_COPY_INTERVAL_MS };
         let last_submission_ms = tries.saturating_mul(again_ms).max(late_copies_ms);
-        last_submission_ms.saturating_add(authentication_ms + handler_ms)
+        last_submission_ms.saturating_add(authentication_ms + handler_ms).saturating_add(processor_ms)
     }
 
     fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
