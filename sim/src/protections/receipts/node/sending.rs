@@ -95,8 +95,13 @@ impl Device {
         }
         // The packet starts with the sender that it claims, which the receiver passes to its engine.
         let bytes = [&self.peer.id().0.to_be_bytes()[..], frame].concat();
-        self.peer.send(&sent, bytes.into());
-        ready(Ok(())).boxed()
+        let peer = self.peer.clone();
+        // As on a real connection, nothing is sent until the engine polls the write.
+        async move {
+            peer.send(&sent, bytes.into());
+            Ok(())
+        }
+        .boxed()
     }
 
     /// Passes arriving control messages to the engine. Each is a receipt, or the notice that an opening has

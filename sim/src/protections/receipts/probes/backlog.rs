@@ -25,13 +25,20 @@ use std::time::Duration;
 
 const HANDLER_TIME: Duration = Duration::from_secs(1);
 
-/// Writes succeed at once, and each handler takes [`HANDLER_TIME`].
+/// Writes succeed at once, and each message takes [`HANDLER_TIME`].
 struct SteadyDevice {
     host: Host,
     /// The number of receipts written.
     writes: AtomicU32,
-    /// The number of handlers that have finished.
+    /// The number of messages that are finished.
     handled: Arc<AtomicU32>,
+}
+
+impl SteadyDevice {
+    fn work(&self) -> BoxFuture<'static, ()> {
+        let handled = Arc::clone(&self.handled);
+        self.host.sleep(HANDLER_TIME).map(move |()| _ = handled.fetch_add(1, Ordering::Relaxed)).boxed()
+    }
 }
 
 impl Device for SteadyDevice {
@@ -40,20 +47,18 @@ impl Device for SteadyDevice {
         ready(Ok(())).boxed()
     }
 
-    fn handle(&self, _: Did, _: Message) -> BoxFuture<'static, Handled> {
-        let handled = Arc::clone(&self.handled);
-        let work = self.host.sleep(HANDLER_TIME);
-        Box::pin(async move {
-            work.await;
-            handled.fetch_add(1, Ordering::Relaxed);
-            Handled::Done
-        })
+    fn handle(&self, _: Did, message: Message) -> BoxFuture<'static, Handled> {
+        // The first message spends its time in the audit, during which it is still in the backlog.
+        if message.id == MessageId(numbered_id(0)) {
+            return ready(Handled::Abandoned).boxed();
+        }
+        self.work().map(|()| Handled::Done).boxed()
     }
 
     fn opening_arrived(&self, _: Did, _: MessageId) {}
 
     fn audit(&self, _: Attempt, _: GaveUp) -> BoxFuture<'static, Result<(), Cause>> {
-        ready(Ok(())).boxed()
+        self.work().map(Ok).boxed()
     }
 }
 
@@ -89,6 +94,11 @@ pub(super) async fn check_limit(peer: &Peer) {
     // A receipt needs no room in the backlog. This one is refused only because no send is waiting for it.
     let receipt = Frame::Receipt { id: MessageId(numbered_id(0)), attempt: 1 };
     check("a stray receipt at a full backlog", receipt, "nobody-waits");
+    host.sleep(HANDLER_TIME / 2).await;
+    // A pause of the machine can end the handlers first.
+    if device.handled.load(Ordering::Relaxed) == 0 {
+        check("a message while the backlog is being handled", message_frame(limit), "busy");
+    }
 
     // Wait for the handlers. Only the recorded messages may have been answered and handled. A pause of the
     // machine can end several timers together, so the first sleep may end before the handlers do.

@@ -14,6 +14,7 @@ use crate::program::Peer;
 use crate::protections::probes::{self, flip_bit, numbered_id};
 use bytes::Bytes;
 use groundhog_engine::identity::{Did, NetworkId};
+use groundhog_engine::receipts::Handled;
 use groundhog_engine::receipts::introduction::{Introductions, Nonce};
 use std::time::Duration;
 
@@ -80,6 +81,17 @@ pub(super) fn check_replies(peer: &Peer) {
     // The last instant at which the invitation is valid.
     let in_time = invited_at.plus(LIFETIME - Duration::from_nanos(1));
     introductions.invite(invited_did, nonce, invited_at).expect("no other invitation is pending");
+    for (case, from, now, expected) in [
+        ("a message of an invited peer", invited_did, in_time, Handled::NotYet),
+        ("a message after its invitation", invited_did, invited_at.plus(LIFETIME), Handled::Abandoned),
+        ("a message of an uninvited peer", third_party_did, in_time, Handled::Abandoned),
+    ] {
+        peer.observe(&CheckedCase {
+            case,
+            actual: introductions.defer(from, now).id(),
+            expected: expected.id(),
+        });
+    }
     // The order matters. The invalid replies come first, to show that none of them ends the invitation. The
     // valid reply must end it, so that its replay is refused.
     for (case, from, body, now, expected) in [

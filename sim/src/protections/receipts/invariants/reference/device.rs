@@ -154,6 +154,11 @@ impl DeviceModel {
         verdict: Result<Received, Dropped>,
         now: Duration,
     ) -> CheckResult {
+        if let Some((_, id)) = self.notice
+            && !matches!(frame, Some(Frame::OpeningArrived { .. }))
+        {
+            return Err(format!("notified its application that opening {id} had arrived, without a notice"));
+        }
         let peer = from.identity();
         let was_seen_table_full = self.seen_table.len() == config.seen_capacity.get();
         let (frame_name, id, expected) = match frame {

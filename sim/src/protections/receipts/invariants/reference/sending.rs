@@ -227,11 +227,17 @@ impl SenderModel {
         Ok(())
     }
 
-    /// Schedules the result of a send that expects no receipt. Other sends ignore how their writes end.
+    /// Schedules the result of a send that the end of its write implies.
     pub fn write_ended(&mut self, key: SendKey, result: WriteResult, now: Duration) {
         let Some(send) = self.sends.get_mut(&key) else { return };
-        let expects_receipt = send.window.is_some();
-        if expects_receipt {
+        if let Some(window) = send.window {
+            // While the window is open, only a receipt or a cancellation lets the engine drop the write.
+            let is_dropped_early =
+                result == WriteResult::Dropped && send.is_in_wait_table && now < window.closes_at;
+            // The write may belong to a superseded send with the same key.
+            if is_dropped_early && !self.superseded.contains_key(&key) {
+                send.schedule(SendStep::Return(SendResult::Cancelled), now);
+            }
             return;
         }
         match result {
