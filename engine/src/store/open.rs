@@ -232,12 +232,6 @@ impl FileStore {
         name: RecordName,
         kind: Option<EntryKind>,
     ) -> (RecordName, Result<ReadOutcome, DiskError>) {
-        let unreadable = |error_kind| {
-            ReadOutcome::Bad(BadRecord { name, reason: BadReason::Unreadable(error_kind), storage_key: None })
-        };
-        if kind == Some(EntryKind::Directory) {
-            return (name, Ok(unreadable(DiskErrorKind::WrongKind)));
-        }
         let outcome = match read_file(&self.host, &record_path(&self.root, name)).await {
             Ok(bytes) => Ok(classify(name, &bytes, self.bugs)),
             Err(error) => match error.kind {
@@ -247,7 +241,10 @@ impl FileStore {
                 // A lack of resources, such as file descriptors, is no evidence of damage. Fail the open,
                 // because an intact record that is reported as bad might be cleared or overwritten.
                 DiskErrorKind::BadHandle => Err(error),
-                error_kind => Ok(unreadable(error_kind)),
+                error_kind => {
+                    let reason = BadReason::Unreadable(error_kind);
+                    Ok(ReadOutcome::Bad(BadRecord { name, reason, storage_key: None }))
+                }
             },
         };
         (name, outcome)
