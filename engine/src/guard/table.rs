@@ -36,6 +36,7 @@ impl PeerTable {
     /// would be evicted last.
     pub(super) fn restored(mut peers: BTreeMap<RecordName, Box<Peer>>, max_dormant: usize) -> Self {
         let mut candidates: Vec<_> = peers.values_mut().filter(|peer| peer.has_only_regime()).collect();
+        // The sort is stable. The simulator's model requires equal peers to stay in the order of their names.
         candidates.sort_by_key(|peer| Reverse(peer.eviction_rank()));
         candidates.truncate(max_dormant);
         let dormant_count = candidates.len();

@@ -105,6 +105,10 @@ impl World {
             let count = open_files.len() as u64;
             return Some(format!("has {} open, starting with {path}", counted(count, "file")));
         }
+        let mut held = SortedSet::new();
+        if let Some(path) = self.disks[node.index()].open_files_and_locks().find(|path| !held.insert(*path)) {
+            return Some(format!("holds two locks of {path}"));
+        }
         let state = &self.nodes[node.index()];
         let extra_tasks = state.incarnation.engine_tasks().saturating_sub(state.expected_engine_tasks);
         // Extra tasks are no leak while any task sleeps: it will wake by itself, and the others may be

@@ -4,7 +4,7 @@
 //! copies are on another machine, so the node's own store and its invariants are unaffected.
 
 use super::format::LEASE_KEY;
-use super::opening::StoreStep;
+use super::opening::{StoreStep, report_mistake};
 use crate::ledger::effects::{JournalImage, crc32};
 use crate::plan::Dice;
 use crate::program::Peer;
@@ -91,7 +91,7 @@ pub(super) async fn inspect(peer: &Peer, journal: &[u8], successor: &[u8], marke
     observe_epochs(peer, journal, successor);
     // A journal that the tool created here would hide the records of a store of files.
     if clear(&MemoryMachine::new().host(), &root, schema, record_name(LEASE_KEY)).await.is_ok() {
-        peer.observe(&StoreStep::ClearedWithoutJournal);
+        report_mistake(peer, "cleared a record of a journal that does not exist");
     }
     for damage in Damage::ALL {
         let copy = damage.apply(journal, successor, &mut dice);

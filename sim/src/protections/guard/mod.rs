@@ -8,6 +8,7 @@
 mod calls;
 mod cycles;
 mod format;
+mod generated_stores;
 mod inherited;
 mod invariants;
 mod journal_copies;

@@ -1,8 +1,8 @@
 //! Opens a node's guard. This implements the keys `guard.open_retries` and `guard.reopens`, and rollbacks.
 
-use super::Config;
 use super::journal_copies::{self, Inspection};
 use super::two_stores::{self, Merge};
+use super::{Config, generated_stores};
 use crate::program::Peer;
 use crate::world::DATA_DIRECTORY;
 use bytes::Bytes;
@@ -31,10 +31,12 @@ pub(super) enum StoreStep {
         to_epoch: u64,
     },
     Merged(Box<Merge>),
-    ClearedWithoutJournal,
-    OpenedJournalAsFiles,
-    FailureChangedVerdicts,
-    FailureLeftRecord,
+    /// What the engine did wrong, as a phrase that follows the node's name.
+    Mistake(String),
+}
+
+pub(super) fn report_mistake(peer: &Peer, mistake: &str) {
+    peer.observe(&StoreStep::Mistake(mistake.to_owned()));
 }
 
 /// A release that knows only files has opened a directory that holds a journal.
@@ -60,6 +62,9 @@ pub(super) async fn may_roll_back(peer: &Peer, config: GuardConfig) -> bool {
         Ok(_) if has(JOURNAL) => peer.observe(&RolledBackBesideJournal),
         // To such a release, the fence and the marker are records with the last batch number.
         Err(OpenError::Store(store::OpenError::BatchesExhausted { .. })) => peer.observe(&RollbackRefused),
+        Err(OpenError::Store(store::OpenError::Disk(error))) if error.kind == DiskErrorKind::WrongKind => {
+            report_mistake(peer, "recognised its journal after a rollback, which an earlier release cannot");
+        }
         _ => {}
     }
     false
@@ -89,8 +94,9 @@ pub(super) async fn open(peer: &Peer, settings: &Config, config: GuardConfig) ->
         journal_copies::inspect(peer, &earlier, &successor, marker).await;
         two_stores::merge(peer, successor, config).await;
     }
+    generated_stores::check(peer).await;
     if has_journal && Guard::open(host, DiskPath::new(DATA_DIRECTORY), config).await.is_ok() {
-        peer.observe(&StoreStep::OpenedJournalAsFiles);
+        report_mistake(peer, "opened its journal as a store of files");
     }
     open_with_retries(peer, settings, config).await
 }

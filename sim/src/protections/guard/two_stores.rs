@@ -3,7 +3,7 @@
 
 use super::format::{self, LEASE_KEY};
 use super::inherited::{generate_value, write_files};
-use super::opening::StoreStep;
+use super::opening::{StoreStep, report_mistake};
 use crate::invariants::RecordImage;
 use crate::ledger::effects::JournalImage;
 use crate::ledger::effects::journal::{Block, intact_blocks};
@@ -17,7 +17,7 @@ use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::memory::MemoryMachine;
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::Record;
-use groundhog_engine::store::name::{JOURNAL, record_name, record_path};
+use groundhog_engine::store::name::{JOURNAL, JOURNAL_FENCE, record_name, record_path};
 
 /// Two stores, and the journal that an open has made of them.
 pub(super) struct Merge {
@@ -71,14 +71,20 @@ pub(super) async fn merge(peer: &Peer, journal: Bytes, config: GuardConfig) {
         );
     }
     machine.put(&root.join(JOURNAL), Some(journal.clone()));
+    // An earlier release marks a damaged fence, as it does any bad record.
+    let fence_marker = root.join(&format!("{JOURNAL_FENCE}.p"));
+    machine.put(&fence_marker, Some(Bytes::new()));
 
     if Guard::open(&host, root.clone(), config).await.is_ok() {
-        peer.observe(&StoreStep::OpenedJournalAsFiles);
+        report_mistake(peer, "opened its journal as a store of files");
     }
     let mut options = JournalOptions::default();
     options.spare_bytes = 0;
     let is_open = Guard::open_journal(&host, root.clone(), config, options).await.is_ok();
     let merged = if is_open { machine.content(&root.join(JOURNAL)) } else { None };
+    if is_open && machine.content(&fence_marker).is_some() {
+        report_mistake(peer, "kept obsolete files beside a merged journal");
+    }
     // This ends the guard's task, which refers to the machine.
     machine.settle();
     let merged_keys = storage_keys(merged.as_deref().unwrap_or_default());

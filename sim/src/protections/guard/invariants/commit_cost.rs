@@ -31,15 +31,31 @@ struct Allowance {
     has_lacked_space: bool,
     /// Whether the latest file did not fit and had extra room, so that the batch must try a smaller one.
     must_try_smaller: bool,
+    /// Whether the latest file did not fit, and no directory flush has tried to free its space yet.
+    must_free_space: bool,
 }
 
 impl Allowance {
     /// Allows a compaction to free a file that did not fit, and to try a smaller one once.
     fn allow_for_full_disk(&mut self) {
         self.directories = 1;
+        self.must_free_space = true;
         if !std::mem::replace(&mut self.has_lacked_space, true) {
             self.writes = 1;
             self.files = 1;
+        }
+    }
+
+    /// What the batch that has just failed should have done first.
+    fn take_omission(&mut self) -> Option<&'static str> {
+        if std::mem::take(&mut self.must_try_smaller) {
+            Some("failed a batch for lack of space, without trying a journal with the least room")
+        } else if std::mem::take(&mut self.has_temporary) {
+            Some("kept the file of a failed compaction")
+        } else if std::mem::take(&mut self.must_free_space) {
+            Some("did not flush the directory after it had removed a file that did not fit")
+        } else {
+            None
         }
     }
 }
@@ -91,6 +107,7 @@ impl CommitCost {
                 (&mut allowance.files, "flushed its journal more than once per batch")
             }
             DiskOperation::FlushDirectory if has_journal => {
+                allowance.must_free_space = false;
                 (&mut allowance.directories, "flushed a directory without having compacted its journal")
             }
             DiskOperation::Flush => {
@@ -166,15 +183,9 @@ impl Judge for CommitCost {
                 if let Some(allowance) = self.allowances.get_mut(&(node, life)) {
                     allowance.blank_blocks = None;
                     allowance.must_compact = self.config.has_journal(node, life);
-                    if std::mem::take(&mut allowance.must_try_smaller) {
+                    if let Some(omission) = allowance.take_omission() {
                         let subject = ViolationSubject::new(node, format!("the store of {node}"));
-                        let did =
-                            "failed a batch for lack of space, without trying a journal with the least room";
-                        found.violation_about(subject, did.to_owned());
-                    }
-                    if std::mem::take(&mut allowance.has_temporary) {
-                        let subject = ViolationSubject::new(node, format!("the store of {node}"));
-                        found.violation_about(subject, "kept the file of a failed compaction".to_owned());
+                        found.violation_about(subject, omission.to_owned());
                     }
                 }
             }

@@ -6,18 +6,18 @@ use crate::program::Peer;
 use crate::protections::guard::calls::Verdict;
 use crate::protections::guard::format::canonical_key;
 use crate::protections::guard::node::NETWORK;
-use crate::protections::guard::opening::StoreStep;
+use crate::protections::guard::opening::report_mistake;
 use crate::protections::probes::numbered_id;
 use crate::world::DATA_DIRECTORY;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::maybe_done;
-use groundhog_engine::guard::{Guard, GuardConfig, Message};
+use groundhog_engine::guard::{Guard, GuardConfig, Message, Refusal, Refused};
 use groundhog_engine::host::disk::{DiskErrorKind, DiskPath};
 use groundhog_engine::host::memory::MemoryMachine;
 use groundhog_engine::identity::Did;
 use groundhog_engine::store::name::{record_name, record_path};
-use groundhog_engine::units::Sequence;
+use groundhog_engine::units::{Sequence, WallMs};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,11 +25,36 @@ pub(super) fn run(node: &Peer) {
     let config = GuardConfig::new(NETWORK, node.account_of(node.id()));
     // Two guards must decide alike, although one has failed batches.
     if filter_verdicts(config, true) != filter_verdicts(config, false) {
-        node.observe(&StoreStep::FailureChangedVerdicts);
+        report_mistake(node, "judged messages differently after a failed batch had rotated a filter");
     }
     if stores_refused_peer(config) != Some(false) {
-        node.observe(&StoreStep::FailureLeftRecord);
+        report_mistake(node, "replaced a damaged record, although its peer's only message had failed");
     }
+    if fails_calls_without_writer(config) != Some(true) {
+        report_mistake(node, "did not fail every call after the task that writes its batches had ended");
+    }
+}
+
+/// Whether a call that waits for a batch fails when the writer ends, and so does a later replay, which needs none.
+fn fails_calls_without_writer(config: GuardConfig) -> Option<bool> {
+    let message =
+        Message { from: Did(numbered_id(0)), sequence: Sequence(1), stamped: WallMs(0), shown: None };
+    let mut verdicts = Vec::new();
+    for is_replay in [false, true] {
+        let machine = MemoryMachine::new();
+        let guard = open(&machine, config)?;
+        let mut call = Box::pin(guard.judge(message));
+        if is_replay {
+            judge_all(&machine, &guard, &[(message.from, message.sequence.0)])?;
+        } else {
+            call.as_mut().now_or_never();
+        }
+        machine.crash();
+        verdicts.push(call.now_or_never()?);
+    }
+    Some(
+        verdicts.iter().all(|verdict| matches!(verdict, Err(Refused { reason: Refusal::NotDurable(_), .. }))),
+    )
 }
 
 /// The verdicts on messages that rotate the filters. With `has_failures`, the first message of each batch

@@ -131,16 +131,7 @@ impl Phase {
                 Err(format!("replaced a journal of epoch {from_epoch} with one of epoch {to_epoch}"))
             }
             StoreStep::Compacted { .. } => Ok(()),
-            StoreStep::ClearedWithoutJournal => {
-                Err("cleared a record of a journal that does not exist".to_owned())
-            }
-            StoreStep::FailureChangedVerdicts => {
-                Err("judged messages differently after a failed batch had rotated a filter".to_owned())
-            }
-            StoreStep::FailureLeftRecord => {
-                Err("replaced a damaged record, although its peer's only message had failed".to_owned())
-            }
-            StoreStep::OpenedJournalAsFiles => Err("opened its journal as a store of files".to_owned()),
+            StoreStep::Mistake(mistake) => Err(mistake.clone()),
         }
     }
 

@@ -167,7 +167,9 @@ impl RunningGuard {
         let mut reported = std::mem::take(&mut self.expired_peers);
         reported.sort_unstable();
         let expected = self.tables.clean_up(now_ns, &reported);
+        let pinned = "It assumes that equal peers start as dormant in the order of their record names";
         expect_equal("expired the idle peers in", reported, expected, describe_records)
+            .map_err(|mismatch| format!("{mismatch}. {pinned}"))
     }
 
     /// Checks an event of the group commit in the boot `life`.
