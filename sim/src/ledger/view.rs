@@ -11,6 +11,7 @@ use super::effects::{ClockSpan, Effect, Explanation, FileId, FileVersion, Journa
 use crate::outcome::Violation;
 use crate::plan::Death;
 use crate::units::{Life, NodeId, SimTime};
+use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::units::{MonotonicNs, WallMs};
 use std::any::Any;
@@ -64,6 +65,11 @@ pub trait View {
     /// The names of the store's temporary files that a reader sees now.
     fn visible_temporaries(&self, _node: NodeId) -> Vec<String> {
         Vec::new()
+    }
+    /// The path and the visible content of the store's note, if it has exactly one.
+    #[doc(hidden)]
+    fn visible_note(&self, _node: NodeId) -> Option<(DiskPath, bytes::Bytes)> {
+        None
     }
     /// The bytes of a guard's journal that a reader sees now. `None` if it is missing or unreadable.
     #[doc(hidden)]

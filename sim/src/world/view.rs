@@ -177,6 +177,12 @@ impl View for DiskView<'_> {
         names.filter(|name| name.ends_with(".tmp") && !is_note(name)).map(str::to_owned).collect()
     }
 
+    fn visible_note(&self, node: NodeId) -> Option<(DiskPath, Bytes)> {
+        let mut notes = self.disk(node).visible_names(self.root).filter(|(path, _)| is_note(path.name()));
+        let (path, _) = notes.next().filter(|_| notes.next().is_none())?;
+        Some((path.clone(), self.disk(node).visible(path)?))
+    }
+
     fn visible_journal(&self, node: NodeId) -> Option<JournalFile> {
         Some(self.disk(node).readable_file_at(&self.journal_path())??.as_journal())
     }

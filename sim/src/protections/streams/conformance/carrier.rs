@@ -6,7 +6,7 @@
 //! the carrier continues with an empty result.
 
 use super::Auditor;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, SortedSet};
 use bytes::Bytes;
 use groundhog_engine::identity::Did;
 use groundhog_engine::streams::inbox::{Carrier, CarrierConfig, HoldRefused, PushedOut};
@@ -95,7 +95,10 @@ impl CheckedCarrier {
         for destination in self.inboxes.keys().copied().collect::<Vec<_>>() {
             expected.extend(self.discard(destination, |mail| mail.until < now));
         }
-        self.auditor.compare("the expired mail", &expired, &expected);
+        // The order is the carrier's choice.
+        let sorted =
+            |mails: &[PushedOut]| SortedSet::from_iter(mails.iter().map(|it| (it.destination, it.digest)));
+        self.auditor.compare("the expired mail", sorted(&expired), sorted(&expected));
         self.check_usage();
         expired
     }
@@ -113,6 +116,17 @@ impl CheckedCarrier {
         self.auditor.compare_in_words("a new mail", result.is_ok(), expected.is_some(), describe);
         self.auditor.compare("the evicted mail", result.as_ref().ok(), expected.as_ref());
         self.check_usage();
+
+        let inbox = self.inboxes.get(&destination).map_or(&[][..], Vec::as_slice);
+        let fetched = self.carrier.read(destination).map(|fetched| (fetched.digest, fetched.until));
+        let is_same = fetched.eq(inbox.iter().map(|stored| (stored.digest, stored.until)));
+        self.auditor.require(is_same, "a carrier did not return the mail of an inbox, oldest first");
+        let expiry = inbox.iter().find(|stored| stored.digest == mail.digest).map(|stored| stored.until);
+        self.auditor.compare(
+            "the expiry of a mail",
+            self.carrier.keeps_until(destination, &mail.digest),
+            expiry,
+        );
     }
 
     /// Adds mail to the model. Returns the evicted mail, or `None` if there is no room.

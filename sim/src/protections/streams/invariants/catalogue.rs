@@ -226,13 +226,14 @@ invariants! {
     directory::Directory, Mechanism, "store/directory",
         "After a durable batch without disk errors, the directory holds exactly the records that durable batches wrote, each in its \
          latest version and with its marker. Nothing of a failed batch remains. A clean shutdown writes every pending change. \
-         Batch numbers rise, also across restarts. A batch's flush makes earlier markers durable, and the removal of its own.",
+         Batch numbers rise, also across restarts. A batch's flush makes earlier markers durable, and the removal of its own. \
+         The note lists every file that a batch changes, and none that an earlier flush has made durable.",
         detects MarkerTrustedAfterFailedFlush RecordRemovedBeforeMarker;
     cost::Cost, Mechanism, "commit/cost",
         "A batch writes only changed records, each with one write and one flush, up to 32 at a time by default, and flushes the directory \
          once. It may also write the store's note once. It starts as soon as the disk is free, and returns its results as soon as it is durable. A running node reads \
          nothing. A call is refused as overloaded exactly when its batch has 65,536 entries. \
-         On a healthy disk, a batch fails only if it would leave the store beyond its budget. After an undisturbed history, an open \
+         On a healthy disk, a batch fails if and only if it would leave the store beyond its budget. After an undisturbed history, an open \
          rewrites only the records that recent batches have listed in the note. It flushes them before it writes a marker. A repair writes only the \
          markers that an error has made uncertain.";
 }

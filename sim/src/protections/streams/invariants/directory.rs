@@ -8,6 +8,7 @@
 //! failure, and those of the records that it removes survive none.
 
 use super::excuses;
+use super::note::NoteCheck;
 use super::prelude::*;
 use crate::invariants::{FileId, FileVersion};
 use crate::plan::DiskOperation;
@@ -27,7 +28,10 @@ pub struct NodeDirectory {
     generations: IndexMap<RecordName, u64, FxBuildHasher>,
     /// The number of the latest closed batch, or before that the highest restored generation.
     latest_batch: u64,
+    latest_durable_batch: u64,
     is_settled: bool,
+    /// Set for each batch at whose start the files were due for a comparison.
+    note_check: Option<NoteCheck>,
     /// Whether an operation has failed since the latest batch closed.
     batch_had_error: bool,
     /// Whether a rename or a removal has failed. Its temporary file may stay until the next open.
@@ -70,8 +74,18 @@ impl NodeDirectory {
                 self.generations.swap_remove(&record);
             }
         }
+        self.latest_durable_batch = batch.0;
         self.is_settled = !self.batch_had_error;
         self.writes_until_comparison = self.writes_until_comparison.saturating_sub(records.len());
+    }
+
+    /// What the note must and may list while the batch of these `records` changes the directory.
+    fn expect_note(&self, records: &[(RecordName, Option<u32>)]) -> NoteCheck {
+        let mut check = NoteCheck::new(self.is_settled, &self.unflushed_markers);
+        for &(record, length) in records {
+            check.add_change(record, self.generations.contains_key(&record), length.is_some());
+        }
+        check
     }
 
     /// Checks what a power failure could leave of the markers, once the batch in flight has flushed the
@@ -181,7 +195,11 @@ impl Monitor for Directory {
             Event::World(World::DiskAnswered { node, operation: DiskOperation::FlushDirectory, .. })
                 if now.ready.contains(&node) =>
             {
-                self.at(node).check_flushed_markers(node, now, findings);
+                let directory = self.at(node);
+                if let Some(check) = directory.note_check.take() {
+                    check.run(node, now, findings);
+                }
+                directory.check_flushed_markers(node, now, findings);
             }
             // A shutdown is named as the fault only if the engine has had time to close.
             Event::World(World::Died { node, fault: Some(fault), .. })
@@ -211,7 +229,9 @@ impl Monitor for Directory {
                             let mistake = "finished a batch without reporting the marker of each new record";
                             findings.violation(node, format!("{node} {mistake}"));
                         }
+                        directory.note_check = None;
                         if directory.writes_until_comparison == 0 {
+                            directory.note_check = Some(directory.expect_note(records));
                             directory.compare(node, now, findings);
                         }
                         directory.batch_had_error = false;
@@ -219,7 +239,12 @@ impl Monitor for Directory {
                     CommitEvent::BatchDurable { batch } => {
                         directory.note_durable(batch, now.batches.records(node))
                     }
-                    CommitEvent::Step { step: Step::Marked, .. } => {
+                    CommitEvent::Step { step: Step::Marked, batch: BatchNumber(number), .. } => {
+                        if number != directory.latest_durable_batch {
+                            let mistake =
+                                format!("reported a marker of batch {number}, not of its latest durable one");
+                            findings.violation(node, format!("{node} {mistake}"));
+                        }
                         directory.unreported_markers = directory.unreported_markers.saturating_sub(1);
                     }
                     CommitEvent::BatchFailed { .. } => directory.note_failure(),

@@ -27,6 +27,7 @@ pub mod link_local;
 pub mod mail;
 pub mod markers;
 pub mod namespace_once;
+mod note;
 pub mod old_or_new;
 pub mod one_digest;
 mod open_cost;

@@ -84,7 +84,8 @@ impl ResolverModel {
             answers: actual.answers.clone(),
         };
         let expected = self.resolve(peer, generation, frame, now);
-        self.auditor.compare_in_words("an arriving frame", actual, expected, ResolutionSummary::describe);
+        let subject = "an arriving frame (of equally old entries, the lowest digest is evicted)";
+        self.auditor.compare_in_words(subject, actual, expected, ResolutionSummary::describe);
     }
 
     /// Disconnects every peer from `resolver`, and checks that no table remains.

@@ -93,8 +93,13 @@ impl Application<TrackedFrame> for SimLane<'_> {
         }
         let message = inbound.message?;
         let burst = burst_of(&self.process.plan, message);
-        is_every_nth(burst.cancel_admit_every, message.ordinal)
-            .then(|| Duration::from_micros(burst.cancel_after_us))
+        if !is_every_nth(burst.cancel_admit_every, message.ordinal) {
+            return None;
+        }
+        let timeout = Duration::from_micros(burst.cancel_after_us);
+        let now = self.process.with_world(|world| world.monotonic_now(self.process.node));
+        frame.deadline.get_or_init(|| now.plus(timeout));
+        Some(timeout)
     }
 }
 

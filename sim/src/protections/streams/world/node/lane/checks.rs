@@ -20,6 +20,23 @@ impl SimLane<'_> {
             process.oracle().check_step(expected, step, &process.verification_auditor);
         }
         self.check_pipeline(&frame.inbound, step);
+        if matches!(step, Step::Answered { .. } | Step::TimedOut) {
+            self.check_end_of_admission(frame, step);
+        }
+    }
+
+    /// Checks that admissions end in the order of their frames, and time out only at their deadline.
+    fn check_end_of_admission(&self, frame: &TrackedFrame, step: &Step<'_>) {
+        let process = self.process;
+        let auditor = &process.pipeline_auditor;
+        let previous = self.last_ended_position.swap(frame.position, Ordering::Relaxed);
+        auditor.require(previous < frame.position, "a lane handled its messages out of order");
+        if matches!(step, Step::TimedOut)
+            && let Some(now) = process.if_alive(|world| world.monotonic_now(process.node))
+        {
+            let is_due = frame.deadline.get().is_some_and(|deadline| now >= *deadline);
+            auditor.require(is_due, "a lane abandoned an admission whose timeout had not expired");
+        }
     }
 
     /// Compares a released frame with the oracle's prediction. `forwarded` is what the engine relayed for it.

@@ -14,9 +14,10 @@ use crate::protections::streams::world::mail::MailId;
 use crate::protections::streams::world::prelude::*;
 use groundhog_engine::streams::node::{Frame as EngineFrame, Route as EngineRoute, Source, Transport};
 use groundhog_engine::streams::verify::Verified;
+use groundhog_engine::units::MonotonicNs;
 use smallvec::SmallVec;
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 /// Runs the engine's receive pipeline for one peer and class until the node crashes.
 pub(super) async fn run(process: Arc<Process>, peer: NodeId, class: Class) {
@@ -27,6 +28,8 @@ pub(super) async fn run(process: Arc<Process>, peer: NodeId, class: Class) {
         class,
         has_unreleased_rejection: AtomicBool::new(false),
         must_receive_before_verdict: AtomicBool::new(false),
+        received_frames: AtomicU64::new(0),
+        last_ended_position: AtomicU64::new(0),
     };
     process.engine.run_lane(account, &lane, &lane).await;
 }
@@ -42,12 +45,19 @@ struct SimLane<'a> {
     /// Whether the engine has submitted a frame for admission and not asked for the next one. It must ask
     /// before the verdict arrives, or the admissions of this lane could not share a batch.
     must_receive_before_verdict: AtomicBool,
+    received_frames: AtomicU64,
+    /// The position of the latest frame whose admission has ended.
+    last_ended_position: AtomicU64,
 }
 
 /// What the simulator knows about a frame while the engine processes it.
 struct TrackedFrame {
     /// The frame, with the metadata (`tag`) that the network carries beside it.
     inbound: Box<Inbound>,
+    /// Its position among the lane's frames, from 1.
+    position: u64,
+    /// When the application's timeout for its admission expires, if it has one.
+    deadline: OnceLock<MonotonicNs>,
     /// Set when its admission starts.
     admission: Option<Admission>,
     /// The oracle's prediction. `None` if the run does not check `streams/verification`.
@@ -86,7 +96,15 @@ impl Transport for SimLane<'_> {
             let now = self.process.with_world(|world| world.wall_now(node));
             self.process.oracle().predict_frame(&bytes, route, now)
         });
-        let frame = TrackedFrame { inbound, admission: None, expected, forwarded: OnceLock::new() };
+        let position = self.received_frames.fetch_add(1, Ordering::Relaxed) + 1;
+        let frame = TrackedFrame {
+            inbound,
+            position,
+            deadline: OnceLock::new(),
+            admission: None,
+            expected,
+            forwarded: OnceLock::new(),
+        };
         Some(EngineFrame::new(bytes, route, frame))
     }
 
