@@ -253,7 +253,6 @@ impl Disk {
         self.handles.values().filter(|open| open.access != Access::Lock).map(|open| &open.path)
     }
 
-    #[cfg(feature = "streams")]
     pub(crate) fn open_files_and_locks(&self) -> impl Iterator<Item = &DiskPath> {
         self.handles.values().map(|open| &open.path)
     }
