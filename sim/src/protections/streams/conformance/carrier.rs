@@ -6,7 +6,7 @@
 //! the carrier continues with an empty result.
 
 use super::Auditor;
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::SortedMap;
 use bytes::Bytes;
 use groundhog_engine::identity::Did;
 use groundhog_engine::streams::inbox::{Carrier, CarrierConfig, HoldRefused, PushedOut};
@@ -96,8 +96,11 @@ impl CheckedCarrier {
             expected.extend(self.discard(destination, |mail| mail.until < now));
         }
         // The order is the carrier's choice.
-        let sorted =
-            |mails: &[PushedOut]| SortedSet::from_iter(mails.iter().map(|it| (it.destination, it.digest)));
+        let sorted = |mails: &[PushedOut]| {
+            let mut mails = mails.to_vec();
+            mails.sort_by_key(|mail| (mail.destination, mail.digest));
+            mails
+        };
         self.auditor.compare("the expired mail", sorted(&expired), sorted(&expected));
         self.check_usage();
         expired

@@ -59,7 +59,9 @@ impl CheckedSentReferences {
             self.uses.touch(digest, now);
             let is_leased = self.lease_ends_ns.get(&digest).is_some_and(|end| now.0 <= *end);
             let expected = if is_leased { None } else { Some(now) };
-            self.auditor.compare("a sent delegation's stamp (none for a reference; of equally old entries, the lowest digest is evicted)", stamp, expected);
+            let subject = "a sent delegation's stamp (none for a reference; of equally old entries, the \
+                lowest digest is evicted)";
+            self.auditor.compare(subject, stamp, expected);
         }
         self.auditor.compare("the size of the sender's table", self.table.entries(), self.uses.len());
         frame
