@@ -1,10 +1,15 @@
 //! Explains a violation with the plan in words, its cause, and a sequence diagram. These come from the
 //! [`Evidence`] of a run: a second run of the plan, or the [recorded](super::recording) one.
 //!
-//! The cause is what faults did to the subject of the violation ([`FaultEffects`]), or else a list of the
+//! The cause is what faults did to the subject of the violation, or else a list of the
 //! faults that came before the violation. For an external program, an `Investigation` follows the run, and
 //! its `Diagnosis` can give a more precise cause.
 
+mod faults;
+mod settings;
+
+use self::faults::{UnplannedFaults, cause, faults_until, link_fault, unlisted_faults};
+use self::settings::changed_settings;
 use crate::runner::recording::Recording;
 use crate::runner::{diagnosis, timeline};
 use crate::support::simulate::{Explained, RunSettings, gather_explained, simulate};
@@ -12,16 +17,13 @@ use groundhog_reports::Failure;
 use groundhog_reports::timeline::{Diagram, Timeline, Until};
 use groundhog_sim::explore::shrink::Hints;
 use groundhog_sim::external::{Diagnosis, Investigation, SmallCases};
-use groundhog_sim::invariants::Explanation as FaultEffects;
 use groundhog_sim::ledger::event::Event;
-use groundhog_sim::ledger::loss::LossCause;
 use groundhog_sim::ledger::observer::Line;
-use groundhog_sim::outcome::{FaultSpan, Outcome, Violation};
-use groundhog_sim::plan::{Notation, Plan};
+use groundhog_sim::outcome::Violation;
+use groundhog_sim::plan::Plan;
 use groundhog_sim::protection;
 use groundhog_sim::run::RunError;
-use groundhog_sim::units::{NodeId, SimTime};
-use serde_json::{Map, Value};
+use groundhog_sim::units::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -35,12 +37,6 @@ const FIRST_VIOLATED: &str = "first violated";
 
 /// The number of actions of a plan, and of effects, that a failure lists.
 const MAX_SENTENCES: usize = 12;
-
-/// The number of faults that a cause names.
-const MAX_FAULTS: usize = 4;
-
-/// When each fault that the plan does not list, such as a lost frame, first occurred. Keyed by its label.
-type UnplannedFaults = BTreeMap<String, SimTime>;
 
 /// What explanations collect from the events of a run.
 pub struct Evidence {
@@ -349,54 +345,6 @@ pub fn describe_violation(violation: &Violation) -> String {
     if context.is_empty() { message.clone() } else { format!("{message} ({})", context.join(", ")) }
 }
 
-fn changed_settings(plan: &Plan) -> Vec<String> {
-    let vocabulary = plan.protection.vocabulary();
-    let mut fields = plan.config.fields();
-    let defaults = vocabulary.config.fields();
-    // A plan stores the choice of a key such as `guard.store` as a number.
-    for key in vocabulary.keys().filter(|key| matches!(key.notation(), Notation::Words(_))) {
-        let name = key.path.rsplit('.').next().unwrap_or_default();
-        if let Some(value) = fields.get_mut(name)
-            && defaults.get(name) != Some(value)
-            && let Some(number) = value.as_i64()
-        {
-            *value = key.format(number).into();
-        }
-    }
-    let as_setting = |(name, value): (String, Value)| {
-        let is_key = |path: &String| vocabulary.keys().any(|key| key.path == path);
-        // A plan stores some times in microseconds whose keys are in milliseconds.
-        let in_ms = name.strip_suffix("_us").zip(value.as_u64().filter(|us| us % 1_000 == 0));
-        let in_ms = in_ms.map(|(stem, us)| (format!("{stem}_ms"), Value::from(us / 1_000)));
-        for (name, value) in [(name.clone(), value.clone())].into_iter().chain(in_ms) {
-            let paths = [name.clone(), format!("config.{name}"), format!("{}.{name}", plan.protection.id())];
-            if let Some(path) = paths.into_iter().find(is_key) {
-                return format!("{path} {value}");
-            }
-        }
-        format!("{name} {value}")
-    };
-    differences("", &fields, &defaults).into_iter().map(as_setting).collect()
-}
-
-/// The name and value of each field that differs from its default, with dots between the names of nested fields.
-fn differences(
-    prefix: &str,
-    fields: &Map<String, Value>,
-    defaults: &Map<String, Value>,
-) -> Vec<(String, Value)> {
-    let mut changed = Vec::new();
-    for (name, value) in fields.iter().filter(|(name, value)| defaults.get(*name) != Some(value)) {
-        if let Value::Object(nested) = value {
-            let defaults = defaults.get(name).and_then(Value::as_object).cloned().unwrap_or_default();
-            changed.extend(differences(&format!("{prefix}{name}."), nested, &defaults));
-        } else if !value.is_null() {
-            changed.push((format!("{prefix}{name}"), value.clone()));
-        }
-    }
-    changed
-}
-
 /// One sentence per line, up to [`MAX_SENTENCES`].
 fn truncated_lines(sentences: &[String]) -> String {
     let mut lines: Vec<String> = sentences.iter().take(MAX_SENTENCES).cloned().collect();
@@ -404,102 +352,4 @@ fn truncated_lines(sentences: &[String]) -> String {
         lines.push(format!("and {} more", sentences.len() - MAX_SENTENCES));
     }
     lines.join("\n")
-}
-
-/// The recorded effects on the violation's subject. Without any, the faults that preceded the violation.
-fn cause(on_subject: &FaultEffects, are_effects_complete: bool, mut faults: Vec<String>) -> Vec<String> {
-    if !on_subject.effects.is_empty() {
-        return on_subject.effects.clone();
-    }
-    if faults.is_empty() {
-        return vec!["no fault was involved".to_owned()];
-    }
-    if faults.len() > MAX_FAULTS {
-        faults.splice(MAX_FAULTS.., [format!("and {} more", faults.len() - MAX_FAULTS)]);
-    }
-    let faults = faults.join("; ");
-    vec![match &on_subject.subject {
-        Some(subject) if are_effects_complete => {
-            format!("no fault damaged {subject}; the violation followed these faults: {faults}")
-        }
-        _ => format!("the violation followed these faults: {faults}"),
-    }]
-}
-
-/// The label of a fault that has no entry among the plan's faults, because it is a property of a link.
-fn link_fault(event: &Event<'_>) -> Option<&'static str> {
-    match *event {
-        Event::FrameDelivered { duplicate: true, .. } => Some("a link duplicated a frame"),
-        Event::FrameLost { cause: LossCause::LINK_LOSS, .. } => Some("a link lost a frame"),
-        _ => None,
-    }
-}
-
-/// A sentence for each fault that had struck by `at` although the plan does not list it.
-fn unlisted_faults(at: SimTime, outcome: &Outcome, link_faults: &UnplannedFaults) -> Vec<String> {
-    let second_errors = outcome.fault_spans.iter().filter(|span| span.kind == FaultSpan::SECOND_DISK_ERROR);
-    let second_errors = second_errors.map(|span| (span.from, format!("{}, at t={}", span.label, span.from)));
-    let link_faults =
-        link_faults.iter().map(|(label, first)| (*first, format!("{label}, first at t={first}")));
-    let mut faults: Vec<_> = second_errors.chain(link_faults).filter(|(time, _)| *time <= at).collect();
-    faults.sort();
-    faults.into_iter().map(|(_, sentence)| sentence).collect()
-}
-
-/// The distinct labels of the faults that had taken effect by `at`.
-fn faults_until(
-    violation: &Violation,
-    plan: &Plan,
-    outcome: &Outcome,
-    unplanned: &UnplannedFaults,
-) -> Vec<String> {
-    let at = violation.at;
-    let initial_clock_faults = plan.initial_clock_faults().into_iter().map(|fault| fault.label());
-    let spans = || outcome.fault_spans.iter().filter(|span| span.from <= at);
-    let unplanned = unplanned.iter().filter(|(_, first)| **first <= at).map(|(label, _)| label.clone());
-    let mut labels =
-        Vec::from_iter(initial_clock_faults.chain(spans().map(|span| span.label.clone())).chain(unplanned));
-    // If the cause cannot name them all, it starts with those at the violation's node.
-    if let Some(node) = violation.node.filter(|_| labels.len() > MAX_FAULTS) {
-        let at_node = plan.faults.iter().filter(|fault| fault.kind.nodes().contains(&node));
-        let ids: BTreeSet<_> = at_node.map(|fault| fault.id).collect();
-        labels.splice(..0, spans().filter(|span| ids.contains(&span.fault)).map(|span| span.label.clone()));
-    }
-    let mut listed = BTreeSet::new();
-    labels.retain(|label| listed.insert(label.clone()));
-    labels
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_settings_that_differ_from_the_defaults_are_listed() {
-        let object = |value: Value| value.as_object().cloned().unwrap();
-        let defaults = object(serde_json::json!({ "same": 1, "size": 8, "limits": { "a": 1, "b": 2 } }));
-        let fields = object(
-            serde_json::json!({ "same": 1, "size": 2, "limits": { "a": 1, "b": 0 }, "new": { "c": 5 } }),
-        );
-        let expected =
-            [("size", 2), ("limits.b", 0), ("new.c", 5)].map(|(name, value)| (name.to_owned(), value.into()));
-        assert_eq!(differences("", &fields, &defaults), expected);
-    }
-
-    #[test]
-    fn a_cause_denies_faults_only_if_there_was_none() {
-        let untouched = FaultEffects::new("record a".to_owned(), Vec::new());
-        let crash = || vec!["process crash, node 1".to_owned()];
-        assert_eq!(cause(&untouched, true, Vec::new()), ["no fault was involved"]);
-        for are_effects_complete in [true, false] {
-            let text = cause(&untouched, are_effects_complete, crash()).concat();
-            assert_eq!(text.contains("no fault damaged"), are_effects_complete, "{text}");
-        }
-        for on_subject in [untouched, FaultEffects::default()] {
-            let text = cause(&on_subject, true, crash()).concat();
-            assert!(text.ends_with(": process crash, node 1") && !text.contains("involved"), "{text}");
-        }
-        let damaged = FaultEffects::new("record a".to_owned(), vec!["a bit flipped".to_owned()]);
-        assert_eq!(cause(&damaged, true, crash()), ["a bit flipped"]);
-    }
 }
