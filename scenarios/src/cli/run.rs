@@ -257,7 +257,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         }
     }
     if !summary_options.json && exit == Exit::Passed {
-        text::out(&detection_hints(&campaign));
+        text::out(&detection_hints(&campaign.targets, &campaign.bugs));
     }
     Ok(exit)
 }
@@ -299,7 +299,7 @@ pub fn failures_of_run(
 }
 
 /// Suggests a command that detects each injected bug, for a campaign that passed despite them.
-fn detection_hints(campaign: &Campaign) -> String {
+pub(super) fn detection_hints(targets: &[Target], bugs: &[Bug]) -> String {
     /// The column at which the text after the label starts.
     const INDENT: usize = 13;
     let hint = |bug: &Bug| {
@@ -308,7 +308,7 @@ fn detection_hints(campaign: &Campaign) -> String {
             Err(why) => return format!("  hint       {}\n", text::wrapped(&why, text::width(), INDENT)),
         };
         let (invariant, _) = detected_by(*bug);
-        let was_run = campaign.targets.iter().any(|target| target.scenario_name() == scenario);
+        let was_run = targets.iter().any(|target| target.scenario_name() == scenario);
         let location = if was_run {
             format!("some seeds of {scenario}, but not in these")
         } else {
@@ -320,5 +320,5 @@ fn detection_hints(campaign: &Campaign) -> String {
         let command = command(["run", scenario, "--bug", bug.id(), "--seeds", &seeds_to_detect]);
         format!("  hint       {why}\n             {command}\n")
     };
-    campaign.bugs.iter().map(hint).collect()
+    bugs.iter().map(hint).collect()
 }

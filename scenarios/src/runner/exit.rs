@@ -69,7 +69,7 @@ pub fn print_with_diagram(
         let case = take_case(&mut featured, diagram, text::width());
         // Without a heading, the plan would seem to belong to the failure above it.
         if (follows_a_failure || !others.is_empty()) && !case.is_empty() {
-            text::out(&format!("\nThe case of {}, which is described last:", featured.what));
+            text::out(&format!("\nThis case violates {}, as the failure below it describes:", featured.what));
         }
         text::out(&case);
         failures.push(featured);

@@ -73,6 +73,15 @@ fn an_injected_bug_is_found_and_shrunk_but_not_offered_for_the_corpus() {
     let text = stdout(&output);
     let (first_lines, _) = text.split_once("\n\n").expect("a paragraph");
     assert!(first_lines.contains("was violated first") && first_lines.contains("engine/src/"), "{text}");
+    assert!(first_lines.contains("handled") && first_lines.contains("no-registry"), "{text}");
+}
+
+#[test]
+fn a_pass_says_where_its_injected_bug_would_be_found() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let options = ["steady-guard", "--bug", "journal-flush-retried", "--seeds", "1"];
+    let text = stdout(&groundhog_in(folder.path(), &[NIGHTLY, &options].concat()));
+    assert!(text.contains("PASSED") && text.contains("journal-flush-retried violates"), "{text}");
 }
 
 #[test]

@@ -15,6 +15,7 @@ mod seeds;
 mod sweeps;
 
 use crate::cli::corpus::Folders;
+use crate::cli::run::detection_hints;
 use crate::runner::backlog::Backlog;
 use crate::runner::baselines::Baselines;
 use crate::runner::campaign::monitor::{Limits, Monitor};
@@ -180,7 +181,11 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     };
     let on_forced_exit = || results.finish_early(&monitor);
     monitor.enforce_limits(&on_forced_exit, || worker.run(work));
-    Ok(results.finish(monitor.reason().as_ref()))
+    let exit = results.finish(monitor.reason().as_ref());
+    if !arguments.summary_options.json && exit == Exit::Passed {
+        text::out(&detection_hints(&targets, &bugs));
+    }
+    Ok(exit)
 }
 
 /// What a nightly run starts from.

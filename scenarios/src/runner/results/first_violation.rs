@@ -2,7 +2,8 @@
 //!
 //! Most later violations of a run are consequences, and the full list of failures can fill several screens.
 
-use groundhog_reports::{Exit, Failure, Report};
+use groundhog_engine::bugs::Bug;
+use groundhog_reports::{Exit, Failure, InvariantViolations, Report};
 
 /// The engine's file or folder that invariants check, by the start of their ids. The first match counts.
 const CHECKED_CODE: &[(&str, &[&str])] = &[
@@ -38,16 +39,21 @@ fn checked_code(invariant: &str) -> Option<String> {
 }
 
 /// `None` if no invariant was violated. Of several, it names the one that came first in the most new seeds.
-pub(super) fn describe(report: &Report<'_>) -> Option<Failure> {
-    let failure = in_new_seeds(report).or_else(|| {
+pub(super) fn describe(report: &Report<'_>, bugs: &[Bug]) -> Option<Failure> {
+    let mut failure = in_new_seeds(report).or_else(|| {
         let violation = report.failures.iter().find(|failure| failure.exit == Exit::Broken)?;
         let failure = Failure::new(Exit::Broken, &violation.what, "failed outside the new seeds");
         Some(Failure { repeat: violation.repeat.clone(), ..failure })
     })?;
-    Some(match checked_code(&failure.what) {
-        Some(path) => failure.detail("look in", path),
-        None => failure,
-    })
+    if let Some(path) = checked_code(&failure.what) {
+        failure = failure.detail("look in", path);
+    }
+    // Otherwise a test of the alerts would look like a regression.
+    if !bugs.is_empty() {
+        let ids = Vec::from_iter(bugs.iter().map(|bug| bug.id()));
+        failure = failure.detail("injected bugs", ids.join(", "));
+    }
+    Some(failure)
 }
 
 fn in_new_seeds(report: &Report<'_>) -> Option<Failure> {
@@ -57,8 +63,8 @@ fn in_new_seeds(report: &Report<'_>) -> Option<Failure> {
         causes.clone().filter(|(_, (first, _))| **first == invariant).map(|(_, (_, cause))| cause.seeds).sum()
     };
     let (totals, (invariant, cause)) = causes.clone().max_by_key(|(_, (first, _))| seeds_of(first))?;
-    let seed = cause.broken.get(invariant)?.first_seed;
-    let place = format!("was violated first, in seed {seed} of {}", totals.scenario);
+    let InvariantViolations { first_seed, first, .. } = cause.broken.get(invariant)?;
+    let place = format!("was violated first, in seed {first_seed} of {}: {}", totals.scenario, first.saw);
     Some(Failure::new(Exit::Broken, *invariant, place))
 }
 

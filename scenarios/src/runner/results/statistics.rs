@@ -39,7 +39,7 @@ impl Results<'_> {
 
     fn print_metrics(&self, report: &Report<'_>, options: TerminalOptions) {
         if self.is_nightly()
-            && let Some(first) = super::first_violation::describe(report)
+            && let Some(first) = super::first_violation::describe(report, self.bugs)
         {
             text::out(&(groundhog_reports::block(&[first], text::width(), options.colour) + "\n"));
         }
