@@ -68,11 +68,14 @@ impl Comparison<'_> {
         })
     }
 
-    /// Whether the comparison shows anything: either some latency percentile can be compared, or all
-    /// scenarios have identical metrics.
+    /// Whether the comparison shows anything: either some latency percentile can be compared, or no
+    /// scenario needs one.
     fn has_enough_data(&self) -> bool {
         self.scenarios.iter().any(|pair| pair.highest_percentiles().next().is_some())
-            || self.scenarios.iter().all(ScenarioPair::has_same_metrics)
+            || self
+                .scenarios
+                .iter()
+                .all(|pair| pair.has_same_metrics() || pair.has_baseline_without_latency())
     }
 }
 

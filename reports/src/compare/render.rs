@@ -47,9 +47,10 @@ impl Comparison<'_> {
         }
         let compared = self.compared_percentiles();
         if compared.is_empty() {
-            // `has_enough_data` now means that every scenario has the same metrics on both sides.
-            let sentence = if self.has_enough_data() {
+            let sentence = if self.scenarios.iter().all(|pair| pair.has_same_metrics()) {
                 "Not slower."
+            } else if self.has_enough_data() {
+                "No threshold is exceeded. The baseline has too few messages to compare latency."
             } else {
                 "Latency cannot be compared: both sides must run the same seeds, and enough of them."
             };

@@ -55,6 +55,8 @@ pub struct ScenarioPair<'a> {
     pub(super) has_same_seeds: bool,
     /// Whether there is a seed that both ran.
     pub(super) has_common_seed: bool,
+    /// Whether the first side is a baseline.
+    has_baseline: bool,
     /// Whether both sides recorded fingerprints.
     pub(super) has_fingerprints: bool,
     /// Whether the plans of two single runs differ, because the scenario or the generator changed.
@@ -108,6 +110,7 @@ impl<'a> ScenarioPair<'a> {
             scenario: &after.scenario,
             has_same_seeds,
             has_common_seed: after.fingerprints.keys().any(|seed| before.fingerprints.contains_key(seed)),
+            has_baseline: before.is_baseline(),
             has_fingerprints,
             has_different_plans: has_same_seeds && plans_differ(before, after),
             first_seed: if has_fingerprints { first_differing_seed(before, after) } else { None },
@@ -146,6 +149,15 @@ impl<'a> ScenarioPair<'a> {
     /// Whether both ran the same seeds, at least one, with the same metrics. Their events may differ.
     pub(super) fn has_same_metrics(&self) -> bool {
         self.has_common_seed && self.has_same_seeds && self.differences().next().is_none()
+    }
+
+    /// Whether the seeds of a baseline were run, and it has too few messages for any percentile. Its seeds are
+    /// fixed, so its other thresholds are all that it can ever check.
+    pub(super) fn has_baseline_without_latency(&self) -> bool {
+        let is_percentile =
+            |pair: &Pair<'_>| labels_up_to_p99().any(|label| self.percentile_label(pair) == Some(label));
+        let has_latency = self.metrics.iter().any(|pair| !pair.before.is_null() && is_percentile(pair));
+        self.has_baseline && self.has_common_seed && self.has_same_seeds && !has_latency
     }
 
     /// The label of a latency metric, such as `p99` or `max`. Returns `None` for other metrics and for

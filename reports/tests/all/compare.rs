@@ -194,7 +194,7 @@ fn costs_are_judged_per_delivered_message_and_deliveries_per_intended_one() {
 }
 
 #[test]
-fn sides_with_too_few_messages_pass_only_if_no_metric_differs() {
+fn sides_with_too_few_messages_pass_only_if_no_metric_differs_or_one_is_a_baseline() {
     let mut before = passing_outcome(7);
     before.figures.shift_remove("latency");
     let mut after = before.clone();
@@ -208,6 +208,10 @@ fn sides_with_too_few_messages_pass_only_if_no_metric_differs() {
     let mut reordered = before.clone();
     reordered[0].fingerprints.values_mut().for_each(|fingerprint| fingerprint.push('0'));
     assert_eq!(verdict(&before, &reordered), Exit::Passed, "only the events differ");
+    let mut baseline = before.clone();
+    baseline[0].reason = Some("recorded".to_owned());
+    assert_eq!(verdict(&baseline, &after), Exit::Passed, "a baseline cannot run more seeds");
+    assert!(first_line(&baseline, &after).contains("too few messages to compare latency"));
     let mut no_seeds = measure_campaign(&[("a", &[])]);
     no_seeds[0].may_rise_percent.clear();
     assert_eq!(verdict(&no_seeds, &no_seeds), Exit::NothingChecked, "no seed was run");
