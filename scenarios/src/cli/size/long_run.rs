@@ -30,6 +30,9 @@ const WARMUP_SHARE: f64 = 1.0 / 3.0;
 /// A fault costs as much as many messages, so a long run ends after this many faults and bursts.
 const MAX_OCCURRENCES: f64 = 4_000.0;
 
+/// The same for replays, each of which costs one message.
+const MAX_REPLAYS: f64 = MESSAGES as f64;
+
 /// Four weeks. The delegation of a streams node expires after 30 days, and a scenario need not renew it.
 const MAX_LENGTH_MS: f64 = 28.0 * 86_400_000.0;
 
@@ -102,13 +105,14 @@ impl Stretch<'_> {
         }
         let load = self.load(&scenario);
         let series = Series::all(&scenario);
-        let occurrences_per_ms: f64 = series.iter().map(Series::per_ms).sum();
+        let limit = |series: &Series<'_>| if series.is_replay() { MAX_REPLAYS } else { MAX_OCCURRENCES };
+        let limit_share_per_ms: f64 = series.iter().map(|series| series.per_ms() / limit(series)).sum();
         let for_messages_ms = SPARE_FACTOR * 1e3 * self.messages as f64 / load.rate_per_s;
         let for_cycles = steady_state::covering_lengths(&load, self.checks);
         let wanted_ms = for_messages_ms.max(for_cycles.whole_ms()).max(TRIAL_LENGTHS * trial.whole_ms());
         let mut longest_ms = MAX_LENGTH_MS;
-        if occurrences_per_ms > 0.0 {
-            let affordable_ms = (MAX_OCCURRENCES / occurrences_per_ms).max(TRIAL_LENGTHS * trial.whole_ms());
+        if limit_share_per_ms > 0.0 {
+            let affordable_ms = limit_share_per_ms.recip().max(TRIAL_LENGTHS * trial.whole_ms());
             longest_ms = longest_ms.min(affordable_ms);
         }
         let whole_ms = (wanted_ms * scale).min(longest_ms).max(2.0 * trial.whole_ms());
@@ -133,4 +137,22 @@ impl Stretch<'_> {
 fn whole_seconds_ms(ms: f64) -> u64 {
     let ms = ms.ceil() as u64;
     if ms > 10_000 { ms.next_multiple_of(1_000) } else { ms }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::support::scenario_file;
+
+    #[test]
+    fn replays_shorten_a_long_run_no_more_than_messages_do() {
+        let text = "format = 1\nname = 'test'\nprotection = 'guard'\nnodes = 2\n\
+                    traffic = { senders = 1, rate_per_s = 2, warmup_ms = 0, duration_ms = 60000 }\n\
+                    load = { bursts = 0, replays = 1000 }";
+        let trial = scenario_file::read("test.toml", text, &[]).unwrap();
+        let stretch = Stretch { trial: &trial, checks: &[], messages: MESSAGES, offered_per_s: 2.0 };
+        let Stretched { settings, factor } = stretch.to(1.0, &[]).unwrap();
+        assert_eq!(factor.round(), 50.0);
+        scenario_file::read("test.toml", text, &settings).unwrap();
+    }
 }

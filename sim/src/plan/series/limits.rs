@@ -12,7 +12,7 @@ use crate::plan::traffic;
 use crate::plan::{Key, Scenario};
 use crate::words::{count as format_count, time as format_time};
 
-/// The most faults or bursts of one kind that a rate may produce in a run.
+/// The most faults or bursts of one kind that a rate may produce in a run, other than replays.
 const MAX_OCCURRENCES: u64 = 20_000;
 
 /// The most *strikes* of one kind in a run. An occurrence has one strike for each node or link that it
@@ -66,7 +66,7 @@ fn excess_occurrences(series: &Series<'_>, faults_end_us: u64, sender_count: u64
         return None;
     }
     let mut limit = MAX_STRIKES / strikes_per_occurrence;
-    if is_rate {
+    if is_rate && !series.is_replay() {
         limit = limit.min(MAX_OCCURRENCES);
     }
     if total <= limit {

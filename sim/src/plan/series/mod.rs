@@ -98,6 +98,12 @@ impl<'a> Series<'a> {
         self.period_ms().is_some() || self.max_count() > 1
     }
 
+    /// Whether an occurrence is a replay, which costs no more than a message.
+    #[doc(hidden)]
+    pub fn is_replay(&self) -> bool {
+        self.count_key.kind.as_ref().is_some_and(|kind| kind.id == "replays")
+    }
+
     /// The highest number of occurrences per millisecond, or 0 if the count is per run.
     #[doc(hidden)]
     pub fn per_ms(&self) -> f64 {
