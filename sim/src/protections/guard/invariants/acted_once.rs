@@ -86,7 +86,7 @@ impl Judge for ActedOnce {
         } else if self.is_fresh_again(&decision, earlier, found) {
             found.tolerated("acted-again-after-clock-step");
         } else {
-            let did = format!("acted on message {message} again (first t={})", earlier.at);
+            let did = format!("acted on message {message} at t={}, and again", earlier.at);
             found.violation_about(
                 record.subject(found.view, earlier.arrived_at).with_clocks(earlier.arrived_at),
                 did,

@@ -137,8 +137,10 @@ impl CommitCost {
         }
         let held_ns = found.at.0.saturating_sub(call.processed_at.0);
         if held_ns > 0 && held_ns > found.view.clock_span(node, call.processed_at, found.at).paused_ns {
-            let did =
-                format!("held {call} for {} after its processors had finished with it", SimTime(held_ns));
+            let did = format!(
+                "held {call} for {} after its processors had finished with it, instead of adding it to a batch",
+                SimTime(held_ns)
+            );
             found.violation_about(ViolationSubject::new(node, format!("the guard of {node}")), did);
         }
     }
@@ -164,8 +166,8 @@ impl Judge for CommitCost {
     const STATES: &'static str = "A message is judged as soon as its signature is verified, so concurrent messages share a \
         batch. A batch flushes each of its records once and the directory once. With a journal, it takes one write and one \
         flush, and one of the directory if it compacts, which it must after a failed batch, and otherwise does only for lack of \
-        room. A failed compaction removes its file. If that did not fit on the disk, it flushes the directory and tries \
-        once more if the file had more than the least room. A running guard makes no other flush.";
+        room. A failed compaction removes its file. If the disk was full, it also flushes the directory, and then tries \
+        a file of the minimum size unless it has just done so. A running guard makes no other flush.";
     const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };
     const COUNTS_CASES: bool = true;
 

@@ -144,7 +144,9 @@ impl Acknowledged {
             return Err("stored the wrong state of the quarantine in its journal".to_owned());
         }
         if view.may_change_journal(node) {
-            return Err("relied on its journal although a power failure could change it".to_owned());
+            return Err(
+                "relied on its journal before both the file and its directory were flushed".to_owned()
+            );
         }
         self.reader = reader;
         Ok(())

@@ -244,10 +244,9 @@ impl RunningGuard {
         if let Some(peer) = self.unpenalised_forger {
             return Err(format!("did not penalise peer {} for an invalid signature", peer.short()));
         }
-        let expected = self
-            .released_verdict
-            .take()
-            .ok_or_else(|| format!("decided {call} without a released verdict"))?;
+        let expected = self.released_verdict.take().ok_or_else(|| {
+            format!("returned a verdict for {call} although no durable batch had released it")
+        })?;
         let actual = match verdict {
             Ok(place) => Decision::Accepted(*place),
             Err(refused) => Decision::Refused { reason: refused.reason.id() },
