@@ -19,10 +19,11 @@ pub struct Arguments {
 }
 
 pub fn main(Arguments { scenario, seed, plan_options }: &Arguments) -> Result<Exit> {
-    let target = plan_options.target(scenario, seed.unwrap_or(0))?;
+    let target = plan_options.unchecked_target(scenario)?;
+    let json = plan_options.checked_plan(&target, seed.unwrap_or(0))?.to_json();
     // A fixed plan ignores the seed. It can still be printed, so this is only a note.
     if let Err(why) = target.check_scenario_option("--seed", seed.is_some()) {
         text::err(format_args!("note: {why}\n"));
     }
-    print_answer(&target.plan(seed.unwrap_or(0), &plan_options.bug).to_json())
+    print_answer(&json)
 }

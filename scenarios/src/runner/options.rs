@@ -10,6 +10,7 @@ use crate::support::scenario_file::{Setting, profile};
 use crate::support::target::{self, Target};
 use clap::{Arg, ArgMatches, Args};
 use groundhog_engine::bugs::Bug;
+use groundhog_sim::plan::Plan;
 use groundhog_sim::run::POLL_BUDGET;
 
 /// The `--jobs` option.
@@ -118,12 +119,17 @@ impl PlanOptions {
 
     /// Resolves `name` to exactly one target, and checks its plan for `seed`.
     pub fn target(&self, name: &str, seed: u64) -> Result<Target> {
+        let target = self.unchecked_target(name)?;
+        self.check(&target, seed).map(|()| target)
+    }
+
+    /// Resolves `name` to exactly one target.
+    pub fn unchecked_target(&self, name: &str) -> Result<Target> {
         let mut targets = self.targets(name)?;
         if targets.len() != 1 {
             return Err(format!("expected one scenario or plan, but `{name}` selects several").into());
         }
-        let target = targets.remove(0);
-        self.check(&target, seed).map(|()| target)
+        Ok(targets.remove(0))
     }
 
     /// Rejects an invalid plan, naming the responsible setting if there is one. For an unmodified catalogue
@@ -133,9 +139,15 @@ impl PlanOptions {
         if is_unmodified {
             return Ok(());
         }
-        let Err(why) = target.check_plan(seed) else { return Ok(()) };
-        let blamed = self.blamed_options(target, seed);
-        Err(format!("{blamed} produces a plan that cannot be run: {why}; use a different value").into())
+        self.checked_plan(target, seed).map(drop)
+    }
+
+    /// The plan of `seed`, or an error that names the setting that makes it invalid.
+    pub fn checked_plan(&self, target: &Target, seed: u64) -> Result<Plan> {
+        target.checked_plan(seed, &self.bug).map_err(|why| {
+            let blamed = self.blamed_options(target, seed);
+            format!("{blamed} produces a plan that cannot be run: {why}; use a different value").into()
+        })
     }
 
     /// The options that make the plan of `seed` invalid, as the user wrote them. This is a single setting if
@@ -147,7 +159,7 @@ impl PlanOptions {
             let Ok(mut targets) = target::find(&target.argument, &others) else { return false };
             let Some(reduced) = targets.pop() else { return false };
             let reduced = Target { swarm: target.swarm, ..reduced };
-            reduced.check_plan(seed).is_ok()
+            reduced.checked_plan(seed, &[]).is_ok()
         };
         // The profile comes first in `settings`. Try it last, to blame a --set before the profile that it
         // conflicts with.

@@ -45,11 +45,15 @@ impl Target {
 
     /// The plan of one seed, with the injected bugs. A fixed plan ignores `seed`.
     pub fn plan(&self, seed: u64, bugs: &[Bug]) -> Plan {
-        let mut plan = match &self.source {
+        let plan = match &self.source {
             Source::Scenario(scenario) if self.swarm => generate_swarm(scenario, seed),
             Source::Scenario(scenario) => generate(scenario, seed),
             Source::Plan(plan) => (**plan).clone(),
         };
+        self.with_options(plan, seed, bugs)
+    }
+
+    fn with_options(&self, mut plan: Plan, seed: u64, bugs: &[Bug]) -> Plan {
         if self.replaces_ed25519(seed) {
             plan.crypto = Crypto::KeyedHash;
         }
@@ -64,12 +68,13 @@ impl Target {
         plan
     }
 
-    /// Validates the plan of one seed, without generating all of it if it is too large.
-    pub fn check_plan(&self, seed: u64) -> std::result::Result<(), PlanError> {
-        match &self.source {
-            Source::Scenario(scenario) => generate_checked(scenario, seed, self.swarm).map(drop),
-            Source::Plan(plan) => plan.check(),
-        }
+    /// Like [`Self::plan`], but validates it, without generating all of it if it is too large.
+    pub fn checked_plan(&self, seed: u64, bugs: &[Bug]) -> std::result::Result<Plan, PlanError> {
+        let plan = match &self.source {
+            Source::Scenario(scenario) => generate_checked(scenario, seed, self.swarm)?,
+            Source::Plan(plan) => plan.check().map(|()| (**plan).clone())?,
+        };
+        Ok(self.with_options(plan, seed, bugs))
     }
 
     /// Whether this seed runs as if with `--set crypto=keyed-hash`.

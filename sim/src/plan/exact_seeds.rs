@@ -4,7 +4,7 @@
 //! A plan's text repeats such a seed as a string. The string wins if both round to the same double. Otherwise
 //! the number was edited, and the number wins.
 
-use super::PlanError;
+use super::{Plan, PlanError};
 use serde_json::{Map, Value};
 
 /// Each seed's field, and the field of its string.
@@ -13,17 +13,17 @@ const FIELDS: [(&str, &str); 2] = [("seed", "seed_exact"), ("schedule_seed", "sc
 /// A double holds every integer up to this one exactly.
 const MAX_SAFE_INTEGER: u64 = (1 << f64::MANTISSA_DIGITS) - 1;
 
-/// Adds the strings to a serialized plan. `schedule_seed` always gets one. `seed` is normally small, and gets
+/// Adds the strings to the text of a plan. `schedule_seed` always gets one. `seed` is normally small, and gets
 /// one only if a double could round it.
-pub(super) fn add(plan: &mut Map<String, Value>) {
-    for (field, exact_field) in FIELDS {
-        if field == "seed" && plan[field].as_u64().is_none_or(|seed| seed <= MAX_SAFE_INTEGER) {
+pub(super) fn add(plan: &Plan, text: &mut String) {
+    for ((field, exact_field), seed) in FIELDS.into_iter().zip([plan.seed, plan.schedule_seed]) {
+        if field == "seed" && seed <= MAX_SAFE_INTEGER {
             continue;
         }
-        // Put the string directly after its number.
-        let index = plan.keys().position(|key| key == field).expect("a plan has both seeds");
-        let exact = plan[field].to_string();
-        plan.shift_insert(index + 1, exact_field.to_owned(), exact.into());
+        // Put the string on the line after its number.
+        let line = format!("\n  \"{field}\": {seed},");
+        let end = text.find(&line).expect("a plan has both seeds") + line.len();
+        text.insert_str(end, &format!("\n  \"{exact_field}\": \"{seed}\","));
     }
 }
 

@@ -4,90 +4,96 @@
 
 use super::Plan;
 use serde::Serialize;
-use serde_json::Value;
-use std::fmt::Write;
+use serde_json::ser::{Formatter, Serializer};
+use std::io::{self, Write};
 
 /// Containers up to this depth get one line per entry. Deeper ones are written on a single line.
 const MAX_MULTILINE_DEPTH: usize = 2;
 
-const BRACES: [char; 2] = ['{', '}'];
-const BRACKETS: [char; 2] = ['[', ']'];
-
 impl Plan {
     /// Serializes the plan with one line per node, link, action and fault.
     pub fn to_json(&self) -> String {
-        let mut text = String::new();
-        // As a `Value`, a million faults would take gigabytes. So the long lists are converted item by item.
-        let mut value = to_value(&Self { actions: Vec::new(), faults: Vec::new(), ..self.clone() });
-        // Repeat 64-bit seeds as strings, because some JSON tools round large numbers.
-        super::exact_seeds::add(value.as_object_mut().expect("a plan is an object"));
-        let fields = value.as_object().expect("a plan is an object");
-        write_entries(&mut text, BRACES, 1, fields, |text, (name, value)| {
-            write_name(text, name);
-            match name.as_str() {
-                "actions" => write_list(text, &self.actions),
-                "faults" => write_list(text, &self.faults),
-                _ => write_value(text, value, 2),
-            }
-        });
+        // As a `Value`, a million faults would take gigabytes.
+        let mut serializer = Serializer::with_formatter(Vec::new(), Layout::default());
+        self.serialize(&mut serializer).expect("a plan serializes to JSON");
+        let mut text = String::from_utf8(serializer.into_inner()).expect("JSON is UTF-8");
+        super::exact_seeds::add(self, &mut text);
         text + "\n"
     }
 }
 
-fn to_value(value: &impl Serialize) -> Value {
-    serde_json::to_value(value).expect("a plan serializes to JSON")
-}
-
-/// Appends a list that is a field of the plan.
-fn write_list(text: &mut String, items: &[impl Serialize]) {
-    write_entries(text, BRACKETS, 2, items, |text, item| write_value(text, &to_value(item), 3));
-}
-
-/// Appends a value that is nested at `depth`. The plan itself has depth 1.
-fn write_value(text: &mut String, value: &Value, depth: usize) {
-    match value {
-        Value::Array(items) => {
-            write_entries(text, BRACKETS, depth, items, |text, item| write_value(text, item, depth + 1));
-        }
-        Value::Object(fields) => write_entries(text, BRACES, depth, fields, |text, (name, value)| {
-            write_name(text, name);
-            write_value(text, value, depth + 1);
-        }),
-        scalar => write!(text, "{scalar}").expect("writing to a string cannot fail"),
-    }
-}
-
-fn write_name(text: &mut String, name: &str) {
-    text.push_str(&serde_json::to_string(name).expect("a string serializes to JSON"));
-    text.push_str(": ");
-}
-
-/// Appends an array or object that is nested at `depth`.
-fn write_entries<T>(
-    text: &mut String,
-    [open, close]: [char; 2],
+/// Places the spaces and line breaks.
+#[derive(Default)]
+struct Layout {
+    /// The number of open arrays and objects, including the plan itself.
     depth: usize,
-    entries: impl IntoIterator<Item = T>,
-    mut write_entry: impl FnMut(&mut String, T),
-) {
-    let mut entries = entries.into_iter().enumerate().peekable();
-    let is_multiline = depth <= MAX_MULTILINE_DEPTH && entries.peek().is_some();
-    let break_line = |text: &mut String, depth| {
-        if is_multiline {
-            text.push('\n');
-            text.extend(std::iter::repeat_n("  ", depth));
-        }
-    };
-    text.push(open);
-    for (index, entry) in entries {
-        if index > 0 {
-            text.push_str(if is_multiline { "," } else { ", " });
-        }
-        break_line(text, depth);
-        write_entry(text, entry);
+    /// Whether the innermost of them has no entry yet.
+    is_empty: bool,
+}
+
+impl Layout {
+    fn open(&mut self, out: &mut (impl Write + ?Sized), bracket: &[u8]) -> io::Result<()> {
+        self.depth += 1;
+        self.is_empty = true;
+        out.write_all(bracket)
     }
-    break_line(text, depth - 1);
-    text.push(close);
+
+    fn begin_entry(&mut self, out: &mut (impl Write + ?Sized)) -> io::Result<()> {
+        let is_first = std::mem::take(&mut self.is_empty);
+        if !is_first {
+            out.write_all(b",")?;
+        }
+        if self.depth <= MAX_MULTILINE_DEPTH {
+            break_line(out, self.depth)?;
+        } else if !is_first {
+            out.write_all(b" ")?;
+        }
+        Ok(())
+    }
+
+    fn close(&mut self, out: &mut (impl Write + ?Sized), bracket: &[u8]) -> io::Result<()> {
+        let was_empty = std::mem::take(&mut self.is_empty);
+        if self.depth <= MAX_MULTILINE_DEPTH && !was_empty {
+            break_line(out, self.depth - 1)?;
+        }
+        self.depth -= 1;
+        out.write_all(bracket)
+    }
+}
+
+fn break_line(out: &mut (impl Write + ?Sized), depth: usize) -> io::Result<()> {
+    out.write_all(b"\n")?;
+    (0..depth).try_for_each(|_| out.write_all(b"  "))
+}
+
+impl Formatter for Layout {
+    fn begin_array<W: Write + ?Sized>(&mut self, out: &mut W) -> io::Result<()> {
+        self.open(out, b"[")
+    }
+
+    fn begin_array_value<W: Write + ?Sized>(&mut self, out: &mut W, _: bool) -> io::Result<()> {
+        self.begin_entry(out)
+    }
+
+    fn end_array<W: Write + ?Sized>(&mut self, out: &mut W) -> io::Result<()> {
+        self.close(out, b"]")
+    }
+
+    fn begin_object<W: Write + ?Sized>(&mut self, out: &mut W) -> io::Result<()> {
+        self.open(out, b"{")
+    }
+
+    fn begin_object_key<W: Write + ?Sized>(&mut self, out: &mut W, _: bool) -> io::Result<()> {
+        self.begin_entry(out)
+    }
+
+    fn begin_object_value<W: Write + ?Sized>(&mut self, out: &mut W) -> io::Result<()> {
+        out.write_all(b": ")
+    }
+
+    fn end_object<W: Write + ?Sized>(&mut self, out: &mut W) -> io::Result<()> {
+        self.close(out, b"}")
+    }
 }
 
 #[cfg(all(test, feature = "streams"))]

@@ -124,11 +124,19 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
 
 fn add_acts(draft: &mut Draft<'_>, kind: &ActKind, targeted_nodes: &mut Vec<NodeId>) {
     let targeted_before = targeted_nodes.len();
+    // A search is expensive, and one that has failed can succeed only after an act has added bursts.
+    let mut exhausted_tables = Vec::new();
     for mut dice in draft.each_fault(kind.key, kind.purpose) {
         let random_table = if dice.per_mille(RECEIVER_PER_MILLE) { Table::Receiver } else { Table::Sender };
         let table = kind.table.unwrap_or(random_table);
+        if exhausted_tables.contains(&table) {
+            continue;
+        }
         if let Some(bursts) = pick_two_bursts(draft, table, &mut dice, targeted_nodes) {
             add_act(draft, kind, table, &bursts, &mut dice);
+            exhausted_tables.clear();
+        } else {
+            exhausted_tables.push(table);
         }
     }
     report_shortfall(draft, kind.key, kind.purpose, targeted_nodes.len() - targeted_before);
