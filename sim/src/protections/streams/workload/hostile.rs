@@ -71,6 +71,7 @@ pub(crate) fn generate(draft: &Draft<'_>) -> Vec<plan::Action> {
         }
         let purpose = key.path;
         let count = draft.count(key, purpose);
+        draft.work_limit.check_actions(draft.typed_actions.len() + actions.len() + count as usize);
         // Each burst samples from its own random stream, which `purpose` names.
         for mut dice in draft.occurrence_streams(key, count, purpose) {
             let (node, to) = draft.busy_link(&mut dice);
