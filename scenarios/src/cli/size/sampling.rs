@@ -2,7 +2,9 @@
 
 use super::experiment::{keyword_value, max_value};
 use crate::support::sizing::search::Phase;
-use crate::support::sizing::sequential::{Goal, MAX_SEEDS_FOR_SMALL_SHARE, SeedRange, Variation, Workload};
+use crate::support::sizing::sequential::{
+    Goal, LARGE_RUN_MESSAGES, MAX_SEEDS_FOR_SMALL_SHARE, SeedRange, Variation, Workload,
+};
 use groundhog_sim::plan::keys::{NETWORK, TRAFFIC};
 use groundhog_sim::plan::series::Series;
 use groundhog_sim::plan::{Draw, Scenario};
@@ -103,11 +105,38 @@ impl Sampling {
         }
         let SeedRange { first, to_pass, max } = SeedRange::new(goal, workload);
         if phase == Phase::Long {
-            // It runs one seed. The maximum tells its assessment whether other seeds could differ.
-            return SeedRange { first: 1, to_pass: 1, max };
+            // One seed is enough, unless faults have cut the run short and make seeds differ in their mean. The
+            // maximum tells its assessment whether other seeds could differ.
+            let needs_more = workload.variation == Variation::Outliers
+                && workload.has_mean
+                && workload.messages < LARGE_RUN_MESSAGES;
+            return SeedRange { first: 1, to_pass: if needs_more { to_pass } else { 1 }, max };
         }
         // A confirmation has at least twice the seeds of the search.
         let minimum = self.seeds.map_or(0, |seeds| 2 * seeds);
         SeedRange { first: first.max(minimum), to_pass: to_pass.max(minimum), max: max.max(minimum) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_run_with_few_messages_and_coinciding_faults_has_three_seeds() {
+        let seeds = |variation, messages| {
+            let workload = Workload {
+                variation,
+                messages,
+                samples_per_seed: 1,
+                has_worst_case: false,
+                has_mean: true,
+                seeds_for_share: 1,
+            };
+            Sampling { seeds: None, confirm_seeds: None }.range(Phase::Long, Goal::Guide, workload).to_pass
+        };
+        assert_eq!(seeds(Variation::Outliers, 5_000.0), 3);
+        assert_eq!(seeds(Variation::Outliers, 50_000.0), 1);
+        assert_eq!(seeds(Variation::Messages, 5_000.0), 1);
     }
 }

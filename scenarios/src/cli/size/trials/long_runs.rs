@@ -46,7 +46,11 @@ impl Simulation<'_> {
             let mut long_runs = self.open_trials(values, Phase::Long, Goal::Guide)?;
             long_runs.retain(|open| open.trial.is_stretched());
             // More seeds could outvote a miss, but an answer that one long run misses has too little margin.
-            self.run_next_seeds(&mut long_runs, Phase::Long, Goal::Guide)?;
+            while self.run_next_seeds(&mut long_runs, Phase::Long, Goal::Guide)? {
+                if long_runs.iter().any(|open| !open.trial.passed()) {
+                    break;
+                }
+            }
             let failed = long_runs.iter().filter(|open| !open.trial.passed());
             let missed = Vec::from_iter(failed.map(|open| open.trial.value));
             let needs_more = missed.is_empty() && long_runs.iter().any(|open| self.is_worth_extending(open));
