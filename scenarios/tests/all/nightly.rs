@@ -73,7 +73,7 @@ fn an_injected_bug_is_found_and_shrunk_but_not_offered_for_the_corpus() {
     let text = stdout(&output);
     let (first_lines, _) = text.split_once("\n\n").expect("a paragraph");
     assert!(first_lines.contains("was violated first") && first_lines.contains("engine/src/"), "{text}");
-    assert!(first_lines.contains("handled") && first_lines.contains("no-registry"), "{text}");
+    assert!(first_lines.contains("answered") && first_lines.contains("no-registry"), "{text}");
 }
 
 #[test]
