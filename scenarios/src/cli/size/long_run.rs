@@ -152,7 +152,7 @@ mod tests {
         let trial = scenario_file::read("test.toml", text, &[]).unwrap();
         let stretch = Stretch { trial: &trial, checks: &[], messages: MESSAGES, offered_per_s: 2.0 };
         let Stretched { settings, factor } = stretch.to(1.0, &[]).unwrap();
-        assert_eq!(factor.round(), 50.0);
+        assert_eq!(factor.round() as u64, 50);
         scenario_file::read("test.toml", text, &settings).unwrap();
     }
 }
