@@ -105,7 +105,7 @@ impl Sampling {
         }
         let SeedRange { first, to_pass, max } = SeedRange::new(goal, workload);
         if phase == Phase::Long {
-            // One seed is enough, unless faults have cut the run short and make seeds differ in their mean. The
+            // One seed is enough, unless it has few messages and some seeds may be much worse than others. The
             // maximum tells its assessment whether other seeds could differ.
             let needs_more = workload.variation == Variation::Outliers
                 && workload.has_mean
