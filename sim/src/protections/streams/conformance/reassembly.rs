@@ -82,8 +82,8 @@ impl PeerModel {
 
 /// The reassembly state of one boot of a node.
 ///
-/// Expired entries count as memory in use until they are removed, so the model must remove them at the same
-/// times as the engine:
+/// Expired entries count as memory in use until they are removed. The engine may remove them with any chunk,
+/// and must do so at these times:
 /// - A peer's entries are removed when it sends a chunk.
 /// - The entries of all peers are removed when a chunk would exceed the limit on the total cost.
 /// - Peers that have nothing but expired tombstones are removed when a new peer is added.
@@ -105,6 +105,7 @@ impl ReassemblyModel {
         let expected =
             self.envelope_defect(envelope, now).unwrap_or_else(|| self.receive(peer, envelope, now));
         self.auditor.compare("the result of a chunk", outcome, expected);
+        self.follow_early_removals(now, actual);
 
         let total_usage = (actual.peers(), actual.cost_bytes());
         let expected_total_usage = (self.peers.len(), self.cost_bytes);
@@ -120,6 +121,21 @@ impl ReassemblyModel {
             peer_usage,
             expected_peer_usage,
         );
+    }
+
+    /// Removes the expired entries of each peer that has fewer entries in the engine than in the model.
+    fn follow_early_removals(&mut self, now: WallMs, actual: &Reassembly) {
+        self.peers.retain(|peer, model| {
+            if actual.pending_of(peer) >= model.partial.len()
+                && actual.tombstones_of(peer) >= model.completed.len()
+            {
+                return true;
+            }
+            self.cost_bytes -= model.cost_bytes(&self.limits);
+            model.remove_expired(now);
+            self.cost_bytes += model.cost_bytes(&self.limits);
+            model.has_entries_to_keep(now)
+        });
     }
 
     /// Why a chunk is invalid regardless of earlier chunks, if it is.
@@ -236,19 +252,24 @@ mod tests {
     use super::super::audit::{Component, violated_by};
     use super::*;
 
+    /// The first of `total` chunks, which expires at 10 ms.
+    fn first_chunk(origin: Did, total: u32) -> Envelope {
+        Envelope {
+            origin,
+            id: TransactionId([0; 16]),
+            sequence: Sequence(0),
+            issued: WallMs(0),
+            lifetime_ms: 10,
+            chunk: Chunk { position: 0, total, data: Bytes::from_static(b"data") },
+        }
+    }
+
     /// Sends a message of one chunk twice to an engine with room for `engine_tombstones`, and tells the model
     /// that the engine answered the repeat with `second_outcome`. Returns the violated invariants.
     fn retransmit(engine_tombstones: usize, second_outcome: &str) -> Vec<&'static str> {
         violated_by(Component::Reassembly, |auditor| {
             let peer = Did([1; 20]);
-            let envelope = Envelope {
-                origin: peer,
-                id: TransactionId([0; 16]),
-                sequence: Sequence(0),
-                issued: WallMs(0),
-                lifetime_ms: 10,
-                chunk: Chunk { position: 0, total: 1, data: Bytes::from_static(b"data") },
-            };
+            let envelope = first_chunk(peer, 1);
             let limits = ReassemblyLimits::DEFAULT;
             let mut engine = Reassembly::new(ReassemblyLimits { tombstones: engine_tombstones, ..limits });
             let mut model = ReassemblyModel::new(limits, auditor);
@@ -268,5 +289,23 @@ mod tests {
         assert_eq!(retransmit(one_tombstone, "complete"), ["links/reassembly"]);
         // The outcome is right, but the engine has kept no tombstone.
         assert_eq!(retransmit(no_tombstones, "already-complete"), ["links/reassembly"]);
+    }
+
+    #[test]
+    fn another_peers_chunks_may_be_removed_only_once_they_have_expired() {
+        let violations_at = |second_chunk_at| {
+            violated_by(Component::Reassembly, |auditor| {
+                let mut engine = Reassembly::default();
+                let mut model = ReassemblyModel::new(ReassemblyLimits::DEFAULT, auditor);
+                for (peer, now) in [(Did([1; 20]), WallMs(0)), (Did([2; 20]), second_chunk_at)] {
+                    let envelope = Envelope { issued: now, ..first_chunk(peer, 2) };
+                    engine.sweep(WallMs(11));
+                    engine.take(peer, &envelope, now).unwrap();
+                    model.check(peer, &envelope, now, "waits", &engine);
+                }
+            })
+        };
+        assert!(violations_at(WallMs(11)).is_empty());
+        assert_eq!(violations_at(WallMs(10)), ["links/reassembly"]);
     }
 }
