@@ -198,7 +198,7 @@ impl Reported for ProgramEvent {
             Step::Lost(losses) if losses.is_empty() => out.write_str("nothing"),
             Step::Lost(losses) => {
                 let descriptions: Vec<&str> = losses.iter().map(|loss| loss.description.as_str()).collect();
-                out.write_str(&descriptions.join("; "))
+                write!(out, "data: {}", descriptions.join("; "))
             }
             Step::Asked { message, altered: None, .. } => write!(out, "about message {message}"),
             Step::Asked { message, altered: Some(field), .. } => {

@@ -58,7 +58,9 @@ pub(super) fn report_refusal(found: &mut Found<'_>, refusal: Refusal, forgeries:
     } else if let Some(hint) = found.external_refusal_hint(why) {
         text += &format!("; if that is by design, {hint}");
     }
-    // The causes are the node's latest crash, however long ago, and any forgeries.
-    let subject = ViolationSubject::message(node, message).with_crash(SimTime(0));
+    // The causes are damage to the node's files and its latest crash, however long ago, and any forgeries.
+    let mut damage = found.view.effects(node, Life(0));
+    damage.retain(|effect| effect.cause.is_unavoidable());
+    let subject = ViolationSubject::message(node, message).with_paths(&damage).with_crash(SimTime(0));
     found.violation_about(forgeries.add_as_causes(subject), text);
 }
