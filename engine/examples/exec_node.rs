@@ -22,6 +22,8 @@ use serde_json::json;
 use std::error::Error;
 use std::path::Path;
 use std::sync::Arc;
+use tokio::runtime::Builder;
+use tokio::task::spawn_blocking;
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
@@ -116,8 +118,13 @@ impl Protection {
     }
 }
 
-#[tokio::main(flavor = "current_thread")]
-async fn main() -> Result<()> {
+fn main() -> Result<()> {
+    // Several threads would write a batch's files in an order that no seed can reproduce.
+    let runtime = Builder::new_current_thread().max_blocking_threads(1).enable_time().build()?;
+    runtime.block_on(serve())
+}
+
+async fn serve() -> Result<()> {
     let kind = std::env::args().nth(1).ok_or(USAGE)?;
     if !["streams", "guard-files", "guard-journal"].contains(&kind.as_str()) {
         return Err(USAGE.into());
@@ -139,7 +146,8 @@ async fn main() -> Result<()> {
                 }
             }
         };
-        println!("{answer}");
+        // On the disk's thread, the answer cannot race with a marker that is written in the background.
+        spawn_blocking(move || println!("{answer}")).await?;
     }
     Ok(())
 }

@@ -77,8 +77,11 @@ fn the_engine_makes_every_flush_on_real_files() {
     for (store, refusal_after_error) in
         [("streams", "persistence"), ("guard-files", "not-durable"), ("guard-journal", "not-durable")]
     {
-        project.assert_run(&format!("{exec} -- ./node {store}"), exit::SUCCESS, refusal_after_error);
+        project.assert_run(&format!("{exec} --check -- ./node {store}"), exit::SUCCESS, refusal_after_error);
     }
+    // The cause of a quarantine is the damage, and not only the crash that revealed it.
+    let damaged = "exec --seed 0 --no-shrink --set stores.bit_rot=2 -- ./node guard-files";
+    project.assert_run(damaged, exit::FAILED, "- a flipped bit corrupted");
 }
 
 #[test]
