@@ -54,4 +54,4 @@ pub use diagnosis::{Diagnosis, Investigation, OperationLog, SmallCases, diagnose
 pub use node::http::judge::has_never_matched;
 pub use process::stderr::split_abort_reason;
 pub use protection::protection;
-pub use system::workspace::shut_down;
+pub use system::workspace::{shut_down, spawn_in_own_group};

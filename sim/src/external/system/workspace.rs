@@ -12,6 +12,7 @@ use rustix::process::Pid;
 use std::fs::{self, DirBuilder, Permissions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -150,6 +151,16 @@ pub fn shut_down() {
         workspace.trees.iter().copied().for_each(ProcessTree::kill);
         workspace.claimed.iter().for_each(SharedObject::remove);
     }
+}
+
+/// Starts a process that belongs to no boot, in a new group.
+///
+/// # Errors
+/// If the process cannot be started.
+pub fn spawn_in_own_group(command: &mut Command) -> io::Result<Child> {
+    // Without the lock, it could inherit the mark of a boot that is starting, and be killed with that boot.
+    let _workspace = lock();
+    command.process_group(0).spawn()
 }
 
 /// The reason for ending a run in which the real file system failed the program.

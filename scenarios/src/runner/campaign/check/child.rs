@@ -78,9 +78,9 @@ pub(super) fn start_child(
     command.args(external::arguments());
     // In lockstep nothing drains standard error, so a pipe could fill up.
     command.stderr(if prints_events { Stdio::null() } else { Stdio::piped() });
+    command.stdin(Stdio::piped()).stdout(Stdio::piped());
     // Keep Ctrl-C from the child. It exits when the parent closes its pipe.
-    std::os::unix::process::CommandExt::process_group(&mut command, 0);
-    let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+    let mut process = groundhog_sim::external::spawn_in_own_group(&mut command)?;
     let mut input = process.stdin.take().expect("its input is piped");
     // A plan lists the settings that its generator had to adjust. The list does not affect the run, and
     // `program` may be an earlier release that rejects it.
