@@ -116,6 +116,16 @@ fn messages_behind_many_copies_on_a_slow_processor_are_not_stuck() {
 }
 
 #[test]
+fn a_send_that_waits_for_a_slow_processor_has_not_begun() {
+    assert_passes("receipts-limits", "2", "nodes=2 load.bursts=4 machines.admission_ns=1s");
+}
+
+#[test]
+fn retries_of_messages_that_wait_for_a_slow_processor_are_justified() {
+    assert_passes("retry-storm", "1", "machines.admission_ns=1s");
+}
+
+#[test]
 fn messages_behind_one_large_batch_on_a_slow_disk_are_not_stuck() {
     let settings = "nodes=6 crypto=keyed-hash machines.metadata_us=411575 handlers.lasts_ms=14277 \
         handlers.stalls=2 mail.lifetime_ms=66734750 mail.floods=186 time.settle_ms=20763";

@@ -37,6 +37,10 @@ pub(super) struct ObservedCall {
     pub call: Call,
 }
 
+/// The observation that a device passes a message of the workload to its engine. A busy device does so later
+/// than the workload intended.
+pub(super) struct SendBegan(pub crate::units::MessageId);
+
 /// Reports the calls of one engine to the invariants.
 #[derive(Clone)]
 pub(super) struct Observer {

@@ -33,6 +33,8 @@ pub struct LoadFalls {
     longest_send_ns: u64,
     /// When each frame that is in flight was sent.
     in_flight: FxHashMap<FrameNumber, SimTime>,
+    /// When each attempt that no engine has accepted yet was sent, by message and `copy` number.
+    unaccepted: FxHashMap<(MessageId, u32), SimTime>,
     /// The longest that a receipt can wait for its signature.
     max_signing_ns: u64,
     /// The capacity of a receiver's seen table.
@@ -98,20 +100,23 @@ impl LoadFalls {
         self.longest_send_ns = self.longest_send_ns.max(clocks.longest_ns(self.timing.longest_send_ns()));
     }
 
-    /// Disables the check if this delivery can make a correct node handle a message again. That is so if the
-    /// frame, whether a message or a receipt, is so late that the window closes. It is also so for a
-    /// duplicate that the seen table may have evicted.
-    fn record_delivery(&mut self, now: SimTime, frame: FrameNumber, duplicate: bool) {
-        let sent_at = self.in_flight.remove(&frame).unwrap_or(now);
+    /// Disables the check if a message or a receipt took so long from `sent_at` that the window closes.
+    fn record_transit(&mut self, sent_at: SimTime, now: SimTime) {
         let Some(faults_ended_at) = self.faults_ended_at else { return };
         // Only the delay since the faults ended counts. Assume that the way back takes as long.
         let round_trip_ns = 2 * (now.0 - sent_at.max(faults_ended_at).0);
-        let is_late = round_trip_ns.saturating_add(self.max_signing_ns) > self.shortest_window_ns;
+        self.is_disabled |= round_trip_ns.saturating_add(self.max_signing_ns) > self.shortest_window_ns;
+    }
+
+    /// Disables the check if this delivery can make a correct node handle a message again. That is so if the
+    /// frame is late, or is a duplicate that the seen table may have evicted.
+    fn record_delivery(&mut self, now: SimTime, frame: FrameNumber, duplicate: bool) {
+        let sent_at = self.in_flight.remove(&frame).unwrap_or(now);
+        self.record_transit(sent_at, now);
         // A seen table evicts entries only when it is full. The messages of all receivers are counted
         // together here, which errs on the side of disabling the check.
         let seen_table_may_have_evicted = self.accepted_messages.len() as u64 > self.seen_capacity;
-        let may_handle_duplicate = duplicate && seen_table_may_have_evicted;
-        self.is_disabled |= is_late || may_handle_duplicate;
+        self.is_disabled |= duplicate && seen_table_may_have_evicted && self.faults_ended_at.is_some();
     }
 
     fn has_settled(&self, now: SimTime) -> bool {
@@ -120,7 +125,13 @@ impl LoadFalls {
 
     /// Updates the receiver's backlog, and checks it if the run has settled.
     fn check_step(&mut self, current: ReceiverStep, found: &mut Found<'_>) {
-        let ReceiverStep { step, node, message, .. } = current;
+        let ReceiverStep { step, node, message, copy } = current;
+        // The way to the engine includes the wait for the receiver's processor, after the frame's delivery.
+        if step == Step::Accepted
+            && let Some(sent_at) = self.unaccepted.remove(&(message, copy))
+        {
+            self.record_transit(sent_at, found.at);
+        }
         let is_settled = self.has_settled(found.at);
         let load = self.nodes.entry(node).or_default();
         // No event marks the moment at which the run settles, so the first step after it must save the
@@ -193,8 +204,9 @@ impl Judge for LoadFalls {
             // A frame without a message may be a receipt. If one is lost after the faults have ended, its
             // message is rightly sent again.
             Event::FrameLost { message: None, .. } => self.is_disabled |= self.faults_ended_at.is_some(),
-            Event::FrameSent { frame, from, .. } => {
+            Event::FrameSent { frame, from, message, copy, .. } => {
                 self.in_flight.insert(frame, now);
+                self.unaccepted.extend(message.map(|message| ((message, copy), now)));
                 if self.faults_ended_at.is_some() {
                     let sender_clocks_now = found.view.clock_span(from, now, now);
                     self.widen_bounds(sender_clocks_now);

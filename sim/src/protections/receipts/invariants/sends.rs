@@ -2,9 +2,10 @@
 
 use super::deadlines::is_overdue;
 use super::{Timing, note};
-use crate::ledger::loss::LossCause;
 use crate::program::prelude::*;
+use crate::protections::receipts::calls::SendBegan;
 use crate::sorted::{SortedMap, SortedSet};
+use std::any::Any;
 
 /// The coverage point for a node that recovers from a full wait table.
 pub(super) const FULL_AND_RECOVERED: &str = "receipts/full-and-recovered";
@@ -57,16 +58,17 @@ impl Judge for SendsEnd {
         self.max_waits = plan.config.number("waits") as usize;
     }
 
+    fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
+        if let Some(&SendBegan(message)) = value.downcast_ref() {
+            self.started_at.insert((node, message), found.at);
+        }
+    }
+
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let now = found.at;
-        match *event {
-            Event::Intended { message, node, .. } => drop(self.started_at.insert((node, message), now)),
-            // A node that is down or has crashed owes no result.
-            Event::NotSent { message, node, cause: LossCause::SENDER_CRASH | LossCause::NOT_READY } => {
-                self.started_at.remove(&(node, message));
-            }
-            Event::Died { node, .. } => self.started_at.retain(|(owner, _), _| *owner != node),
-            _ => {}
+        // A node that has crashed owes no result.
+        if let Event::Died { node, .. } = *event {
+            self.started_at.retain(|(owner, _), _| *owner != node);
         }
         let Some(NodeEvent::Noted { message, node, what, .. }) = event.seen::<NodeEvent>() else { return };
         if !SEND_RESULTS.contains(&what) {

@@ -5,7 +5,7 @@ use super::{Device, random_purpose};
 use crate::ledger::alias::AliasKind;
 use crate::program::Message;
 use crate::protections::receipts::Config;
-use crate::protections::receipts::calls::{ObservedReceipts, SendResult};
+use crate::protections::receipts::calls::{ObservedReceipts, SendBegan, SendResult};
 use crate::protections::receipts::invariants::note;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
@@ -37,6 +37,7 @@ impl Device {
             // This never completes unless a cancellation is injected.
             self.faults.cancellation(self.config.timing.longest_window_ms()).await;
         };
+        self.peer.observe(&SendBegan(message.id));
         let result = receipts.send(to, outgoing.clone(), jitter, application_faults).await;
         self.record_send_result(message, result);
     }

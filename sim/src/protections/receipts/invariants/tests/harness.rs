@@ -2,8 +2,10 @@
 //! passes them to one invariant.
 
 use crate::invariants::{RecordImage, StoreUse, View};
+use crate::outcome::Violation;
 use crate::plan::Death;
 use crate::program::prelude::*;
+use crate::protections::receipts::calls::SendBegan;
 use crate::units::{ActionId, FrameNumber, Lane};
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::receipts::Counters;
@@ -87,8 +89,15 @@ use TestEvent::{
 };
 
 impl TestEvent {
-    /// Passes the corresponding event of the simulator to `emit`.
-    fn emit(self, mut emit: impl FnMut(&Event<'_>)) {
+    /// Passes the corresponding event or observation of the simulator to `invariant`.
+    fn pass_to(
+        self,
+        invariant: &mut dyn Invariant,
+        at: SimTime,
+        view: &StubView,
+        violations: &mut Vec<Violation>,
+    ) {
+        let mut emit = |event: &Event<'_>| invariant.event(at, event, view, violations);
         let noted = |node, what, attempt: TestAttempt| NodeEvent::Noted {
             message: attempt.message(),
             node,
@@ -121,12 +130,9 @@ impl TestEvent {
                 };
                 emit(&Event::Seen { event: &refused });
             }
-            StartsSend(attempt) => emit(&Event::Intended {
-                message: attempt.message(),
-                node: SENDER,
-                to: RECEIVER,
-                lane: Lane(0),
-            }),
+            StartsSend(attempt) => {
+                invariant.observation(at, SENDER, &SendBegan(attempt.message()), view, violations)
+            }
             Writes(attempt) => emit(&Event::FrameSent {
                 frame: FrameNumber(0),
                 message: Some(attempt.message()),
@@ -159,7 +165,7 @@ pub(super) fn count_violations(
     let mut violations = Vec::new();
     for &(ms, test_event) in events {
         let at = SimTime(ms * 1_000_000);
-        test_event.emit(|event| invariant.event(at, event, view, &mut violations));
+        test_event.pass_to(invariant, at, view, &mut violations);
     }
     let end_ms = events.last().map_or(0, |(ms, _)| *ms) + 60_000;
     invariant.end(SimTime(end_ms * 1_000_000), view, &mut violations);
