@@ -116,6 +116,13 @@ fn messages_behind_many_copies_on_a_slow_processor_are_not_stuck() {
 }
 
 #[test]
+fn messages_behind_many_retries_of_lost_messages_are_not_stuck() {
+    let settings =
+        "nodes=3 crypto=keyed-hash load.arrivals=poisson load.after_quiesce_bursts=4 traffic.in_flight=4";
+    assert_passes("slow-handler", "2000000634", settings);
+}
+
+#[test]
 fn a_send_that_waits_for_a_slow_processor_has_not_begun() {
     assert_passes("receipts-limits", "2", "nodes=2 load.bursts=4 machines.admission_ns=1s");
 }

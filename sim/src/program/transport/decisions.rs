@@ -32,6 +32,11 @@ pub(in crate::program) enum Verdict {
 pub(in crate::program) fn packet_decided(world: &mut World, node: NodeId, packet: Packet, verdict: Verdict) {
     let is_accepted = verdict == Verdict::Accepted;
     let now = world.now();
+    // A retry or a copy takes a node's time without shrinking the backlog, so the messages behind it are not
+    // stuck. Packets from after the planned end do not count, or endless retries would prolong the run for ever.
+    if packet.sent.at.0 / 1_000 <= world.plan.end_us {
+        world.await_until(now);
+    }
     let transport = world.protection_state_mut::<Transport>();
     transport.drills.record_decision(node, &packet, is_accepted, now);
     transport.inboxes[node.index()].undecided_packets.remove(&packet.frame);
