@@ -7,7 +7,7 @@ use bytes::Bytes;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::{Scenario, generate};
 use groundhog_sim::program::prelude::*;
-use groundhog_sim::program::protected;
+use groundhog_sim::program::{Message, protected};
 use std::time::{Duration, Instant, SystemTime};
 
 const NO_CRASHES: i64 = 0;
@@ -26,6 +26,8 @@ enum Behaviour {
     CrashesOnPacketsAfterRestart,
     StopsReading,
     HandlesSlowly,
+    /// Resends every message once a minute for a day, and never decides the packets of node 0.
+    KeepsResending,
     /// Asserts at each packet that the clocks of `std::time` agree with those of its host.
     ComparesClocks,
 }
@@ -57,7 +59,15 @@ impl Program for Behaviour {
                     (Work::Send(message), Self::WithholdsAfterRestart) if restarted => {
                         peer.withhold(&message)
                     }
+                    (Work::Send(message), Self::KeepsResending) => {
+                        peer.start("resend", resend_for_a_day(peer.clone(), message))
+                    }
                     (Work::Send(message), _) => peer.send(&message, Bytes::new()),
+                    (Work::Packet(packet), Self::KeepsResending) => {
+                        if packet.from != NodeId(0) {
+                            peer.refuse(packet, "declared");
+                        }
+                    }
                     (Work::Packet(packet), Self::RefusesAfterRestart(reason)) if restarted => {
                         peer.refuse(packet, reason)
                     }
@@ -79,6 +89,13 @@ impl Program for Behaviour {
                 }
             }
         })
+    }
+}
+
+async fn resend_for_a_day(peer: Peer, message: Message) {
+    for _ in 0..24 * 60 {
+        peer.send(&message, Bytes::new());
+        peer.host().sleep(Duration::from_secs(60)).await;
     }
 }
 
@@ -142,6 +159,13 @@ fn a_shrinking_backlog_is_drained_and_a_stuck_one_fails() {
         violated(&run_behaviour(Behaviour::StopsReading, NO_CRASHES)),
         ["program/explained", "recovery/delivers"]
     );
+}
+
+#[test]
+fn retries_after_the_planned_end_do_not_prolong_a_stuck_run() {
+    let outcome = run_behaviour(Behaviour::KeepsResending, NO_CRASHES);
+    assert!(violated(&outcome).contains(&"program/explained"), "{:?}", outcome.violations);
+    assert!(Duration::from_nanos(outcome.covered.0) < Duration::from_secs(3_600), "{:?}", outcome.covered);
 }
 
 #[test]
