@@ -2,15 +2,16 @@
 //! regression and minimal cases, `exec` programs and request files.
 
 use super::{
-    FIFTH_RELEASE, Fixtures, LATER_RELEASES, RELEASES_WITH_CASES, SECOND_RELEASE, SEVENTH_RELEASE,
-    SIXTH_RELEASE, THIRD_RELEASE, assert_keeps,
+    EIGHTH_RELEASE, FIFTH_RELEASE, Fixtures, LATER_RELEASES, RELEASES_WITH_CASES, SECOND_RELEASE,
+    SEVENTH_RELEASE, SIXTH_RELEASE, THIRD_RELEASE, assert_keeps,
 };
 use crate::common::{exit, groundhog_in, stdout, stdout_json};
 use groundhog_sim::plan::Plan;
 
 #[test]
 fn plans_of_every_protection_keep_their_values_and_pass() {
-    let releases = LATER_RELEASES.into_iter().chain([FIFTH_RELEASE, SIXTH_RELEASE, SEVENTH_RELEASE]);
+    let releases =
+        LATER_RELEASES.into_iter().chain([FIFTH_RELEASE, SIXTH_RELEASE, SEVENTH_RELEASE, EIGHTH_RELEASE]);
     for fixtures in releases.map(Fixtures::copy_of) {
         let mut files = fixtures.files("plans");
         if fixtures.path("run").exists() {
@@ -51,8 +52,10 @@ fn a_regression_case_and_a_minimal_case_still_show_their_bugs() {
 
 #[test]
 fn minimal_cases_of_every_protection_still_show_their_bugs() {
-    for fixtures in
-        RELEASES_WITH_CASES.into_iter().chain([SIXTH_RELEASE, SEVENTH_RELEASE]).map(Fixtures::copy_of)
+    for fixtures in RELEASES_WITH_CASES
+        .into_iter()
+        .chain([SIXTH_RELEASE, SEVENTH_RELEASE, EIGHTH_RELEASE])
+        .map(Fixtures::copy_of)
     {
         for file in fixtures.files("cases") {
             let result = stdout_json(&fixtures.run(&format!("run {file} --no-shrink --json"), exit::FAILED));
@@ -135,5 +138,7 @@ fn request_files_pass_and_minimal_cases_of_http_services_still_fail() {
 fn a_request_file_with_retries_passes() {
     let options = "--scenario scenarios/http.toml --seed 0 --http requests/retries.toml --answer-timeout 2m";
     let exec = format!("exec {options} -- python3 -S exec/service.py {{listen}} fsync");
-    Fixtures::copy_of(SEVENTH_RELEASE).run(&exec, exit::SUCCESS);
+    for release in [SEVENTH_RELEASE, EIGHTH_RELEASE] {
+        Fixtures::copy_of(release).run(&exec, exit::SUCCESS);
+    }
 }

@@ -22,6 +22,7 @@ const FOURTH_RELEASE: &str = "9721988e";
 const FIFTH_RELEASE: &str = "2ba10a5b";
 const SIXTH_RELEASE: &str = "fb6b8776";
 const SEVENTH_RELEASE: &str = "d4ef1e9b";
+const EIGHTH_RELEASE: &str = "ce059610";
 
 /// The releases that introduced or changed baselines, histories, shard folders or stores of files.
 const LATER_RELEASES: [&str; 3] = [SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE];

@@ -5,8 +5,8 @@
 //! and remove a third peer.
 
 use super::{
-    FIFTH_RELEASE, FIRST_RELEASE, FOURTH_RELEASE, Fixtures, LATER_RELEASES, SECOND_RELEASE, SEVENTH_RELEASE,
-    assert_keeps,
+    EIGHTH_RELEASE, FIFTH_RELEASE, FIRST_RELEASE, FOURTH_RELEASE, Fixtures, LATER_RELEASES, SECOND_RELEASE,
+    SEVENTH_RELEASE, assert_keeps,
 };
 use crate::common::{exit, stdout_json};
 use crate::store::{CRYPTO, NETWORK, signer};
@@ -118,6 +118,7 @@ fn streams_keep_their_windows_custody_and_leases() {
     assert_streams_are_restored(FIRST_RELEASE);
     LATER_RELEASES.into_iter().for_each(assert_streams_are_restored);
     assert_streams_are_restored(SEVENTH_RELEASE);
+    assert_streams_are_restored(EIGHTH_RELEASE);
 }
 
 #[test]
