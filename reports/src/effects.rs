@@ -165,7 +165,7 @@ fn flood_remark(totals: &Totals) -> Option<String> {
     let needed_keys = used.limit.saturating_mul(2);
     let keys = column_sum(totals, LARGEST_FLOOD, "accounts")?;
     let advice = if keys < needed_keys {
-        format!("raise adversaries.flood_keys from {} to about {}", count(keys), count(needed_keys))
+        format!("raise {} from {} to about {}", totals.flood_size_setting(), count(keys), count(needed_keys))
     } else {
         format!(
             "{} are enough, but only with valid signatures and a victim that stays up",

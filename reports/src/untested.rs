@@ -9,7 +9,11 @@ use groundhog_sim::tested::{Caller, Tested, Untested};
 
 /// The attacks and faults that no seed of a scenario tried.
 pub(crate) fn not_tested_in_scenario(totals: &Totals) -> Vec<Untested> {
-    tested(totals).untested(Caller::Command)
+    tested(totals).untested(caller(totals))
+}
+
+fn caller(totals: &Totals) -> Caller {
+    if totals.is_of_fixed_plan() { Caller::Plan } else { Caller::Command }
 }
 
 /// What no seed of any scenario tried. The list is empty unless the report is a pass.
@@ -21,7 +25,7 @@ pub fn not_tested(report: &Report<'_>) -> Vec<Untested> {
     for scenario in report.scenarios {
         combined.add(&tested(&scenario.totals));
     }
-    combined.untested(Caller::Command)
+    combined.untested(report.scenarios.first().map_or(Caller::Command, |scenario| caller(&scenario.totals)))
 }
 
 /// The table for the HTML report, if a pass has left anything untested.

@@ -3,7 +3,7 @@
 
 use crate::totals::{FigureTotal, Totals};
 use groundhog_sim::figures::{ByName, Figure, Shape, Span};
-use groundhog_sim::plan::Adjustment;
+use groundhog_sim::plan::{Adjustment, Plan};
 use groundhog_sim::units::SimTime;
 use serde::Serializer;
 
@@ -11,13 +11,23 @@ use serde::Serializer;
 /// as JSON and whose times are unused.
 const ADJUSTMENTS_ID: &str = "groundhog-adjusted";
 
+/// The id of an entry that is present if the runs were of a fixed plan.
+const FIXED_PLAN_ID: &str = "groundhog-fixed-plan";
+
+/// The id of an entry that is present if the runs had a scripted flood.
+const SCRIPTED_FLOOD_ID: &str = "groundhog-scripted-flood";
+
+fn is_metric(id: &str) -> bool {
+    ![ADJUSTMENTS_ID, FIXED_PLAN_ID, SCRIPTED_FLOOD_ID].contains(&id)
+}
+
 /// The id of the metric that counts seeds without a delivered message.
 const NOTHING_DELIVERED: &str = "nothing-delivered";
 
 impl Totals {
     /// The entries of `figures` that are metrics.
     pub(crate) fn metrics(&self) -> impl Iterator<Item = (&'static str, &FigureTotal)> {
-        self.figures.iter().map(|(id, total)| (*id, total)).filter(|(id, _)| *id != ADJUSTMENTS_ID)
+        self.figures.iter().map(|(id, total)| (*id, total)).filter(|(id, _)| is_metric(id))
     }
 
     /// The settings that any of these runs changed or left unused.
@@ -53,6 +63,28 @@ impl Totals {
         self.figures.insert(ADJUSTMENTS_ID, FigureTotal { figure, seed: None });
     }
 
+    /// Records where the actions of `plan` come from, because advice must name what the user can change.
+    pub(crate) fn record_origin(&mut self, plan: &Plan) {
+        for (id, applies) in
+            [(FIXED_PLAN_ID, plan.is_fixed()), (SCRIPTED_FLOOD_ID, plan.has_scripted("flood"))]
+        {
+            if applies {
+                let figure = Figure::new(id, "", Shape::Counts([].into()));
+                self.figures.insert(id, FigureTotal { figure, seed: None });
+            }
+        }
+    }
+
+    pub(crate) fn is_of_fixed_plan(&self) -> bool {
+        self.figures.contains_key(FIXED_PLAN_ID)
+    }
+
+    /// What the user must change to get a larger flood.
+    pub(crate) fn flood_size_setting(&self) -> &'static str {
+        let is_listed = self.is_of_fixed_plan() || self.figures.contains_key(SCRIPTED_FLOOD_ID);
+        if is_listed { "the flood's count" } else { "adversaries.flood_keys" }
+    }
+
     /// The number of seeds that violated no invariant but delivered no message, and so checked nothing.
     pub(crate) fn seeds_without_delivery(&self) -> u64 {
         match self.figures.get(NOTHING_DELIVERED).map(|total| &total.figure.shape) {
@@ -75,7 +107,7 @@ pub(crate) fn serialize_figures<S: Serializer>(
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
     if serializer.is_human_readable() {
-        serializer.collect_map(figures.iter().filter(|(id, _)| **id != ADJUSTMENTS_ID))
+        serializer.collect_map(figures.iter().filter(|(id, _)| is_metric(id)))
     } else {
         serializer.collect_map(figures)
     }

@@ -1,7 +1,7 @@
 //! Lists the scenario settings that were not applied as requested.
 
 use super::Section;
-use crate::format::count;
+use crate::format::{count, counted};
 use crate::totals::Totals;
 use groundhog_sim::plan::Adjustment;
 
@@ -21,15 +21,27 @@ pub fn adjustment_lines(adjustments: &[Adjustment]) -> Vec<String> {
         format!("{} {} -> {}", adjustment.key, format_signed(adjustment.requested), applied_value(adjustment))
     };
     let line = |group: &[Adjustment]| {
+        if let [note] = group
+            && note.is_note()
+        {
+            return format!("{}: {} (in {})", note.key, note.remedy, counted(note.times, "run"));
+        }
         let changes: Vec<String> = group.iter().map(change).collect();
         format!("{} ({})", changes.join(", "), group[0].remedy)
     };
-    adjustments.chunk_by(|adjustment, next| adjustment.remedy == next.remedy).map(line).collect()
+    adjustments
+        .chunk_by(|adjustment, next| adjustment.remedy == next.remedy && !next.is_note())
+        .map(line)
+        .collect()
 }
 
 /// The table for the HTML report, if any setting was adjusted.
 pub(crate) fn table(totals: &Totals) -> Option<Section> {
     let row = |adjustment: &Adjustment| {
+        if adjustment.is_note() {
+            let text = format!("{}: {}", adjustment.key, adjustment.remedy);
+            return vec![text, String::new(), String::new(), count(adjustment.times)];
+        }
         vec![
             format!("{} ({})", adjustment.key, adjustment.remedy),
             format_signed(adjustment.requested),

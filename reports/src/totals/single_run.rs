@@ -6,7 +6,7 @@ use groundhog_sim::figures::{Figure, Shape};
 use groundhog_sim::metrics::{DISK_OPERATIONS, TIMELINE};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::swarm::Level;
-use groundhog_sim::plan::{Adjustment, FaultKind, Plan, traffic};
+use groundhog_sim::plan::{Adjustment, Fault, FaultKind, Plan, traffic};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The key in `Outcome::losses` for losses without a known cause.
@@ -62,6 +62,7 @@ impl Totals {
             figures,
         };
         totals.add_adjustments(run_adjustments(plan, outcome));
+        totals.record_origin(plan);
         if completed_without_violation && !totals.checked_traffic() {
             totals.record_seed_without_delivery();
         }
@@ -89,11 +90,18 @@ impl FigureTotal {
 /// The plan's adjustments, and one more if planned faults never struck although the run completed.
 fn run_adjustments(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
     let mut adjustments = plan.adjustments();
-    let effective_faults: BTreeSet<_> = outcome.fault_spans.iter().map(|span| span.fault).collect();
+    let mut effective_faults: BTreeSet<_> = outcome.fault_spans.iter().map(|span| span.fault).collect();
     let ran_to_end = outcome.cut.is_none();
-    if ran_to_end && effective_faults.len() < plan.faults.len() {
-        let remedy = remedy_for_missed_faults(plan, outcome, effective_faults.len());
-        let requested = plan.faults.len() as i64;
+    if ran_to_end {
+        adjustments.extend(plan.missed_entries(outcome));
+    }
+    // The faults of a script have just been reported one by one.
+    let scripted = plan.scripted_faults();
+    effective_faults.retain(|id| !scripted.contains(id));
+    let other_faults = Vec::from_iter(plan.faults.iter().filter(|fault| !scripted.contains(&fault.id)));
+    if ran_to_end && effective_faults.len() < other_faults.len() {
+        let remedy = remedy_for_missed_faults(plan, &other_faults, outcome, effective_faults.len());
+        let requested = other_faults.len() as i64;
         let applied = effective_faults.len() as i64;
         let mut adjustment = Adjustment::new("faults", requested, Some(applied), &remedy);
         // Faults that coincide are part of the question. Under steady traffic, a metric records what they missed.
@@ -103,14 +111,19 @@ fn run_adjustments(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
     adjustments
 }
 
-fn remedy_for_missed_faults(plan: &Plan, outcome: &Outcome, effective_faults: usize) -> String {
-    let disk_faults = plan.faults.iter().filter(|fault| matches!(fault.kind, FaultKind::Disk { .. })).count();
+fn remedy_for_missed_faults(
+    plan: &Plan,
+    faults: &[&Fault],
+    outcome: &Outcome,
+    effective_faults: usize,
+) -> String {
+    let disk_faults = faults.iter().filter(|fault| matches!(fault.kind, FaultKind::Disk { .. })).count();
     let is_disk_unused = ["writes", "flushes"].iter().all(|name| outcome.counted(DISK_OPERATIONS, name) == 0);
-    if is_disk_unused && disk_faults >= plan.faults.len() - effective_faults {
+    if is_disk_unused && disk_faults >= faults.len() - effective_faults {
         return "no node wrote to its disk; disk faults need a protection that keeps records".to_owned();
     }
     let mut remedy = "the others found their node down, or met no trigger or disk operation".to_owned();
-    if traffic::receiver(plan).is_none() && 2 * effective_faults <= plan.faults.len() {
+    if traffic::receiver(plan).is_none() && 2 * effective_faults <= faults.len() && !plan.is_fixed() {
         remedy += "; set traffic.rate_per_s=100 to aim faults at steady traffic";
     }
     remedy

@@ -15,6 +15,7 @@ use crate::support::target::unknown_name_error;
 use clap::Args;
 use groundhog_reports::{Exit, table};
 use groundhog_sim::metrics::EFFECT_PREFIX;
+use groundhog_sim::plan::script;
 
 /// The column at which the text after a label starts.
 const LABEL_WIDTH: usize = 18;
@@ -50,6 +51,9 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let name = query.strip_prefix("deviations.").unwrap_or(&query);
     // Likewise for the metric of a kind of fault.
     let name = name.strip_prefix(EFFECT_PREFIX).unwrap_or(name);
+    // The fields of a script are described with its kinds.
+    let is_field = name.split('.').next() == Some(script::SECTION) && look_up(name).is_empty();
+    let name = if is_field { script::SECTION } else { name };
     let mut definitions = look_up(crate::compat::invariant(name));
     if definitions.is_empty() {
         // The name of a nightly metric has several words, such as "latency control p99". Explain each.

@@ -3,6 +3,7 @@
 pub mod behaviours;
 pub mod catalogue;
 pub mod durations;
+pub mod entries;
 pub mod external;
 pub mod file_names;
 #[cfg(test)]

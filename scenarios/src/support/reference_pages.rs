@@ -1,8 +1,9 @@
 //! Generates the manual's reference pages, and checks that the committed copies are current.
 
 use crate::support::registration::documented_protections;
-use crate::support::{keys, scenario_file};
+use crate::support::{entries, keys, scenario_file};
 use groundhog_sim::invariants::InvariantKind;
+use groundhog_sim::plan::script::{EntryKind, Field};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -29,6 +30,16 @@ const INVARIANTS_INTRODUCTION: &str = "\
 An *outcome* invariant uses only what the simulator observes, so it also catches an engine that misreports its state. A *mechanism*
 invariant also uses the events that the engine reports. `groundhog explain INVARIANT` states any invariant and lists the injected bugs
 that it detects. A [tolerated deviation](../verdicts.md#tolerated-deviations) is an event outside the protection's guarantee.
+";
+
+const ENTRIES_INTRODUCTION: &str = "\
+# Entries of scripts and plans
+
+Each `[[script]]` of a scenario has `do`, which names its kind, and the fields of that kind. [The rules of a script](faults.md#scripts) cover
+nodes and times. `groundhog explain KIND` prints one kind.
+
+The actions and faults of a [plan](formats.md#plans) have the same fields and defaults, as plain numbers and single nodes. `{...}` holds the
+fields that are specific to a kind. A plan gives the time and the step of a fault in its own way.
 ";
 
 /// One row of a Markdown table.
@@ -119,6 +130,57 @@ fn invariants_page() -> String {
     page
 }
 
+fn entries_page() -> String {
+    let mut page = ENTRIES_INTRODUCTION.to_owned();
+    let mut kinds = entries::all();
+    kinds.sort_by_key(|shared| std::cmp::Reverse(shared.protections.len()));
+    for of_protections in kinds.chunk_by(|shared, next| shared.protections == next.protections) {
+        page += &format!("\n## For {}\n", of_protections[0].protections.join(", "));
+        let kinds = Vec::from_iter(of_protections.iter().map(|shared| shared.kind));
+        // The variants of one action or fault have the same first tag, and share their tables.
+        let first_tag =
+            |kind: &EntryKind| kind.template().as_object().and_then(|tags| tags.values().next().cloned());
+        for family in kinds.chunk_by(|kind, next| first_tag(kind) == first_tag(next)) {
+            let more = if family.len() > 1 { " and related kinds" } else { "" };
+            page += &format!("\n### `{}`{more}\n", family[0].name);
+            page += &family_tables(family);
+        }
+    }
+    page
+}
+
+/// A table of related kinds, and one of their fields.
+fn family_tables(family: &[&EntryKind]) -> String {
+    let mut tables = header(&["`do`", "Meaning", "In a plan"]);
+    // Each distinct field, with the kinds that have it.
+    let mut fields: Vec<([String; 3], Vec<&str>)> = Vec::new();
+    let cells = |field: &Field| {
+        [format!("`{}`", field.name), entries::describe_default(field), entries::describe_meaning(field)]
+    };
+    for kind in family {
+        tables += &row(&[&format!("**`{}`**", kind.name), &kind.about, &entries::describe_plan_form(kind)]);
+        for field in kind.fields.iter().map(cells) {
+            match fields.iter_mut().find(|(known, _)| *known == field) {
+                Some((_, owners)) => owners.push(&kind.name),
+                None => fields.push((field, vec![&kind.name])),
+            }
+        }
+    }
+    tables += &header(&["Field", "Default", "Meaning"]);
+    for ([name, default, meaning], owners) in fields {
+        let others = Vec::from_iter(
+            family.iter().map(|kind| kind.name.as_str()).filter(|name| !owners.contains(name)),
+        );
+        let scope = match others.len() {
+            0 => String::new(),
+            count if count < owners.len() => format!(" Not for {}.", code_list(&others)),
+            _ => format!(" Only for {}.", code_list(&owners)),
+        };
+        tables += &row(&[&name, &default, &(meaning + &scope)]);
+    }
+    tables
+}
+
 /// Asserts that `docs/reference/FILE` holds `body`. If `UPDATE_DOCS` is set, writes the file first.
 fn assert_current(file: &str, body: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference").join(file);
@@ -138,4 +200,9 @@ fn the_key_reference_is_current() {
 #[test]
 fn the_invariant_reference_is_current() {
     assert_current("invariants.md", &invariants_page());
+}
+
+#[test]
+fn the_entry_reference_is_current() {
+    assert_current("entries.md", &entries_page());
 }

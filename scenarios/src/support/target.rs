@@ -241,7 +241,11 @@ fn scenario_source(file: &str, text: &str, settings: &[Setting]) -> Result<Sourc
 
 /// Parses the JSON of a fixed plan. Fails if there are `settings`, which apply only to scenarios.
 fn plan_target(name: &str, text: &str, settings: &[Setting]) -> Result<Target, String> {
-    let plan = compat::side_files::parse_plan(Path::new(name), text)?;
+    let mut plan = compat::side_files::parse_plan(Path::new(name), text)?;
+    plan.mark_as_fixed();
+    for warning in plan.ignored_triggers() {
+        text::err(format_args!("warning: {name}: {warning}\n"));
+    }
     let target = Target::new(name, Source::Plan(Box::new(plan)));
     // `--profile` arrives as one of the settings. Check it first, so that the error names the right option.
     let has_profile = settings.iter().any(|setting| setting.key == scenario_file::profile::KEY);

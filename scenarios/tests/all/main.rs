@@ -44,6 +44,7 @@ mod output_formats;
 mod recipes;
 mod released;
 mod replay;
+mod script;
 mod self_test;
 mod shrink;
 mod sim_test;

@@ -8,6 +8,7 @@
 //! | `modules`, `paths` | Old paths of modules and items that have moved |
 //! | `renamed` | Old names of items that were renamed in place |
 //! | `entry_options`, `plan_extensions`, `streams_plan` | How later additions are stored in the released types of a plan |
+//! | `script` | How a script is stored in the released type of a scenario |
 //! | `plan_format_1` | The migration of plans that 0.1.0 wrote |
 //! | `request_file` | The request files of 0.1.4 |
 //! | `unsimulated_notes` | How plans up to 0.1.6 run on a store that keeps a note |
@@ -28,6 +29,7 @@ pub mod plan_format_1;
 pub mod renamed;
 #[cfg(feature = "external")]
 pub mod request_file;
+mod script;
 #[cfg(feature = "streams")]
 mod streams_methods;
 #[cfg(feature = "streams")]

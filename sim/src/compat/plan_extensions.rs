@@ -19,6 +19,8 @@ impl Plan {
             processor_model: None,
             crash_model: None,
             adjustments: Vec::new(),
+            script: Vec::new(),
+            is_fixed: false,
         };
         self.own.extensions.as_deref().or(self.config.extensions.as_deref()).unwrap_or(&NONE)
     }

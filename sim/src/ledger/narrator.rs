@@ -48,7 +48,7 @@ impl Narrator {
                 line
             }
             (Event::FrameSent { frame, .. }, Some(Annotation::Replayed(message))) => {
-                let line = format!("{line} {message}");
+                let line = format!("{line}: replayed {message}");
                 self.replayed.insert(frame, message);
                 line
             }

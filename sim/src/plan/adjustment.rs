@@ -34,6 +34,17 @@ impl Adjustment {
         Self { key: key.to_owned(), requested, applied, times: 1, remedy: remedy.to_owned(), harmless: false }
     }
 
+    /// Something that happened to `subject` in one run, and that no pair of numbers describes.
+    pub(crate) fn note(subject: &str, text: &str) -> Self {
+        Self::new(subject, 0, None, text)
+    }
+
+    /// Whether it has no values, and its `remedy` describes what happened in `times` runs.
+    #[doc(hidden)]
+    pub const fn is_note(&self) -> bool {
+        self.requested == 0 && self.applied.is_none()
+    }
+
     /// Adds this to `adjustments`, which has one entry for each remedy and key, sorted by them. An entry
     /// keeps its largest change. The result does not depend on the order of calls.
     pub fn merge_into(self, adjustments: &mut Vec<Self>) {
@@ -64,7 +75,8 @@ impl Plan {
     /// The settings that generation changed or left unused, and the repeated actions that `end_us` cuts
     /// short.
     pub fn adjustments(&self) -> Vec<Adjustment> {
-        let mut adjustments = self.extensions().adjustments.clone();
+        let mut adjustments =
+            if self.is_fixed() { Vec::new() } else { self.extensions().adjustments.clone() };
         // The shrinker ends a minimal case early on purpose, so its actions are not checked.
         let is_minimal_case = self.shows.is_some();
         if is_minimal_case {
@@ -86,6 +98,18 @@ impl Plan {
             }
         }
         adjustments
+    }
+
+    /// Marks a plan that is run from a file. It takes no settings and may have been edited, so what it records
+    /// about the settings of its scenario is not reported.
+    #[doc(hidden)]
+    pub fn mark_as_fixed(&mut self) {
+        self.change_extensions(|extensions| extensions.is_fixed = true);
+    }
+
+    #[doc(hidden)]
+    pub fn is_fixed(&self) -> bool {
+        self.extensions().is_fixed
     }
 
     /// Drops the record of changed settings. This does not change the run.

@@ -19,8 +19,12 @@ pub const MAX_SURVIVORS: u32 = 1 << 20;
 
 /// A plan is malformed, invalid or in an unsupported format.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct PlanError(pub(super) String);
+#[error("{prefix}{problem}")]
+pub struct PlanError {
+    /// The location and a colon, or nothing.
+    prefix: String,
+    pub(super) problem: String,
+}
 
 /// The longest run, in microseconds: a hundred days.
 pub(crate) const MAX_RUN_US: u64 = 100 * 86_400 * 1_000_000;
@@ -41,13 +45,17 @@ pub(crate) const SHARE_TOO_HIGH: &str = "a value in thousandths is above 1,000";
 impl PlanError {
     /// Creates an error from a location in the plan and a description.
     pub fn wrong(location: impl Display, problem: impl Display) -> Self {
-        Self(format!("{location}: {problem}"))
+        Self { prefix: format!("{location}: "), problem: problem.to_string() }
+    }
+
+    pub(super) const fn without_location(problem: String) -> Self {
+        Self { prefix: String::new(), problem }
     }
 }
 
 impl From<serde_json::Error> for PlanError {
     fn from(error: serde_json::Error) -> Self {
-        Self(format!("the plan cannot be read: {error}"))
+        Self::wrong("the plan cannot be read", error)
     }
 }
 
@@ -74,6 +82,7 @@ impl Plan {
     pub fn check(&self) -> Result<(), PlanError> {
         let format = self.format;
         ensure(format == FORMAT, "plan", format_args!("this build does not read format {format}"))?;
+        self.check_script()?;
         self.check_node_count()?;
         ensure(self.quiesce_us <= self.end_us, "plan", "quiesce_us comes after end_us")?;
         ensure(self.actions.len() <= MAX_ACTIONS, "plan", format_args!("more than {MAX_ACTIONS} actions"))?;

@@ -55,6 +55,9 @@ pub(crate) struct Trigger {
     /// the end of the recovery at the latest.
     #[serde(default, skip_serializing_if = "is_default")]
     pub after: Option<FaultId>,
+    /// Waiting crashes with the same number strike as soon as one of them does.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub group: Option<u32>,
 }
 
 /// What a [`Trigger`] counts.
@@ -160,6 +163,30 @@ impl Plan {
         Some(Trigger { after: trigger.after.filter(is_crash), ..*trigger })
     }
 
+    /// Describes each trigger, or part of one, that a run ignores.
+    #[doc(hidden)]
+    pub fn ignored_triggers(&self) -> Vec<String> {
+        let faults: SortedMap<FaultId, &Fault> = self.faults.iter().map(|fault| (fault.id, fault)).collect();
+        let is_crash =
+            |id| faults.get(&id).is_some_and(|fault| matches!(fault.kind, FaultKind::Crash { .. }));
+        let describe = |trigger: &Trigger| {
+            let problem = match faults.get(&trigger.fault) {
+                None => "is ignored, because there is no such fault",
+                Some(_) if !is_crash(trigger.fault) => "is ignored, because the fault is not a crash",
+                Some(crash) if crash.at.life().is_some() => {
+                    "is ignored, because the crash's `at` is not a time"
+                }
+                Some(crash) if crash.until_us.is_none() => {
+                    "is ignored, and the crash strikes at its `time_us`; give the crash an `until_us`, up to which it waits"
+                }
+                Some(_) if !trigger.after.is_none_or(is_crash) => "ignores its `after`, which names no crash",
+                Some(_) => return None,
+            };
+            Some(format!("the trigger of fault {} {problem}", trigger.fault.0))
+        };
+        self.crash_model().triggers.iter().filter_map(describe).collect()
+    }
+
     /// Keeps only the triggers whose fault is still in the plan, as a crash with a start time and a deadline.
     pub(crate) fn drop_unused_triggers(&mut self) {
         // This gives the same results as `trigger`, without a search for each fault.
@@ -181,6 +208,12 @@ impl Plan {
         let new_ids: SortedMap<FaultId, FaultId> =
             self.faults.iter().zip(0..).map(|(fault, index)| (fault.id, FaultId(index))).collect();
         self.change_crash_model(|model| model.renumber(|old_id| new_ids.get(&old_id).copied()));
+        self.change_extensions(|extensions| {
+            for trace in &mut extensions.script {
+                trace.faults =
+                    trace.faults.iter().filter_map(|old_id| new_ids.get(old_id).copied()).collect();
+            }
+        });
         for (fault, index) in self.faults.iter_mut().zip(0..) {
             fault.id = FaultId(index);
         }

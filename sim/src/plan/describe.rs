@@ -159,7 +159,12 @@ fn describe_trigger(trigger: Trigger, start_us: u64, deadline_us: u64) -> String
         Some(earlier_crash) => {
             format!("{point} in the recovery from fault {} (or else at its end)", earlier_crash.0)
         }
-        None => format!("{point} after {} (or else at {})", time(start_us), time(deadline_us)),
+        None => {
+            let group = trigger
+                .group
+                .map_or_else(String::new, |group| format!("with another crash of group {group}, or "));
+            format!("{point} after {} (or {group}else at {})", time(start_us), time(deadline_us))
+        }
     }
 }
 

@@ -15,6 +15,7 @@ use super::Entry;
 use crate::units::{FaultId, Life, NodeId};
 use groundhog_engine::host::observe::Step;
 pub use groundhog_engine::host::observe::Table;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// One fault.
@@ -95,7 +96,7 @@ impl When {
 }
 
 /// The point within a disk operation at which a crash happens.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Phase {
     /// The operation has no effect.
@@ -107,7 +108,7 @@ pub enum Phase {
 }
 
 /// The kind of crash that ends an incarnation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Death {
     /// The process crashes. The kernel, its page cache and the wall clock are unaffected.
@@ -137,7 +138,7 @@ pub struct Survivors {
 // With `remote = "Self"`, serde derives inherent functions instead of its traits. The module `json`
 // implements the traits: it calls those functions for the built-in kinds, and handles `Own` itself.
 /// What a fault does.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields, remote = "Self")]
 pub enum FaultKind {
     /// Crashes the node, which boots again after `down_us`.
@@ -147,9 +148,11 @@ pub enum FaultKind {
         /// The kind of crash.
         death: Death,
         /// How long the node is down.
+        #[schemars(extend("default" = 50_000))]
         down_us: u64,
         /// The disk changes that survive. If omitted, they are sampled from the seed.
         #[serde(default, skip_serializing_if = "Option::is_none")]
+        #[schemars(skip)]
         survivors: Option<Survivors>,
     },
     /// The node's disk misbehaves.
@@ -159,10 +162,13 @@ pub enum FaultKind {
         /// The kind of disk fault.
         fault: DiskFault,
         /// The kinds of operation that it affects. Empty means all that it can affect.
+        #[schemars(extend("default" = []))]
         operations: Vec<DiskOperation>,
         /// The number of matching operations to skip first.
+        #[schemars(extend("default" = 0))]
         skip: u32,
         /// The number of operations that it affects; 0 for all until it ends.
+        #[schemars(extend("default" = 0))]
         count: u32,
     },
     /// A link misbehaves, in one direction or both.
@@ -173,8 +179,10 @@ pub enum FaultKind {
         to: NodeId,
         /// Selects one of the links between the two nodes. If omitted, all are affected.
         #[serde(default, skip_serializing_if = "Option::is_none")]
+        #[schemars(skip)]
         number: Option<u8>,
         /// Whether only `from -> to` is affected.
+        #[schemars(extend("default" = false))]
         one_way: bool,
         /// The kind of link fault.
         fault: LinkFault,
@@ -191,6 +199,7 @@ pub enum FaultKind {
         /// The affected node.
         node: NodeId,
         /// How many times slower, at least 2.
+        #[schemars(range(min = 2, max = 100_000), extend("default" = 8))]
         factor: u32,
     },
     /// A protection-specific fault, as JSON.

@@ -3,6 +3,7 @@
 
 use super::is_default;
 use crate::units::NodeId;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// One node.
@@ -20,7 +21,7 @@ pub struct NodePlan {
 
 /// A node's clocks.
 #[doc(hidden)]
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ClockPlan {
     /// Wall clock minus true time when the run begins.
@@ -30,6 +31,7 @@ pub struct ClockPlan {
     /// The wall clock's error after each boot, until it is corrected.
     pub wrong_at_boot_ms: i64,
     /// The time from a boot until the correction; 0 if the clock is correct at boot.
+    #[schemars(range(min = 1), extend("default" = 1_000_000))]
     pub corrected_after_us: u64,
 }
 

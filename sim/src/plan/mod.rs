@@ -27,6 +27,8 @@ mod parse;
 pub(crate) mod processor_model;
 pub(crate) mod scenario;
 #[doc(hidden)]
+pub mod script;
+#[doc(hidden)]
 pub mod series;
 #[doc(hidden)]
 pub mod swarm;
@@ -151,6 +153,11 @@ pub(crate) struct Extensions {
     pub crash_model: Option<crash_model::CrashModel>,
     #[serde(rename = "groundhog_adjusted", default, skip_serializing_if = "Vec::is_empty")]
     pub adjustments: Vec<Adjustment>,
+    #[serde(rename = "groundhog_script", default, skip_serializing_if = "Vec::is_empty")]
+    pub script: Vec<script::EntryTrace>,
+    /// See [`Plan::mark_as_fixed`].
+    #[serde(skip)]
+    pub is_fixed: bool,
 }
 
 /// A scheduled action of the workload or of an attacker.

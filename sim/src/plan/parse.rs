@@ -4,9 +4,14 @@
 //! in format 1 is migrated, and a seed is restored if a tool that stores numbers as doubles has rounded it.
 
 use super::check::ensure;
-use super::{FORMAT, Plan, PlanError, exact_seeds, outline};
+use super::script::fill_defaults;
+use super::{
+    Action, Entry, Extensions, FORMAT, Fault, FaultKind, LinkPlan, NodePlan, Plan, PlanError, exact_seeds,
+    outline,
+};
 use crate::compat::plan_format_1;
 use crate::protection::Protected;
+use serde::Deserialize;
 use serde_json::Value;
 
 const BYTE_ORDER_MARK: char = '\u{feff}';
@@ -22,8 +27,26 @@ impl Plan {
         if let Some(supplied) = protections.iter().find(|candidate| **candidate == plan.protection) {
             plan.protection = *supplied;
         }
-        plan.check()?;
+        // Only a plan that was edited omits fields, and looking for them is slow.
+        if plan.check().is_err() {
+            plan.fill_defaults();
+            plan.check()?;
+        }
         Ok(plan)
+    }
+
+    /// Gives its actions and protection-specific faults the defaults that they have in a script.
+    fn fill_defaults(&mut self) {
+        let kinds = self.protection.entry_kinds();
+        for action in &mut self.actions {
+            let node = action.node.0.into();
+            action.act = Entry::of(&fill_defaults(kinds.iter().copied(), &action.act, Some(&node)));
+        }
+        for fault in &mut self.faults {
+            if let FaultKind::Own(entry) = &mut fault.kind {
+                *entry = Entry::of(&fill_defaults(kinds.iter().copied(), entry, None));
+            }
+        }
     }
 }
 
@@ -39,11 +62,27 @@ fn parse(text: &str) -> Result<Plan, PlanError> {
     let was_migrated = plan_format_1::migrate(&mut json);
     check_format(&json)?;
     let had_rounded_seed = exact_seeds::restore(&mut json)?;
-    if was_migrated || had_rounded_seed {
+    if was_migrated {
         return Ok(serde_json::from_value(json)?);
     }
-    // Read again from the text, so that errors carry line and column.
-    Ok(serde_json::from_str(text)?)
+    let plan = if had_rounded_seed { serde_json::from_value(json) } else { serde_json::from_str(text) };
+    plan.map_err(|error| locate(text).unwrap_or(error).into())
+}
+
+/// The lists of a plan, which hold most of its lines.
+#[derive(Deserialize)]
+#[expect(dead_code, reason = "it is read only for its errors")]
+struct Lists {
+    nodes: Vec<NodePlan>,
+    links: Vec<LinkPlan>,
+    actions: Vec<Action>,
+    faults: Vec<Fault>,
+}
+
+/// Finds an error with its line, by reading parts of the plan alone. As a part of the whole, the extensions are
+/// buffered until its last line, and edited JSON has no lines at all.
+fn locate(text: &str) -> Option<serde_json::Error> {
+    serde_json::from_str::<Extensions>(text).err().or_else(|| serde_json::from_str::<Lists>(text).err())
 }
 
 /// Whether the plan has the old format or a rounded seed.
@@ -64,11 +103,11 @@ fn check_format(json: &Value) -> Result<(), PlanError> {
     let plan_format = if json["kind"].is_null() { json["format"].as_u64() } else { None };
     let Some(plan_format) = plan_format else {
         let message = "this is not a plan; `groundhog run --out DIR` writes one, as plan.json";
-        return Err(PlanError(message.to_owned()));
+        return Err(PlanError::without_location(message.to_owned()));
     };
     if plan_format != u64::from(FORMAT) {
         let writer_version = json["groundhog"].as_str().unwrap_or("unknown");
-        return Err(PlanError(format!(
+        return Err(PlanError::without_location(format!(
             "the plan has format {plan_format}, but this build reads format {FORMAT} and format 1; the plan was written by groundhog {writer_version}"
         )));
     }

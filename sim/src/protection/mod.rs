@@ -20,6 +20,7 @@ use crate::ledger::Readers;
 use crate::ledger::mask::EventMask;
 use crate::metrics::Instrument;
 use crate::plan::cycles::{Cycle, Load};
+use crate::plan::script::EntryKind;
 use crate::plan::{Draft, Entry, Fault, FaultDescription, LinkPlan, Plan, PlanError, Scenario};
 use crate::units::{NodeId, SimTime};
 use crate::world::network::{Connection, Frame, Outgoing};
@@ -68,6 +69,12 @@ pub trait Protection: Send + Sync + 'static {
     #[doc(hidden)]
     fn server(&self, _plan: &Plan) -> Option<NodeId> {
         None
+    }
+
+    /// The actions and faults that a script can have, besides the faults that all protections share.
+    #[doc(hidden)]
+    fn entry_kinds(&self) -> Vec<&'static EntryKind> {
+        Vec::new()
     }
 
     /// Lets the protection replace some of a scenario's settings for one seed, before the plan is generated.

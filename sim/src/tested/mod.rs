@@ -186,7 +186,8 @@ impl Tested {
     pub fn untested(&self, caller: Caller) -> Vec<Untested> {
         let mut untested = Vec::new();
         for &topic in Topic::ALL {
-            let is_tested_by_caller = caller == Caller::Sweep && topic == Topic::Sweep;
+            let is_tested_by_caller =
+                matches!(caller, Caller::Sweep | Caller::SweepOfPlan) && topic == Topic::Sweep;
             if self.is_untried(topic) && !is_tested_by_caller {
                 let remedy = self.remedy(topic, caller);
                 let is_fixed_limit = self.is_fixed_limit(topic);

@@ -22,6 +22,10 @@ pub enum Caller {
     Sweep,
     /// A `SimTest`.
     Test,
+    /// A command that runs a fixed plan, which takes no settings.
+    Plan,
+    /// The command `sweep`, with a fixed plan.
+    SweepOfPlan,
 }
 
 /// The settings that enable a topic. Empty if no setting does.
@@ -82,10 +86,16 @@ fn format_settings(settings: &[(&str, &str)], caller: Caller) -> String {
     let format_one = |(key, value): &(&str, &str)| match caller {
         Caller::Test if value.parse::<i64>().is_ok() => format!(".set({key:?}, {value})"),
         Caller::Test => format!(".set({key:?}, {value:?})"),
+        Caller::Plan | Caller::SweepOfPlan => format!("{key}={value}"),
         Caller::Command | Caller::Sweep => format!("--set {key}={value}"),
     };
     let separator = if caller == Caller::Test { "" } else { " " };
-    settings.iter().map(format_one).collect::<Vec<_>>().join(separator)
+    let text = settings.iter().map(format_one).collect::<Vec<_>>().join(separator);
+    if matches!(caller, Caller::Plan | Caller::SweepOfPlan) && !text.is_empty() {
+        format!("a scenario with {text}")
+    } else {
+        text
+    }
 }
 
 /// The settings that enable all of these topics.
@@ -138,7 +148,7 @@ fn outside_sweep(settings: String, caller: Caller, is_external: bool) -> String 
     match caller {
         Caller::Sweep if is_external => format!("groundhog exec {settings} -- COMMAND"),
         Caller::Sweep => format!("run SCENARIO {settings}"),
-        Caller::Command | Caller::Test => settings,
+        Caller::Command | Caller::Test | Caller::Plan | Caller::SweepOfPlan => settings,
     }
 }
 

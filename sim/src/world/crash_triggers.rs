@@ -155,10 +155,27 @@ impl World {
         let crashes = &mut self.faults.crashes;
         crashes.struck.insert(self.plan.faults[fault_index].id);
         crashes.recovering.insert(survival.node);
-        if let Some(armed) = crashes.armed.get_mut(&survival.node) {
-            armed.retain(|armed| armed.fault_index != fault_index);
+        let mut group = None;
+        if let Some(armed) = crashes.armed.get_mut(&survival.node)
+            && let Some(index) = armed.iter().position(|armed| armed.fault_index == fault_index)
+        {
+            group = armed.remove(index).trigger.group;
         }
         self.execute_planned_crash(fault_index, survival);
+        if let Some(group) = group {
+            self.strike_group(group);
+        }
+    }
+
+    /// Ends the wait of the crashes of a group. They strike before simulated time advances.
+    fn strike_group(&mut self, group: u32) {
+        let mut members = Vec::new();
+        for armed in self.faults.crashes.armed.values_mut() {
+            members.extend(armed.extract_if(.., |armed| armed.trigger.group == Some(group)));
+        }
+        for member in members {
+            self.schedule_crash(self.now(), member.fault_index);
+        }
     }
 
     /// Resumes the crashes that waited for a node to become ready. Call this after notifying the protection.

@@ -128,7 +128,9 @@ impl World {
             QueueEntry::Act { index, ordinal } => {
                 // The pacer queues the action's later messages, and the protection performs this one.
                 self.pacer.schedule_next(index, &mut self.timeline);
+                self.ineffective.is_current_action = false;
                 self.protection().act(self, index, ordinal);
+                self.ineffective.end_action(index as usize);
             }
             QueueEntry::FaultBegin(index) => self.begin_fault(index as usize),
             QueueEntry::FaultEnd(index) => self.end_fault(index as usize),

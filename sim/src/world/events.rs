@@ -14,6 +14,9 @@ impl World {
         if self.ended {
             return;
         }
+        if matches!(event, Event::NotSent { .. } | Event::ReplayMissed { .. }) {
+            self.ineffective.is_current_action = true;
+        }
         self.recovery.event(self.timeline.now(), event);
         if let Some(prober) = &mut self.prober {
             prober.event(self.timeline.now(), event);

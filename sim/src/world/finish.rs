@@ -26,6 +26,7 @@ impl World {
         }
         if is_complete {
             self.audit_resources();
+            self.ineffective.report(&self.plan, &mut outcome);
         }
         self.report_resources(&mut outcome);
         if let Some(drain) = &self.drain {

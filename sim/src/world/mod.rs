@@ -92,6 +92,7 @@ use crate::ledger::Ledger;
 use crate::ledger::actor::Actor;
 use crate::metrics::{CapacityMeter, Meter};
 use crate::plan::Plan;
+use crate::plan::script::IneffectiveItems;
 use crate::protection::Protected;
 use crate::recovery::Recovery;
 use crate::sorted::SortedMap;
@@ -119,6 +120,7 @@ pub struct World {
     /// Frames held for stalled receivers, by direction and channel.
     held_frames: SortedMap<(Direction, u8), Vec<HeldFrame>>,
     faults: ActiveFaults,
+    pub(crate) ineffective: IneffectiveItems,
     ledger: Ledger,
     /// Measures throughput and latency, if the protection supports that.
     meter: Option<Meter>,

@@ -69,6 +69,7 @@ impl World {
                 disks: plan.nodes.iter().map(|_| new_disk(&plan, &store_root)).collect(),
                 network: Network::new(plan.seed, plan.nodes.len(), &plan.links),
                 held_frames: SortedMap::new(),
+                ineffective: Default::default(),
                 faults: ActiveFaults::new(&plan),
                 ledger,
                 meter,

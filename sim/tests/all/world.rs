@@ -80,7 +80,7 @@ fn a_replayed_frame_is_never_dispatched_again() {
     plan.faults.push(instant_fault(FaultId(0), 400_000, crash));
     let recorded = record_passing_run(&plan);
     assert_eq!(recorded.events("dispatch").count(), 20);
-    let arrived = recorded.events("arrive").filter(|line| line.text.contains("replayed")).count();
+    let arrived = recorded.events("arrive").filter(|line| line.text.contains("from an attacker")).count();
     let unverified = recorded.events("unverified").count();
     assert_eq!(arrived + unverified, 5, "each recorded frame is sent again");
     assert_eq!(

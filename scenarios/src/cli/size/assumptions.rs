@@ -3,6 +3,7 @@
 use super::confirmation::has_traffic;
 use super::experiment::{exact_time, key_of, keyword_value, max_value};
 use super::trials::Trial;
+use crate::support::sizing::steady_state::has_script;
 use groundhog_sim::metrics::FaultSize;
 use groundhog_sim::plan::keys::streams::{ADVERSARIES, HANDLERS, MAIL};
 use groundhog_sim::plan::keys::{CLOCKS, TRAFFIC};
@@ -25,6 +26,9 @@ const NO_TRAFFIC: &str =
 const EVEN_LOSSES: &str =
     "Mails are lost at even intervals, which is the best case; size for the rate of your worst week.";
 
+const SCRIPT: &str =
+    "The script runs once, at its own times, so a share depends on the length of the traffic.";
+
 const ABSENCES: &str = "Each absence gets mail.origins times mail.mails mails, however long it is, and the first is sent at once.";
 
 const STALL_TIMING: &str = "Each custody stall loses 64 mails, and sends its mail from 1/8 to 5/8 of an absence, so it does not test their lifetime.";
@@ -37,6 +41,9 @@ pub fn describe(trial: &Trial) -> Option<String> {
         sentences = describe_traffic(trial);
     } else if !Series::all(scenario).is_empty() {
         sentences.push(NO_TRAFFIC.to_owned());
+    }
+    if has_script(scenario) {
+        sentences.push(SCRIPT.to_owned());
     }
     if max_value(scenario, MAIL.lost_per_day.path) > 0 {
         sentences.push(EVEN_LOSSES.to_owned());

@@ -10,7 +10,7 @@ use crate::support::sizing::batches::{Batch, WARMUPS_FOR_BATCHES};
 use crate::support::sizing::column::Unit;
 use crate::support::sizing::requirement::Check;
 use crate::support::sizing::sequential::LARGE_RUN_MESSAGES;
-use crate::support::sizing::steady_state::Lengths;
+use crate::support::sizing::steady_state::{Lengths, has_script};
 use groundhog_sim::plan::cycles::Load;
 use groundhog_sim::plan::keys::TRAFFIC;
 use groundhog_sim::plan::keys::streams::MAIL;
@@ -33,7 +33,7 @@ pub fn has_traffic(scenario: &Scenario) -> bool {
 /// Whether some fault or burst is a number per run instead of a rate. Such faults occur only in the measured
 /// time.
 fn has_counts_per_run(scenario: &Scenario) -> bool {
-    Series::all(scenario).iter().any(|series| series.period_ms().is_none())
+    has_script(scenario) || Series::all(scenario).iter().any(|series| series.period_ms().is_none())
 }
 
 /// Whether a series has several occurrences per run. A longer run must repeat them, or it would lower their
@@ -72,7 +72,7 @@ pub fn settings_to_keep_rates(scenario: &Scenario, fixed: &[Setting]) -> Vec<Set
 /// The settings that double the length of a trial, except those that the trial's own `settings` fix. There
 /// are none if a requirement bounds a total, which would be harder to meet in a longer run.
 pub fn length_settings(scenario: &Scenario, settings: &[Setting], checks: &[Check]) -> Vec<Setting> {
-    if checks.iter().any(Check::depends_on_duration) {
+    if checks.iter().any(Check::depends_on_duration) || has_script(scenario) {
         return Vec::new();
     }
     let mut lengths = Vec::new();
@@ -117,7 +117,8 @@ pub fn settings_for_batches(
             && Batch::default().percent(&check.column.name).is_some()
             && !check.is_worst_case()
     };
-    let is_worthwhile = batched.duration_ms >= 2 * (trial.warmup_ms + trial.duration_ms)
+    let is_worthwhile = !has_script(scenario)
+        && batched.duration_ms >= 2 * (trial.warmup_ms + trial.duration_ms)
         && messages(trial) > LARGE_RUN_MESSAGES
         && messages(batched) <= MAX_BATCHED_MESSAGES
         && batched.duration_ms <= DURATION_KEY.range.end().unsigned_abs();

@@ -76,7 +76,7 @@ impl Stretch<'_> {
             let days = max_value(self.trial, MAIL.lost_for_days.path) as f64 * factor;
             values.push((&MAIL.lost_for_days, days.ceil() as i64));
         }
-        if has_traffic(self.trial) && is_free(&TRAFFIC.duration_ms) {
+        if has_traffic(self.trial) && is_free(&TRAFFIC.duration_ms) && !steady_state::has_script(self.trial) {
             let before = Lengths::of(&Load::of(self.trial));
             let after = self.lengths(scale);
             let duration_factor = after.duration_ms as f64 / before.duration_ms as f64;

@@ -110,7 +110,9 @@ fn weakens_question(
     let Some(applied) = *applied else {
         // An unused key matters if it is the varied one, or describes one of the question's faults.
         let is_varied_and_nonzero = key == varied && *requested != 0;
-        return is_varied_and_nonzero || is_requested_fault(experiment, search, trial, key);
+        return adjustment.is_note()
+            || is_varied_and_nonzero
+            || is_requested_fault(experiment, search, trial, key);
     };
     // Some values are not part of the question. A scenario that hunts for bugs asks for more than always fits, and
     // so does any scenario in the trials with few nodes.

@@ -6,6 +6,7 @@ use crate::support::sizing::sequential::{
     Goal, LARGE_RUN_MESSAGES, MAX_SEEDS_FOR_SMALL_SHARE, SeedRange, Variation, Workload,
 };
 use groundhog_sim::plan::keys::{NETWORK, TRAFFIC};
+use groundhog_sim::plan::script::{Role, Script};
 use groundhog_sim::plan::series::Series;
 use groundhog_sim::plan::{Draw, Scenario};
 
@@ -25,6 +26,8 @@ pub struct Randomness {
 impl Randomness {
     pub fn of(scenario: &Scenario, is_swarm: bool) -> Self {
         let series = Series::all(scenario);
+        let script = Script::of(scenario);
+        let has_scripted_fault = script.entries.iter().any(|entry| !matches!(entry.kind.role, Role::Action));
         // Whether a key is a chance for each message, such as `links.loss_per_mille`.
         let is_probability = |(path, draw): (&&str, &Draw)| {
             // In these sections, a `_per_mille` key is the fraction of the nodes that are affected.
@@ -38,13 +41,18 @@ impl Randomness {
         let has_random_timing = random_timing_keys.iter().any(|key| max_value(scenario, key) > 0);
         let skews_random_clocks =
             || keyword_value(scenario, "clocks.target").is_some_and(|target| target == "any");
-        let faults_can_coincide =
-            || series.len() > 1 || series.iter().any(|series| series.is_poisson() || series.is_anywhere());
+        let faults_can_coincide = || {
+            series.len() + usize::from(!script.is_empty()) > 1
+                || series.iter().any(|series| series.is_poisson() || series.is_anywhere())
+        };
         let has_sampled_keys = || scenario.draws.values().any(|draw| !matches!(draw, Draw::Fixed(_)));
         Self {
-            per_message: has_random_timing || scenario.draws.iter().any(is_probability),
-            has_series: !series.is_empty(),
-            has_faults: series.iter().any(|series| !is_burst_or_flood(series.key().path)),
+            per_message: has_random_timing
+                || script.has_kind("link-loss")
+                || scenario.draws.iter().any(is_probability),
+            has_series: !series.is_empty() || !script.is_empty(),
+            has_faults: has_scripted_fault
+                || series.iter().any(|series| !is_burst_or_flood(series.key().path)),
             has_outliers: is_swarm || skews_random_clocks() || faults_can_coincide() || has_sampled_keys(),
         }
     }

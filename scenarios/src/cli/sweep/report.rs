@@ -31,8 +31,9 @@ impl Sweep<'_> {
         }
         write_errors.append_to(&mut failures);
         let exit = exit(&failures);
+        let caller = if self.plan.is_fixed() { Caller::SweepOfPlan } else { Caller::Sweep };
         // A passing sweep lists the attacks and faults that none of its runs exercised.
-        let untested = if exit == Exit::Passed { state.tested.untested(Caller::Sweep) } else { Vec::new() };
+        let untested = if exit == Exit::Passed { state.tested.untested(caller) } else { Vec::new() };
         print_with_statistics(&failures, self.arguments.json, || {
             if self.arguments.json {
                 let mut summary = self.statistics_json(&state, exit, &failures);

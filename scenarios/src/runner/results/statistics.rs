@@ -3,6 +3,7 @@
 use super::Results;
 use crate::support::print::text;
 use crate::support::simulate::Invariants;
+use crate::support::sizing::steady_state::has_script;
 use crate::support::target::Target;
 use groundhog_reports::{
     Exit, Report, TerminalOptions, hex, not_tested, one_line, summary, terminal_about, terminal_nightly,
@@ -28,8 +29,9 @@ impl Results<'_> {
         let colour = text::colour();
         let options = TerminalOptions { width, colour, verbose: self.summary_options.verbose };
         let mut scenario_facts = report.scenarios.to_vec();
-        // The adjustments of unmodified catalogue scenarios are not the user's concern.
-        if !options.verbose && self.targets.iter().all(|target| target.pristine) {
+        // The adjustments of unmodified catalogue scenarios are not the user's concern, but a missed entry is.
+        let is_scripted = self.targets.iter().filter_map(Target::as_scenario).any(has_script);
+        if !options.verbose && !is_scripted && self.targets.iter().all(|target| target.pristine) {
             scenario_facts.iter_mut().for_each(|scenario| scenario.totals.clear_adjustments());
         }
         let report = &Report { scenarios: &scenario_facts, ..*report };

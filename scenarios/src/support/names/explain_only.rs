@@ -2,12 +2,14 @@
 
 use super::topics::{self, invariant_details};
 use super::{Kind, Term};
+use crate::support::entries::{self, SharedKind};
 use crate::support::invocation::{command, subcommands};
 use crate::support::registration::{REGISTERED, documented_protections};
 use clap::ValueEnum;
 use groundhog_reports::count;
 use groundhog_sim::invariants::About;
 use groundhog_sim::latency::{LADDER, Percentile};
+use groundhog_sim::plan::script::{self, Omitted};
 use groundhog_sim::protection;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -35,6 +37,7 @@ pub fn all_terms() -> Vec<Term> {
     listed
         .chain(unlisted_invariants())
         .chain(glossary_terms())
+        .chain(entry_terms())
         .chain(third_party_protections())
         .chain(reported_percentiles.map(percentile_term))
         .chain(command_terms())
@@ -46,6 +49,34 @@ fn glossary_terms() -> impl Iterator<Item = Term> {
     GLOSSARY.iter().filter(move |(category, _)| applies(category)).flat_map(|(category, words)| {
         words.iter().map(|(name, about)| Term { category, name, about: about.clone(), details: Vec::new() })
     })
+}
+
+/// A term for each kind of script entry, and one that lists them.
+fn entry_terms() -> Vec<Term> {
+    let kinds = entries::all();
+    let term = |SharedKind { kind, protections }: &SharedKind| {
+        let mut details =
+            vec![("for", protections.join(", ")), ("in a plan", entries::describe_plan_form(kind))];
+        for field in &kind.fields {
+            let label = if field.omitted == Omitted::Required { "" } else { "default: " };
+            let text =
+                format!("{} [{label}{}]", entries::describe_meaning(field), entries::describe_default(field));
+            details.push((field.name.as_str(), text.trim_start().to_owned()));
+        }
+        Term { category: "script entry", name: &kind.name, about: kind.about.clone(), details }
+    };
+    let list = |group: &[SharedKind]| {
+        let names = Vec::from_iter(group.iter().map(|shared| shared.kind.name.as_str()));
+        [("for", group[0].protections.join(", ")), (script::KIND_FIELD, names.join(", "))]
+    };
+    let overview = Term {
+        category: "section of a scenario file",
+        name: script::SECTION,
+        about: "Each [[script]] is one action or fault at given nodes and a given time. A setting such as script.0.at_us \
+                changes a field of the first entry. Explain a kind to see its fields.".to_owned(),
+        details: kinds.chunk_by(|shared, next| shared.protections == next.protections).flat_map(list).collect(),
+    };
+    kinds.iter().map(term).chain([overview]).collect()
 }
 
 fn third_party_protections() -> impl Iterator<Item = Term> {

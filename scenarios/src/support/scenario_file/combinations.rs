@@ -3,6 +3,7 @@
 use super::reader::{Reader, ScenarioError, Setting};
 use groundhog_sim::plan::keys::program::LOAD;
 use groundhog_sim::plan::keys::{LINKS, sends_messages, too_many_bursts};
+use groundhog_sim::plan::script::Script;
 use groundhog_sim::plan::{Key, Scenario};
 use groundhog_sim::traffic;
 
@@ -33,7 +34,9 @@ pub(super) fn check_combinations(
         let message = "expected at most as many hubs as nodes, because hubs are nodes, found up to";
         reject_if_set(LINKS.hubs.path, format!("{message} {hubs} and {}", scenario.nodes))?;
     }
-    if !keys.iter().any(|key| max_value(key.path) > 0 && sends_messages(key.path)) {
+    if !keys.iter().any(|key| max_value(key.path) > 0 && sends_messages(key.path))
+        && !Script::of(scenario).has_sends()
+    {
         let message = "the scenario sends no messages; set load.bursts, load.after_quiesce_bursts, [traffic] or a scene";
         reject_if_set(LOAD.bursts.path, message.to_owned())?;
     }

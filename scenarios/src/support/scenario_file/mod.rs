@@ -8,6 +8,7 @@ mod combinations;
 pub mod profile;
 pub mod question;
 mod reader;
+mod script;
 #[cfg(test)]
 mod tests;
 mod values;
@@ -106,12 +107,14 @@ pub fn read_among(
     let protection = read_protection(&first_pass, available)?.unwrap_or(available[0]);
     let keys = ProtectionKeys::new(protection);
 
+    let keeps_load = ["load", "traffic"].iter().any(|section| first_pass.has(section));
     let mut reader = Reader::new(file, text, keys.all_valid_paths())?;
     check_format(&reader)?;
     // The numbers of faults and bursts scale with the number of nodes. They are given for the file's own
     // number, so read that before a setting overrides it.
     let nodes_in_file = reader.read("nodes", integer_in(NODES))?;
     reader.apply_settings(settings);
+    let script = script::ScriptSource::take(&mut reader, protection)?;
     reader.reject_unknown_keys()?;
     if read_protection(&reader, available)?.is_some_and(|selected| selected.id() != protection.id()) {
         let message = format!("this scenario is for {}; only its file can change that", protection.id());
@@ -126,11 +129,13 @@ pub fn read_among(
     read_ceilings(&reader, &keys.ceilings, &mut scenario)?;
     read_thresholds(&reader, &keys.thresholds, &mut scenario)?;
 
+    script.add_to(&mut scenario, keeps_load);
     replace_traffic_amount(&mut scenario, settings);
     // If the settings give the duration of a fault but not of the run, the run is lengthened to fit the
     // fault.
     series::fit_given_durations(&mut scenario, |key| settings.iter().any(|setting| setting.key == key));
     check_combinations(&reader, file, &scenario, &keys.section_keys)?;
+    script.check(&scenario)?;
     Ok(scenario)
 }
 

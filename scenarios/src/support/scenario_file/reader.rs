@@ -43,13 +43,13 @@ pub struct ValueError {
 pub type ValueResult<T> = Result<T, ValueError>;
 
 /// A key and its value.
-struct Assignment<'a> {
-    key: String,
+pub struct Assignment<'a> {
+    pub key: String,
     /// The byte offset of the key in the file. Unused for a setting.
-    key_offset: usize,
-    value: Value<'a>,
+    pub key_offset: usize,
+    pub value: Value<'a>,
     /// Whether it comes from `--set` instead of the file.
-    is_setting: bool,
+    pub is_setting: bool,
 }
 
 /// All assignments. The last one to a key wins.
@@ -133,6 +133,15 @@ impl<'a> Reader<'a> {
         }));
     }
 
+    /// Removes and returns the assignments to `name` and to the paths below it.
+    pub fn take(&mut self, name: &str) -> Vec<Assignment<'a>> {
+        self.assignments.extract_if(.., |assignment| assignment.key.split('.').next() == Some(name)).collect()
+    }
+
+    pub fn has(&self, key: &str) -> bool {
+        self.find(key).is_some()
+    }
+
     fn sections(&self) -> impl Iterator<Item = &'a str> {
         self.known.iter().filter_map(|key| key.split_once('.')).map(|(section, _)| section)
     }
@@ -166,7 +175,7 @@ impl<'a> Reader<'a> {
         format!("{}:{}", self.file, lines_before + 1)
     }
 
-    fn error(&self, assignment: &Assignment<'_>, offset: usize, message: String) -> ScenarioError {
+    pub fn error(&self, assignment: &Assignment<'_>, offset: usize, message: String) -> ScenarioError {
         let location = if assignment.is_setting { "--set".to_owned() } else { self.file_and_line(offset) };
         ScenarioError { location: format!("{location}: {}", assignment.key), message }
     }

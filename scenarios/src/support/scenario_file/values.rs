@@ -9,7 +9,7 @@ use groundhog_sim::quantity::{QuantityError, Unit};
 use std::ops::RangeInclusive;
 use toml::de::{DeTable, DeValue};
 
-fn invalid<T>(value: &Value<'_>, message: String) -> ValueResult<T> {
+pub fn invalid<T>(value: &Value<'_>, message: String) -> ValueResult<T> {
     Err(ValueError { offset: value.span().start, message })
 }
 
@@ -21,7 +21,7 @@ pub fn string(value: &Value<'_>) -> ValueResult<String> {
 }
 
 /// The text of a number, or of a string that may hold a number and a unit.
-fn numeric_text(value: &Value<'_>) -> Option<String> {
+pub fn numeric_text(value: &Value<'_>) -> Option<String> {
     match value.get_ref() {
         DeValue::Integer(digits) => {
             Some(i128::from_str_radix(digits.as_str(), digits.radix()).ok()?.to_string())

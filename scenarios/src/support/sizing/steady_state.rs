@@ -10,6 +10,7 @@ use crate::support::scenario_file::Setting;
 use groundhog_reports::simulated;
 use groundhog_sim::plan::cycles::{Cycle, Load, Reach};
 use groundhog_sim::plan::keys::TRAFFIC;
+use groundhog_sim::plan::script::Script;
 use groundhog_sim::plan::series::{Series, fitted_duration_us};
 use groundhog_sim::plan::{Key, Scenario};
 
@@ -116,6 +117,12 @@ fn missing_own_length(cycle: &Cycle, load: &Load<'_>) -> Option<Setting> {
     (load.lowest(key) < length as f64).then(|| setting(key, length))
 }
 
+/// Whether the scenario has a script. Its times are fixed, so a longer warm-up would hide its entries, and a longer
+/// measured time would dilute them.
+pub fn has_script(scenario: &Scenario) -> bool {
+    !Script::of(scenario).is_empty()
+}
+
 /// What makes a run long enough.
 #[derive(Clone, Default)]
 pub struct Lengthening {
@@ -133,8 +140,10 @@ pub fn lengthen(scenario: &Scenario, checks: &[Check], is_fixed: impl Fn(&str) -
     let mut counts = Series::all(scenario);
     counts.retain(|series| series.period_ms().is_none());
     let keeps_warmup = is_fixed(TRAFFIC.warmup_ms.path)
+        || has_script(scenario)
         || counts.iter().any(|series| series.is_repeated() || !series.is_placed());
     let keeps_duration = is_fixed(TRAFFIC.duration_ms.path)
+        || has_script(scenario)
         || !counts.is_empty()
         || checks.iter().any(Check::depends_on_duration);
 
@@ -202,7 +211,7 @@ fn measured_load<'a>(scenario: &'a Scenario, metrics: &Metrics) -> Load<'a> {
 pub fn doubt(scenario: &Scenario, checks: &[Check], metrics: &Metrics) -> Option<String> {
     uncovered_cycles(scenario, checks, metrics).or_else(|| {
         // A long fault also raises a gauge throughout the measured time.
-        if !Series::all(scenario).is_empty() {
+        if !Series::all(scenario).is_empty() || has_script(scenario) {
             return None;
         }
         // If a stated cycle explains the rise, covering that cycle is enough.
@@ -238,7 +247,10 @@ pub fn uncovered_cycles(scenario: &Scenario, checks: &[Check], metrics: &Metrics
     descriptions.dedup();
     settings.extend(needed.settings(given));
     let settings = Vec::from_iter(settings.iter().map(|Setting { key, value }| format!("{key}={value}")));
-    (!settings.is_empty()).then(|| format!("{}; set {}", descriptions.join(", and "), settings.join(" and ")))
+    let moves_script = has_script(scenario) && needed.warmup_ms > given.warmup_ms;
+    let script_advice = if moves_script { ", and move the script after the warm-up" } else { "" };
+    (!settings.is_empty())
+        .then(|| format!("{}; set {}{script_advice}", descriptions.join(", and "), settings.join(" and ")))
 }
 
 /// The gauges that rose throughout the measured time, and can make a requirement fail if they go on.

@@ -41,6 +41,38 @@ fn a_violation_is_shrunk_saved_and_reported_as_in_the_tutorial() {
     assert!(report.contains("log INFO all::sim_test::tutorial: loaded"), "{report}");
 }
 
+#[test]
+fn a_script_strikes_a_program() {
+    let scenario = "format = 1\nname = 'test'\nnodes = 2\nscript = [\n\
+        { do = 'send', at_us = '10ms', node = 0, to = 1, count = 4 },\n\
+        { do = 'power-failure', at_us = '50ms', node = 1 }]";
+    let error = without_fsync().scenario(scenario).try_run().unwrap_err();
+    assert_eq!(error.invariant(), Some("program/acted-once"), "{error}");
+}
+
+#[test]
+fn a_program_keeps_its_own_section_named_script() {
+    groundhog_sim::section! {
+        /// A section with the name of the built-in list.
+        SCRIPT ScriptKeys script {
+            /// Any key.
+            depth = 0, 0..=9;
+        }
+    }
+    struct WithSection;
+    impl Program for WithSection {
+        const ID: &'static str = "with-section";
+        const SECTIONS: &'static [Section] = &[ScriptKeys::SECTION];
+
+        fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
+            NonceFiles { fsync: false }.live(peer)
+        }
+    }
+    let error =
+        SimTest::new(WithSection).shrink_time(Duration::ZERO).set("script.depth", 7).try_run().unwrap_err();
+    assert_eq!(error.plan().expect("the missing fsync is found").config.number("depth"), 7);
+}
+
 /// The panic message has the command that repeats the failing test.
 #[test]
 #[should_panic(expected = "cargo test sim_test::run_panics")]

@@ -8,42 +8,65 @@ use crate::external::command::ExternalProgram;
 use crate::external::command::settings::{has_server, server_count};
 use crate::ledger::event::Event;
 use crate::plan::check::{MAX_RUN_US, ensure, ensure_in_range};
+use crate::plan::script::{EntryKind, Role};
 use crate::plan::{Entry, Fault, FaultDescription, FaultKind, Plan, PlanError, is_default};
 use crate::program::drills::{self, CurrentStall, StallManner};
 use crate::units::NodeId;
 use crate::words::{nth, time};
 use crate::world::World;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt::Display;
+use std::sync::LazyLock;
 
 /// A fault between one server and the replica `node`, or all replicas if `node` is the server's node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum GateFault {
-    /// Breaks the connections, and refuses new ones.
+    /// Breaks the connections of a replica to its server, and refuses new ones. At the node `server`, it strikes
+    /// all replicas.
     Outage {
+        /// The replica.
         node: NodeId,
+        /// Which `--server`, from 0.
         #[serde(default, skip_serializing_if = "is_default")]
         server_index: usize,
     },
-    /// Lets `skip` replies pass, and breaks the connection of the next one.
+    /// Lets `skip` replies of the server pass, and breaks the connection of the next one.
     LostReply {
+        /// The replica.
         node: NodeId,
+        /// The number of replies that pass first.
+        #[schemars(extend("default" = 0))]
         skip: u32,
         /// If this is set, replies count only once a call has begun with this text, as the timeline shows it.
         #[serde(default, skip_serializing_if = "is_default")]
+        #[schemars(skip)]
         from_call: Option<String>,
+        /// Which `--server`, from 0.
         #[serde(default, skip_serializing_if = "is_default")]
         server_index: usize,
     },
-    /// Adds `delay_us` to the latency of each call.
+    /// Adds `delay_us` to the latency of each call to the server.
     SlowCalls {
+        /// The replica.
         node: NodeId,
+        /// The extra latency.
+        #[schemars(extend("default" = 3_000))]
         delay_us: u64,
+        /// Which `--server`, from 0.
         #[serde(default, skip_serializing_if = "is_default")]
         server_index: usize,
     },
 }
+
+/// These faults as entries of a script.
+pub static ENTRY_KINDS: LazyLock<Vec<EntryKind>> = LazyLock::new(|| {
+    EntryKind::faults::<GateFault>(|example| {
+        let name = example.fields()["kind"].as_str().expect("the tag is a string").to_owned();
+        (name, Role::Fault { lasts: true })
+    })
+});
 
 impl GateFault {
     const fn node(&self) -> NodeId {

@@ -50,7 +50,9 @@ pub fn add_server(draft: &mut Draft) {
     // Default to the scope `group`, but only if one of these keys can give another replica a copy of a
     // packet. Otherwise the scope would be reported as an unused setting.
     let copying_keys = [&LOAD.replays, &SERVER.races, &SERVER.outages, &SERVER.slow_calls];
-    if copying_keys.iter().any(|key| can_be_positive(&draft.scenario, key)) {
+    if draft.script.source.uses(&GUARANTEE.scope)
+        || copying_keys.iter().any(|key| can_be_positive(&draft.scenario, key))
+    {
         draft.scenario.draws.entry(GUARANTEE.scope.path).or_insert(Draw::Fixed(GROUP_SCOPE));
     }
 }

@@ -26,7 +26,10 @@ pub const fn failed_operation(fault: DiskFault) -> Option<DiskOperation> {
 /// happens only if the scenario asks for such flushes itself.
 pub fn add_defaults(draft: &mut Draft) {
     let is_set = |key: &Key| can_be_positive(&draft.scenario, key);
-    let drops_failed_pages = is_set(&DISKS.failed_flushes) || is_set(&DISKS.failed_directory_flushes);
+    let is_scripted =
+        ["failed-flush", "failed-directory-flush"].iter().any(|kind| draft.script.source.has_kind(kind));
+    let drops_failed_pages =
+        is_scripted || is_set(&DISKS.failed_flushes) || is_set(&DISKS.failed_directory_flushes);
     // Each error brings a crash, which a scenario without crashes must not get.
     let has_crashes = [&CRASHES.at_time, &CRASHES.at_operation, &CRASHES.at_poll].into_iter().any(is_set);
     if has_crashes && sample::<u8>(draft, &EXEC.disk_errors) == 1 {

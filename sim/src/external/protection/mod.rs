@@ -24,6 +24,7 @@ use crate::external::work::{self, WorkFault};
 use crate::invariants::InvariantSelection;
 use crate::metrics::Instrument;
 use crate::plan::keys::program::{EXEC, ExecKeys, ServerKeys};
+use crate::plan::script::EntryKind;
 use crate::plan::{Draft, Fault, FaultDescription, FaultKind, PlanError, Scenario, When};
 use crate::program::attacks::Attack;
 use crate::program::plan_fields::PlanFields;
@@ -107,6 +108,10 @@ struct Supervised {
 impl Protection for Supervised {
     fn is_external(&self) -> bool {
         true
+    }
+
+    fn entry_kinds(&self) -> Vec<&'static EntryKind> {
+        self.inner.entry_kinds().into_iter().chain(faults::ENTRY_KINDS.iter()).collect()
     }
 
     fn draw(&self, draft: &mut Draft) {

@@ -61,6 +61,11 @@ pub fn check_server(plan: &Plan) -> Result<Option<Plan>, PlanError> {
         plan.own.read().map_err(|error| PlanError::wrong("plan", error))?;
     let Some(server) = server else {
         ensure(!has_server(), "server", "this plan has no server; remove --server")?;
+        for fault in &plan.faults {
+            let is_at_gate =
+                matches!(&fault.kind, FaultKind::Own(entry) if entry.read::<faults::GateFault>().is_ok());
+            ensure(!is_at_gate, format_args!("fault {}", fault.id.0), "it needs --server")?;
+        }
         return Ok(None);
     };
     ensure(has_server(), "server", "this plan has a server; add --server COMMAND")?;

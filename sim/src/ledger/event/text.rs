@@ -45,8 +45,13 @@ impl Event<'_> {
             Self::FrameSent { frame, message, copy, to, lane, channel, bytes, .. } => {
                 let lane = names.lane(lane);
                 write!(out, "frame {} to n{} {lane} ch {channel} {bytes} B", frame.0, to.0)?;
-                let copy_suffix = Copy(copy);
-                write!(out, "{}{copy_suffix}", MessageSuffix(message))
+                write!(out, "{}", MessageSuffix(message))?;
+                // An attacker's frame may be new, as in a flood. The narrator knows whether it is a replay.
+                if copy == REPLAYED {
+                    write!(out, " from an attacker")
+                } else {
+                    write!(out, "{}", Copy(copy))
+                }
             }
             Self::FrameLost { frame, message, cause } => {
                 write!(out, "frame {}: {}{}", frame.0, cause.id(), MessageSuffix(message))

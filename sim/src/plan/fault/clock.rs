@@ -1,13 +1,14 @@
 //! The kinds of clock fault, and the words that describe them.
 
 use crate::units::NodeId;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// How a clock misbehaves.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum ClockFault {
-    /// The wall clock steps at once.
+    /// The wall clock steps at once, and stays wrong until all faults end.
     Step {
         /// Forwards, or backwards when negative.
         by_ms: i64,
@@ -22,7 +23,7 @@ pub enum ClockFault {
     /// The machine is paused while this lasts: the wall clock moves on, the monotonic clock and the node's
     /// tasks do not.
     Pause,
-    /// At the node's next boot the wall clock is behind by this much (a restored snapshot).
+    /// After the node's next power failure, the wall clock is behind by this much (a restored snapshot).
     BehindAtBoot {
         /// The lag, in milliseconds.
         by_ms: u64,

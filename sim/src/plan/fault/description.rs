@@ -5,7 +5,7 @@
 
 use super::disk::describe_operations;
 use super::{ClockFault, Death, DiskFault, Fault, FaultKind, LinkFault, Survivors};
-use crate::plan::{FaultDescription, Plan};
+use crate::plan::{Entry, FaultDescription, Plan};
 use crate::units::NodeId;
 use crate::words::time;
 
@@ -13,7 +13,17 @@ impl Plan {
     /// Describes a fault.
     #[doc(hidden)]
     pub fn describe_fault(&self, fault: &Fault) -> FaultDescription {
-        match &fault.kind {
+        // The protection describes its own kinds of fault.
+        fault.kind.describe(|own| self.protection.told_fault(self, fault, own))
+    }
+}
+
+impl FaultKind {
+    pub(in crate::plan) fn describe(
+        &self,
+        describe_own: impl FnOnce(&Entry) -> FaultDescription,
+    ) -> FaultDescription {
+        match self {
             FaultKind::Crash { node, death, down_us, survivors } => {
                 describe_crash(*node, *death, *down_us, survivors.as_ref())
             }
@@ -28,8 +38,7 @@ impl Plan {
             }
             FaultKind::Clock { node, fault } => describe_clock_fault(*node, *fault),
             FaultKind::SlowProcessor { node, factor } => describe_slow_processor(*node, *factor),
-            // The protection describes its own kinds of fault.
-            FaultKind::Own(own) => self.protection.told_fault(self, fault, own),
+            FaultKind::Own(own) => describe_own(own),
         }
     }
 }

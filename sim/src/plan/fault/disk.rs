@@ -2,10 +2,11 @@
 
 use crate::words::nth;
 use groundhog_engine::host::disk::DiskRequest;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// A kind of disk operation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[expect(missing_docs, reason = "each is the request of the same name")]
 pub enum DiskOperation {
@@ -66,13 +67,13 @@ impl From<&DiskRequest> for DiskOperation {
 }
 
 /// How a disk misbehaves.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum DiskFault {
     /// Any operation but a flush fails with an input/output error and has no effect.
     Error,
     /// The disk is full. A create, rename or write fails without effect, and a file flush fails as in
-    /// [`FailedFlush`](Self::FailedFlush).
+    /// `failed-flush`.
     NoSpace,
     /// A file flush fails. Each handle that is open at the time gets the error once. The pages are marked
     /// clean, so their unflushed bytes may be lost even if later flushes succeed. Reads still return the new
@@ -81,6 +82,7 @@ pub enum DiskFault {
     /// A directory flush fails. The pending name changes are marked clean, so no later flush writes them.
     FailedDirectoryFlush {
         /// The file system turns read-only until the node restarts.
+        #[schemars(extend("default" = false))]
         read_only: bool,
     },
     /// A file flush or directory flush reports success and makes nothing durable. A later truthful one does.
@@ -97,11 +99,13 @@ pub enum DiskFault {
     /// Operations take longer.
     Slow {
         /// The latency multiplier, at least 2.
+        #[schemars(range(min = 2, max = 100_000), extend("default" = 8))]
         factor: u32,
     },
     /// Operations hang until the fault ends, and then succeed or fail.
     Stuck {
         /// Whether they then fail.
+        #[schemars(extend("default" = false))]
         fails: bool,
     },
 }

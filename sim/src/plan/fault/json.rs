@@ -4,6 +4,7 @@
 //! the protection validates it later.
 
 use super::FaultKind;
+use crate::plan::script::{COMMON_KINDS, fill_defaults};
 use crate::plan::{Entry, PlanError};
 use crate::units::FaultId;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -41,7 +42,8 @@ impl<'de> Deserialize<'de> for FaultKind {
         let entry = Entry::deserialize(deserializer)?;
         let fields = serde_json::Value::Object(entry.fields());
         if BUILT_IN_KINDS.iter().any(|kind| fields["kind"] == *kind) {
-            return Self::deserialize(fields).map_err(serde::de::Error::custom);
+            let with_defaults = |_| Self::deserialize(fill_defaults(&*COMMON_KINDS, &entry, None));
+            return Self::deserialize(fields).or_else(with_defaults).map_err(serde::de::Error::custom);
         }
         Ok(Self::Own(entry))
     }

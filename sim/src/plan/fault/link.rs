@@ -1,10 +1,11 @@
 //! The kinds of link fault, and the words that describe them.
 
 use crate::words::{count, time};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// How a link misbehaves.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum LinkFault {
     /// Nothing passes.
@@ -12,32 +13,38 @@ pub enum LinkFault {
     /// Frames are lost.
     Loss {
         /// The share of frames, per 1,000.
+        #[schemars(extend("default" = 500))]
         per_mille: u16,
     },
     /// Frames are delivered twice.
     Duplicate {
         /// The share of frames, per 1,000.
+        #[schemars(extend("default" = 500))]
         per_mille: u16,
     },
-    /// Frames take longer.
+    /// Frames take longer, but are held no longer than until the fault ends.
     Delay {
         /// The extra latency, in microseconds.
+        #[schemars(extend("default" = 50_000))]
         us: u64,
     },
     /// Bandwidth is limited.
     Bandwidth {
         /// The limit, in bytes per second.
+        #[schemars(range(min = 1), extend("default" = 100_000))]
         bytes_per_s: u64,
     },
     /// One channel delivers nothing while this lasts, and then delivers everything that it held.
     StallChannel {
-        /// The channel.
+        /// The channel. In streams, the classes control, storage, e2e and application use the channels 0 to 3,
+        /// modulo `links.channels`.
         channel: u8,
     },
     /// The receiver's transport accepts the frames of one channel, but holds them while this lasts. The
     /// sender's lane continues until its credit runs out.
     StallReceiver {
-        /// The channel.
+        /// The channel. In streams, the classes control, storage, e2e and application use the channels 0 to 3,
+        /// modulo `links.channels`.
         channel: u8,
     },
     /// The connection is closed while both ends stay up. When the fault ends, a new connection opens.

@@ -131,7 +131,7 @@ impl Draft {
             let distribution = self.scenario.distribution(key);
             let requested = largest_magnitude(&distribution);
             // A key that is set to 0 asks for nothing, so having no effect is what was requested.
-            if requested != 0 && distribution != Draw::Fixed(key.default) {
+            if requested != 0 && distribution != Draw::Fixed(key.default) && !self.script.source.uses(key) {
                 self.record(Adjustment::new(key.path, requested, None, remedy));
             }
         }

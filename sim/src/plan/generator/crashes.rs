@@ -114,6 +114,7 @@ impl Draft {
             on: awaited.point,
             count: awaited.occurrence,
             after: earlier_crash,
+            group: None,
         });
         fault
     }

@@ -15,6 +15,7 @@ use super::stalls::LaneBurst;
 use super::work_limit::WorkLimit;
 use crate::plan::crash_model::Trigger;
 use crate::plan::keys::TIME;
+use crate::plan::script::DraftScript;
 use crate::plan::series::Series;
 use crate::plan::series::Steady;
 use crate::plan::swarm::{Intensity, Levels};
@@ -85,6 +86,7 @@ pub struct Draft {
     /// set only with `time.fit_faults`, which lengthens the fault period so that no fault is cut short.
     pub(in crate::plan) restart_margin_us: Option<u64>,
     pub(crate) work_limit: WorkLimit,
+    pub(crate) script: DraftScript,
 }
 
 /// A node that many others talk to.

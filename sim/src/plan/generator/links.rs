@@ -48,15 +48,23 @@ impl Draft {
         let mut dice = self.dice("hubs", 0);
         let mut nodes: Vec<NodeId> = (0..self.scenario.nodes as u16).map(NodeId).collect();
         dice.shuffle(&mut nodes);
+        nodes.sort_by_cached_key(|node| !self.carries_only_load("to", *node));
         let requested_hubs = self.scale_to_nodes(&keys::LINKS.hubs, self.roll(&keys::LINKS.hubs, &mut dice));
-        let hub_count =
+        let mut hub_count =
             self.limit_and_report(&keys::LINKS.hubs, requested_hubs, nodes.len() as u64, MORE_NODES) as usize;
+        let receivers = nodes.partition_point(|node| self.carries_only_load("to", *node));
+        if receivers > 0 && !self.scenario.draws.contains_key(keys::LINKS.hubs.path) {
+            hub_count = receivers;
+        }
         let mut hubs = Vec::with_capacity(hub_count);
         for (index, &node) in nodes.iter().take(hub_count).enumerate() {
             let mut dice = self.dice("hub", index as u64);
             let requested_spokes: usize = self.roll(&keys::LINKS.spokes, &mut dice);
             let mut spokes: Vec<NodeId> = nodes.iter().copied().filter(|other| *other != node).collect();
             dice.shuffle(&mut spokes);
+            if receivers > 0 {
+                spokes.sort_by_cached_key(|spoke| !self.carries_only_load("node", *spoke));
+            }
             spokes.truncate(requested_spokes);
             // Warn the user if there were too few nodes for the number of spokes that the scenario sets.
             self.report_adjustment(&keys::LINKS.spokes, requested_spokes, spokes.len(), MORE_NODES);
@@ -114,7 +122,6 @@ impl Draft {
     }
 
     /// Like [`Self::link`] for each pair, but sorts the links only once.
-    #[cfg(feature = "streams")]
     pub(crate) fn link_all(&mut self, pairs: impl IntoIterator<Item = (NodeId, NodeId)>) {
         let mut ends: Vec<_> = pairs.into_iter().map(|(one, other)| sorted_ends(one, other)).collect();
         ends.sort_unstable();

@@ -33,6 +33,7 @@ pub use crate::compat::keys::time::*;
 
 use super::check::MAX_RUN_US;
 use super::crash_model::CrashModel;
+use super::script::DraftScript;
 use super::swarm::{self, Levels};
 use super::{Action, Dice, Entry, Extensions, Fault, Plan, PlanError, Scenario, When};
 use crate::plan::keys;
@@ -118,6 +119,7 @@ fn generate_with_limit(
     let mut draft = empty_draft(adapted, seed, levels);
     draft.work_limit = work_limit;
     draft.report_replaced_keys(scenario);
+    draft.fit_script();
     // If `time.fit_faults` is set, lengthen the run for faults that would otherwise be cut short.
     draft.apply_fit_faults_key();
     // The protection adds its configuration, links, actions and faults.
@@ -134,6 +136,7 @@ fn empty_draft(scenario: Scenario, seed: u64, levels: impl FnOnce(&Scenario) -> 
         chaos_us,
         end_us: chaos_us + scenario.roll::<u64>(&keys::TIME.settle_ms, &mut dice) * 1_000,
         levels: levels(&scenario),
+        script: DraftScript::new(&scenario),
         scenario,
         config: Entry::default(),
         own: Entry::default(),
@@ -158,7 +161,9 @@ fn empty_draft(scenario: Scenario, seed: u64, levels: impl FnOnce(&Scenario) -> 
 
 /// Generates the parts that are the same for every protection, and turns the draft into a plan.
 fn finish(mut draft: Draft) -> Plan {
-    let nodes = clocks::generate_nodes(&mut draft);
+    draft.finish_script();
+    let mut nodes = clocks::generate_nodes(&mut draft);
+    draft.set_scripted_clocks(&mut nodes);
     let profile = machines::sample_profile(&draft);
     let disk_model = disk_model::sample(&draft);
     let processor_model = disk_model::sample_processor(&draft);
@@ -171,7 +176,9 @@ fn finish(mut draft: Draft) -> Plan {
     let adjustments = draft.adjustments.into_inner().unwrap_or_else(PoisonError::into_inner);
 
     let Draft { scenario, seed, levels, mut actions, mut faults, .. } = draft;
-    sort_and_number_actions(&mut actions);
+    actions.sort_by_key(|action| (action.at_us, action.node));
+    let script = draft.script.into_traces(&actions);
+    number_actions(&mut actions);
     sort_faults(&mut faults);
     // Swarm testing can multiply the faults, so the ceilings of tolerated deviations scale with it.
     let scale_ceiling =
@@ -199,7 +206,14 @@ fn finish(mut draft: Draft) -> Plan {
         swarm: levels,
         own: draft.own,
     };
-    plan.set_extensions(Extensions { disk_model, processor_model, crash_model, adjustments });
+    plan.set_extensions(Extensions {
+        disk_model,
+        processor_model,
+        crash_model,
+        adjustments,
+        script,
+        is_fixed: false,
+    });
     plan.renumber_faults();
     // Lengthen the run if the nodes may still be working at its end.
     let work_finished_us = plan.protection.at_rest_us(&plan);
@@ -214,8 +228,7 @@ fn report_unused_keys(draft: &Draft) {
     crashes::report_unused_keys(draft);
 }
 
-fn sort_and_number_actions(actions: &mut [Action]) {
-    actions.sort_by_key(|action| (action.at_us, action.node));
+fn number_actions(actions: &mut [Action]) {
     for (action, index) in actions.iter_mut().zip(0..) {
         action.id = ActionId(index);
     }

@@ -27,6 +27,7 @@ use crate::plan::cycles::{Cycle, Load};
 use crate::plan::fault::check_fault_kind;
 use crate::plan::scenario::TIME_MS;
 use crate::plan::scenario::{Scenario, merge_sections};
+use crate::plan::script::EntryKind;
 use crate::plan::traffic::Traffic;
 use crate::plan::{Draft, Entry, FaultKind, Plan, PlanError, Section};
 use crate::protection::{Detectors, Protected, Protection, Setup, Vocabulary};
@@ -135,12 +136,17 @@ impl<P: Program> Protection for ProgramProtection<P> {
         &self.vocabulary
     }
 
+    fn entry_kinds(&self) -> Vec<&'static EntryKind> {
+        workload::ENTRY_KINDS.iter().collect()
+    }
+
     fn draw(&self, draft: &mut Draft) {
         let traffic = Traffic::sample(draft);
         draft.draw_links();
         let senders = traffic.map(|traffic| traffic.add_senders(draft)).unwrap_or_default();
         // Link each sender of the steady traffic to its receiver.
         senders.iter().for_each(|sender| draft.add_spoke(sender.node, sender.to));
+        let scripted_sends = draft.begin_script();
         // A program uses only one channel of a connection.
         draft.links.iter_mut().for_each(|link| link.channels = 1);
         // Sample each of the program's own keys from its own random stream.
@@ -153,7 +159,7 @@ impl<P: Program> Protection for ProgramProtection<P> {
         if self.has_attacks {
             attacks::generate::add_long_bursts(draft, &abilities);
         }
-        let routes = workload::generate_sends(draft, &senders);
+        let routes = workload::generate_sends(draft, &senders, scripted_sends);
         workload::generate_replays(draft, &routes);
         attacks::guarantee::generate(draft, guarantee, &routes);
         if self.has_attacks {

@@ -17,21 +17,34 @@ use crate::plan::{Entry, is_default};
 use crate::units::NodeId;
 use crate::words::{apart, counted, nth, time};
 use forgeries::SignatureDefect;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use history::ReplaySelection;
 
 /// Actions that the public [`Act`](super::Act) has no variant for. "The node" is the one that performs the
-/// action.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+/// action. A script cannot have those that wait for an event, because they have no time of their own.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
 pub(crate) enum Attack {
-    /// Replays a packet, identified as in [`RecordedPacket`](super::RecordedPacket), to `target` instead of
-    /// its receiver.
-    Redirect { from: NodeId, to: NodeId, number: u64, target: NodeId },
+    /// An attacker at the node replays a packet to `target` instead of its receiver.
+    Redirect {
+        /// The original sender.
+        #[schemars(extend("same_as" = "node"))]
+        from: NodeId,
+        /// The original receiver.
+        to: NodeId,
+        /// The index of the packet among those from `from` to `to`, starting at 0.
+        #[schemars(extend("default" = 0))]
+        number: u64,
+        /// The node that gets the replay.
+        target: NodeId,
+    },
     /// Replays packets that the node has accepted, as soon as it is ready and idle.
+    #[schemars(skip)]
     ReplayAccepted(ReplaySelection),
     /// Precedes the node's next packet to `to` with a forgery whose number is higher by `ahead`.
+    #[schemars(skip)]
     Forge {
         to: NodeId,
         ahead: u64,
@@ -39,12 +52,15 @@ pub(crate) enum Attack {
         signature: SignatureDefect,
     },
     /// Makes the node retry the next message that `to` accepts from it, `after_us` later.
+    #[schemars(skip)]
     Retry { to: NodeId, after_us: u64 },
     /// Sends up to `count` messages, `every_us` apart. The sender's counter skips ahead, so that their packet
     /// numbers lie around each power of two.
+    #[schemars(skip)]
     NumberGaps { to: NodeId, count: u32, every_us: u64 },
     /// Hands `target` a copy of the node's next packet to `to`, at the instant when `to` gets the original.
     /// With `after_calls`, `target` instead gets one after that call of `to` to the server, and each later one.
+    #[schemars(skip)]
     Race {
         to: NodeId,
         target: NodeId,
@@ -52,10 +68,13 @@ pub(crate) enum Attack {
         after_calls: u32,
     },
     /// Repeats the crashes that came before their nodes had accepted anything.
+    #[schemars(skip)]
     LateCrashes,
     /// Checks that `to` has recovered. See [`drills`](super::drills).
+    #[schemars(skip)]
     Probe { to: NodeId },
     /// Stalls `to` while it decides a message of the node, and then hands it and `target` a copy.
+    #[schemars(skip)]
     Stall {
         to: NodeId,
         target: NodeId,

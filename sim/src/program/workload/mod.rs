@@ -17,9 +17,23 @@ pub(crate) use replays::has_replays;
 pub(super) use sends::{ExpectedPacket, RouteBursts, generate_sends, sample_packet};
 pub(super) use store_faults::generate_store_faults;
 
+use super::attacks::Attack;
+use crate::plan::keys::program::GUARANTEE;
+use crate::plan::script::EntryKind;
 use crate::plan::{Action, Draft, Entry};
 use crate::units::{ActionId, NodeId};
 use serde::Serialize;
+use std::sync::LazyLock;
+
+/// The actions that a script can have.
+pub(super) static ENTRY_KINDS: LazyLock<Vec<EntryKind>> = LazyLock::new(|| {
+    let mut kinds = EntryKind::actions::<Act>();
+    kinds.extend(EntryKind::actions::<Attack>());
+    for replay in kinds.iter_mut().filter(|kind| kind.is_named("replay") || kind.is_named("redirect")) {
+        replay.uses = vec![&GUARANTEE.scope, &GUARANTEE.horizon_ms];
+    }
+    kinds
+});
 
 /// Adds an action of `node`. Its id is a placeholder until the plan is complete.
 pub(crate) fn add_action(draft: &mut Draft, at_us: u64, node: NodeId, act: &impl Serialize) {

@@ -38,12 +38,25 @@ enum Period {
     AfterFaults,
 }
 
-/// Generates the bursts of `[load]` and the steady traffic of `senders`.
-pub(in crate::program) fn generate_sends(draft: &mut Draft, senders: &[Sender]) -> Vec<RouteBursts> {
+/// Generates the bursts of `[load]` and the steady traffic of `senders`, and adds the `scripted` sends.
+pub(in crate::program) fn generate_sends(
+    draft: &mut Draft,
+    senders: &[Sender],
+    scripted: Vec<Action>,
+) -> Vec<RouteBursts> {
     draft.check_dependencies(&[LoadKeys::PROPERTIES, StoreKeys::PROPERTIES]);
     let mut by_route = BurstsByRoute::new();
     for sender in senders {
         add_steady_traffic(draft, sender, &mut by_route);
+    }
+    for action in scripted {
+        if let Act::Send(burst) = action.act.read_validated() {
+            by_route
+                .entry((action.node, burst.to))
+                .or_default()
+                .push(TimedBurst { start_us: action.at_us, burst });
+        }
+        draft.actions.push(action);
     }
     add_bursts(draft, Period::WithFaults, &mut by_route);
     add_bursts(draft, Period::AfterFaults, &mut by_route);

@@ -4,6 +4,7 @@
 
 use crate::support::scenario_file::Setting;
 use groundhog_reports::count;
+use groundhog_sim::plan::script::Script;
 use groundhog_sim::plan::{Draw, Key, Notation, Scenario};
 use groundhog_sim::quantity::Unit;
 
@@ -91,9 +92,10 @@ pub fn keyword_value(scenario: &Scenario, path: &str) -> Option<String> {
     Some(key_of(scenario, path)?.format(max_value(scenario, path)))
 }
 
-/// The definition of a key, if the scenario's protection has it.
+/// The definition of a key, if the scenario's protection or script has it.
 pub fn key_of(scenario: &Scenario, path: &str) -> Option<&'static Key> {
-    scenario.protection.vocabulary().keys().find(|key| key.path == path)
+    let declared = scenario.protection.vocabulary().keys().find(|key| key.path == path);
+    declared.or_else(|| Script::of(scenario).key(path))
 }
 
 /// A duration without rounding, such as `1.285 s` or `3 d 10 h 30 min`.

@@ -21,6 +21,7 @@ use crate::support::sizing::sequential::{
     Goal, LARGE_RUN_MESSAGES, MAJORITY_SEEDS, SeedRange, Standing, Workload,
 };
 use crate::support::sizing::steady_state;
+use crate::support::sizing::steady_state::has_script;
 use crate::support::target::Target;
 use groundhog_sim::plan::cycles::Load;
 use groundhog_sim::plan::keys::TRAFFIC;
@@ -133,6 +134,7 @@ impl OpenTrial {
         let is_worthwhile =
             load.rate_per_s * whole_ms / 1e3 > LARGE_RUN_MESSAGES && 4.0 * (warmup_ms + part_ms) <= whole_ms;
         let keeps_question = Series::all(&self.trial.scenario).is_empty()
+            && !has_script(&self.trial.scenario)
             && !checks.iter().any(|check| check.depends_on_duration() || check.column.is_whole_run_ratio());
         if !is_worthwhile || !keeps_question || experiment.varied.path() == duration.path {
             return None;

@@ -64,6 +64,8 @@ impl Passage {
     pub fn copied(&self) -> String {
         if self.is_from_inbox() {
             " from the relay inbox".to_owned()
+        } else if self.copy == crate::units::REPLAYED {
+            " from an attacker".to_owned()
         } else {
             CopySuffix(self.copy).to_string()
         }

@@ -4,7 +4,7 @@
 use self::prelude::*;
 use super::lost_mail::LostMail;
 use super::{
-    adversaries, fault, flooders, hostile, link_features, load, mail_episodes, overtaking, ring,
+    adversaries, fault, flooders, hostile, link_features, load, mail_episodes, overtaking, ring, script,
     second_runtimes, steady, store_faults,
 };
 use crate::plan::keys::properties::Topology;
@@ -181,6 +181,7 @@ pub(crate) fn generate(shared: &mut plan::Draft) {
 
     // Traffic. Steady traffic comes first, because bursts are aimed at its senders.
     let senders = traffic.map(|traffic| steady::generate(draft, &traffic)).unwrap_or_default();
+    script::generate(draft);
     load::generate(draft);
     ring::generate_membership_changes(draft);
     overtaking::generate(draft);

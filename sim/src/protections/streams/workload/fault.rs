@@ -7,13 +7,15 @@ use super::draft::prelude::*;
 use super::rewrites::Rewrite;
 use super::shutdowns::Shutdown;
 use crate::plan::keys::streams::HANDLERS;
+use crate::plan::script::ClassName;
 use crate::plan::{Entry, FaultDescription, Span};
 use crate::protections::streams::RecordOf;
 use crate::words::time;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// A fault that is specific to streams.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum OwnFault {
     /// A node's handler of one class finishes nothing while this lasts.
@@ -21,6 +23,7 @@ pub enum OwnFault {
         /// The affected node.
         node: NodeId,
         /// The stalled class.
+        #[schemars(with = "ClassName", extend("default" = "application"))]
         class: Class,
     },
     /// An operator action on the node's store, or damage to it.
@@ -31,6 +34,7 @@ pub enum OwnFault {
         act: StoreAct,
         /// How long the node is stopped for the change, in microseconds; 0 changes the store while the node
         /// runs. A node that is already down boots at its planned time.
+        #[schemars(extend("default" = 50_000))]
         stopped_us: u64,
     },
 }

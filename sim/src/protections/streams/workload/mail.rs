@@ -8,6 +8,7 @@ use crate::plan::{self, PlanError};
 use crate::units::NodeId;
 use crate::words::{counted, time};
 use groundhog_engine::streams::RELAY_INBOX_MAX_MS;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The settings of carriers and of the delivery of mail.
@@ -38,10 +39,11 @@ impl MailPlan {
 }
 
 /// An action on the mail that is held for the action's node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "act", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum MailAct {
     /// Every carrier loses all that it keeps for the node.
+    #[schemars(title = "lost-mail")]
     Lose {},
     /// The first carrier on the ring that keeps something for the node loses it.
     LoseOne {},
@@ -49,18 +51,21 @@ pub enum MailAct {
     /// have none.
     Unreachable {
         /// The duration, in microseconds.
+        #[schemars(extend("default" = 3_000_000))]
         for_us: u64,
     },
     /// Sets the delay before the node's application takes mail.
     Taking {
-        /// The delay in microseconds, or `None` to stop taking mail.
+        /// The delay in microseconds. Without one, the application stops taking mail.
         after_us: Option<u64>,
     },
     /// An adversary gives carriers mail for the node, each mail from a new account.
     Flood {
         /// The number of mails.
+        #[schemars(range(min = 1), extend("default" = 64))]
         mails: u32,
         /// The interval between mails, in microseconds.
+        #[schemars(extend("default" = 1_000, "interval_of" = "mails"))]
         every_us: u64,
     },
 }

@@ -20,6 +20,7 @@ pub(crate) mod mail_episodes;
 pub(super) mod overtaking;
 pub(crate) mod rewrites;
 pub(super) mod ring;
+pub(crate) mod script;
 mod second_runtimes;
 pub(crate) mod settle_time;
 pub(crate) mod shutdowns;

@@ -4,20 +4,22 @@ use super::draft::prelude::*;
 use crate::plan::keys::streams::STORE;
 use crate::plan::{Entry, FaultDescription};
 use crate::words::time;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A fault in which a node drops its engine, waits until the engine has closed the store, and exits. If the
+/// The node drops its engine, waits until the engine has closed the store, and exits. If the
 /// fault ends first, the process is killed.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Shutdown {
     kind: ShutdownKind,
     pub node: NodeId,
     /// How long the node stays down after it has exited, in microseconds.
+    #[schemars(extend("default" = 50_000))]
     pub stopped_us: u64,
 }
 
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 enum ShutdownKind {
     Shutdown,

@@ -3,23 +3,28 @@
 //!
 //! This file also declares the scenario keys of the `[store]` section, whose faults `store_faults` generates.
 
+use crate::plan::script::{ClassName, TableName};
 use crate::units::NodeId;
 use crate::words::count;
 use groundhog_engine::streams::key::{Class, Table};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// Identifies a record by its stream and table.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RecordOf {
     /// The node that signs the stream's transactions.
     pub origin: NodeId,
     /// The node that admits them.
+    #[schemars(extend("same_as" = "node"))]
     pub destination: NodeId,
     /// Its class.
+    #[schemars(with = "ClassName", extend("default" = "application"))]
     pub class: Class,
     /// Selects the sender's lease or the receiver's window.
+    #[schemars(with = "TableName", extend("default" = "receiver"))]
     pub table: Table,
 }
 
@@ -35,7 +40,7 @@ impl RecordOf {
 
 /// An operator action on a store, or damage to it. It does nothing if its record does not exist, or if it
 /// would remove or rename a record that has no marker yet.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum StoreAct {
     /// The record's file is removed, and its marker stays.
@@ -72,6 +77,7 @@ pub enum StoreAct {
         /// The affected record.
         of: RecordOf,
         /// The new length in bytes. A file that is not longer than this loses its last byte.
+        #[schemars(extend("default" = 0))]
         to_bytes: u32,
     },
     /// One bit of the record's file is flipped in place.
@@ -79,6 +85,7 @@ pub enum StoreAct {
         /// The affected record.
         of: RecordOf,
         /// Which bit, modulo the file's number of bits.
+        #[schemars(extend("default" = 0))]
         bit: u32,
     },
     /// One sector of the record's file can no longer be read, until the plan's period with faults ends.
@@ -86,6 +93,7 @@ pub enum StoreAct {
         /// The affected record.
         of: RecordOf,
         /// Which sector, modulo the file's number of sectors.
+        #[schemars(extend("default" = 0))]
         sector: u32,
     },
     /// The store's directory is removed with everything in it.

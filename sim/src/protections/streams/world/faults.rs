@@ -13,7 +13,7 @@ use crate::protections::streams::workload::fault::{ParsedFault, StoreEdit};
 use crate::protections::streams::{RecordOf, StoreAct};
 use crate::units::FaultId;
 use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::name::record_name;
+use groundhog_engine::store::name::{record_name, record_path};
 use groundhog_engine::streams::record::storage_key;
 
 impl StreamsWorld<'_> {
@@ -131,6 +131,12 @@ impl StreamsWorld<'_> {
             record_name(&storage_key(record.table, &stream))
         };
         let names: Vec<RecordName> = edit.records().iter().map(name_of).collect();
+        // A rename needs no record at its destination.
+        let needed =
+            if let StoreEdit::Act(StoreAct::Rename { .. }) = edit { &names[..1] } else { &names[..] };
+        if needed.iter().any(|name| self.disk(node).visible(&record_path(&root, *name)).is_none()) {
+            self.ineffective.faults.insert(fault);
+        }
         if !self.is_up(node) {
             // The operator remounts a file system that has turned read-only. `prepare_boot` does that, as at
             // a boot.

@@ -10,6 +10,7 @@ use super::set_up::set_up_run;
 use crate::invariants::InvariantSelection;
 use crate::metrics::Instrument;
 use crate::plan::cycles::{Cycle, Load};
+use crate::plan::script::EntryKind;
 use crate::plan::{
     Draft, Entry, Fault, FaultDescription, LinkPlan, Plan as GeneralPlan, PlanError, Scenario,
 };
@@ -17,7 +18,7 @@ use crate::protection::{Protection, Setup, Vocabulary};
 use crate::protections::streams::metrics::instrument::StreamsInstrument;
 use crate::protections::streams::workload::fault::ParsedFault;
 use crate::protections::streams::workload::hostile::HostileBurst;
-use crate::protections::streams::workload::{draft, lost_mail, overtaking, settle_time};
+use crate::protections::streams::workload::{draft, lost_mail, overtaking, script, settle_time};
 use crate::protections::streams::{
     Act, Own, Plan as StreamsPlan, Streams, VOCABULARY, config, coverage, cycles,
 };
@@ -46,6 +47,10 @@ impl Protection for Streams {
     /// Tells users how to keep a quiet seed from replacing one of their settings.
     fn scenario_remedy(&self) -> &str {
         "this is a quiet seed; set scenes.quiet_per_mille to 0"
+    }
+
+    fn entry_kinds(&self) -> Vec<&'static EntryKind> {
+        script::KINDS.iter().collect()
     }
 
     fn swarm_coverage_targets(&self) -> &[(&'static str, u64)] {

@@ -1,10 +1,12 @@
 //! The action that sends honest traffic: a burst of messages from one node to another.
 
 use super::{ActionContext, DataLimit, FRAME_LIMIT};
+use crate::plan::script::ClassName;
 use crate::plan::{PlanError, is_default};
 use crate::units::NodeId;
 use crate::words::{apart, counted, nth, time};
 use groundhog_engine::streams::key::Class;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The most data in a message that is sent in chunks. It leaves room within the maximum message size for the
@@ -12,34 +14,43 @@ use serde::{Deserialize, Serialize};
 const CHUNKED_LIMIT: DataLimit = DataLimit { container: "a message sent in chunks", max_bytes: 59_000_000 };
 
 /// A series of messages from the action's node to one destination, in one class.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Burst {
     /// The destination.
     pub to: NodeId,
     /// A fixed relay, if any.
     pub via: Option<NodeId>,
-    /// How its messages are routed.
+    /// How its messages are routed. On a ring, the default in a script is `ring`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub route: Route,
     /// The class.
+    #[schemars(with = "ClassName", extend("default" = "application"))]
     pub class: Class,
     /// The number of messages.
+    #[schemars(range(min = 1), extend("default" = 1))]
     pub count: u32,
     /// The interval between intended sends, in microseconds.
+    #[schemars(extend("default" = 1_000, "interval_of" = "count"))]
     pub every_us: u64,
     /// Bytes of data in each message.
+    #[schemars(extend("default" = 128))]
     pub bytes: u32,
     /// The number of times that each message is sent. Every copy has the same signed bytes, and is sent
     /// regardless of what happened to earlier ones.
+    #[schemars(range(min = 1), extend("default" = 1))]
     pub copies: u32,
     /// The interval between copies, in microseconds.
+    #[schemars(extend("default" = 300_000, "interval_of" = "copies"))]
     pub copy_every_us: u64,
     /// The caller cancels the reservation of every Nth message; 0 cancels none.
+    #[schemars(extend("default" = 0))]
     pub cancel_reserve_every: u32,
     /// The destination cancels the admission of every Nth message; 0 cancels none.
+    #[schemars(extend("default" = 0))]
     pub cancel_admit_every: u32,
     /// The delay before a reservation or admission is cancelled, in microseconds.
+    #[schemars(extend("default" = 0))]
     pub cancel_after_us: u64,
     /// The number of consecutive messages that carry the same namespace payload. Each of them is a separately
     /// signed envelope for that payload. 0 if the burst does not use the namespace.
@@ -48,7 +59,7 @@ pub struct Burst {
 }
 
 /// How a burst's messages are routed.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Route {
     /// Over the link to the destination, or over its one relay.

@@ -6,18 +6,20 @@
 
 use super::{ActionContext, FRAME_LIMIT};
 use crate::accounts::derive_key;
+use crate::plan::script::ClassName;
 use crate::plan::{PlanError, is_default};
 use crate::units::NodeId;
 use crate::words::{apart, counted};
 use groundhog_engine::identity::signing::KeyPair;
 use groundhog_engine::streams::key::Class;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The maximum offset of a timestamp from the sender's clock: one day.
 const MAX_STAMP_MS: u64 = 86_400_000;
 
 /// The signature that is forged in a flood. No such transaction may be admitted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Forgery {
     /// The origin's signature is invalid.
@@ -41,30 +43,35 @@ impl Forgery {
 
 /// One transaction from each of `count` accounts. A flood bypasses the adversary's lanes and ignores their
 /// window and credit, so only the link's bandwidth limits it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Flood {
     /// The destination.
     pub to: NodeId,
-    /// An honest relay. With `None`, the flood uses the adversary's own connection to the destination, or is
+    /// An honest relay. Without one, the flood uses the adversary's own connection to the destination, or is
     /// routed over the ring if there is no such connection.
     pub via: Option<NodeId>,
     /// The class.
+    #[schemars(with = "ClassName", extend("default" = "e2e"))]
     pub class: Class,
-    /// The number of the party that owns the accounts. The same number gives the same accounts, whichever
+    /// Identifies the attacker that owns the accounts. The same number gives the same accounts, whichever
     /// node sends.
+    #[schemars(extend("default" = 100))]
     pub keys: u32,
-    /// The index of the first of the party's accounts to use.
+    /// The index of the first of the attacker's accounts to use.
     #[serde(default, skip_serializing_if = "is_default")]
     pub first_key: u32,
     /// The sequence that each account signs.
     #[serde(default, skip_serializing_if = "is_default")]
     pub sequence: u32,
-    /// The number of accounts.
+    /// The number of accounts. Each sends one transaction.
+    #[schemars(range(min = 1), extend("same_as" = "keys"))]
     pub count: u32,
     /// The interval between transactions, in microseconds.
+    #[schemars(extend("default" = 1_000, "interval_of" = "count"))]
     pub every_us: u64,
     /// Bytes of data in each message.
+    #[schemars(extend("default" = 32))]
     pub bytes: u32,
     /// How far each timestamp is ahead of the adversary's clock, in milliseconds; negative for behind.
     #[serde(default, skip_serializing_if = "is_default")]

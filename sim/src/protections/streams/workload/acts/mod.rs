@@ -15,15 +15,17 @@ pub(crate) use validation::ActionContext;
 use self::validation::{DataLimit, FRAME_LIMIT};
 use super::hostile::HostileBurst;
 use crate::plan::Entry;
+use crate::plan::script::ClassName;
 use crate::protections::streams::{MailAct, Plan};
 use crate::sorted::SortedMap;
 use crate::units::NodeId;
 use crate::words::{apart, counted, time};
 use groundhog_engine::streams::key::Class;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The content of an action.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Act {
     /// The node signs and sends a burst of messages.
@@ -40,24 +42,31 @@ pub enum Act {
         /// The other end.
         peer: NodeId,
         /// How long the connection stays closed, in microseconds.
+        #[schemars(extend("default" = 20_000))]
         after_us: u64,
     },
     /// Out-of-band connection signalling: one control message from each of `count` accounts. The messages use
     /// no connection, and their streams are charged to the node's own share.
+    #[schemars(title = "signal-flood")]
     Signalling {
-        /// The number of the attacker that owns the accounts, as in [`Flood::keys`].
+        /// Identifies the attacker that owns the accounts, as in a flood.
+        #[schemars(extend("default" = 100))]
         keys: u32,
         /// The number of accounts.
+        #[schemars(range(min = 1), extend("same_as" = "keys"))]
         count: u32,
         /// The interval between messages, in microseconds.
+        #[schemars(extend("default" = 1_000, "interval_of" = "count"))]
         every_us: u64,
     },
     /// The node is stopped and its disk is restored from a backup. The next incarnation signs again the
     /// sequence numbers that were used since the backup.
+    #[schemars(title = "restored-backup")]
     PutBack {
         /// When the backup is taken.
         taken_us: u64,
         /// How long the node is down meanwhile.
+        #[schemars(extend("default" = 50_000))]
         down_us: u64,
     },
     /// The action's node boots for the first time, as a second runtime of another node. It has the same
@@ -74,8 +83,10 @@ pub enum Act {
     /// The node joins the ring and boots with its existing store. Does nothing if it is already a member.
     Join {},
     /// The node leaves the ring, and stays down until it joins again. Does nothing if it is not a member.
+    #[schemars(title = "departure")]
     Leave {
         /// Whether it announces its departure and hands over its mail. Otherwise it disappears as in a crash.
+        #[schemars(extend("default" = true))]
         hand_off: bool,
     },
 }
@@ -89,7 +100,7 @@ pub(crate) enum ParsedAct<'a> {
 }
 
 /// A byte-for-byte replay of a recorded frame, by an adversary at the action's node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Replay {
     /// The frame to replay. If it was never recorded, the replay is counted as missed.
@@ -97,6 +108,7 @@ pub struct Replay {
     /// The node to send it to.
     pub to: NodeId,
     /// The lane that it travels on; the frame's own class when absent.
+    #[schemars(with = "Option<ClassName>")]
     pub lane: Option<Class>,
     /// Whether its routing header names `to` instead of the signed destination. No signature covers that
     /// header.
@@ -112,18 +124,23 @@ impl Replay {
 }
 
 /// Identifies a frame by its content. Unlike a frame number, this does not depend on the course of the run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FrameName {
     /// The node whose account signed it.
+    #[schemars(extend("same_as" = "node"))]
     pub origin: NodeId,
     /// Its destination.
+    #[schemars(extend("same_as" = "to"))]
     pub destination: NodeId,
     /// Its class.
+    #[schemars(with = "ClassName", extend("default" = "application"))]
     pub class: Class,
-    /// Its sequence.
+    /// Its sequence. A stream starts at 0, and skips ahead when its sender restarts.
+    #[schemars(extend("default" = 0))]
     pub sequence: u64,
     /// Which transmission of the message it is, counted from 0.
+    #[schemars(extend("default" = 0))]
     pub copy: u32,
 }
 

@@ -4,7 +4,8 @@
 
 use super::{CUSTODY_ENTRIES, MESSAGE_INTERVAL_US, MailEpisode, OPEN_US, STOP_TAKING, fault_occurs};
 use crate::plan::keys::streams::MAIL;
-use crate::plan::{FaultKind, Plan, When};
+use crate::plan::{FaultKind, Plan, Scenario, When};
+use crate::protections::streams::workload::draft::Draft;
 use crate::protections::streams::{Act, MailAct, MailPlan, OwnFault, StoreAct};
 use crate::sorted::SortedMap;
 use crate::units::{FaultId, NodeId};
@@ -60,11 +61,30 @@ pub(crate) fn crashes_of_stalls(plan: &Plan, mail: MailPlan) -> Vec<FaultId> {
     crashes
 }
 
+/// Adds the custody stall with this `index` among those of a script. It adds nothing if no mail is held, or if
+/// `hub` has no neighbour to send any.
+pub(crate) fn add_custody_stall_at(draft: &mut Draft<'_>, index: u64, hub: NodeId, at_us: u64) {
+    let neighbours = &draft.neighbours(hub);
+    if let Some(mail) = draft.config.mail
+        && !neighbours.is_empty()
+    {
+        let dice = draft.dice("scripted stall", index);
+        MailEpisode { draft, dice, index, hub, neighbours, mail }.add_custody_stall(Some(at_us));
+    }
+}
+
+/// Bounds the time from the start of a custody stall until its hub refuses mail.
+pub(crate) fn longest_stall_us(scenario: &Scenario) -> u64 {
+    let highest_us = |key| scenario.distribution(key).bounds().1.unsigned_abs() * 1_000;
+    2 * highest_us(&MAIL.away_ms) + 6 * highest_us(&MAIL.drain_every_ms) + OPEN_US
+}
+
 impl MailEpisode<'_, '_> {
-    /// Fills custody with mail that can never be taken, and then sends more mail.
-    pub(super) fn add_custody_stall(mut self) {
+    /// Fills custody with mail that can never be taken, and then sends more mail. It starts at `at_us`, or else
+    /// early in the run.
+    pub(super) fn add_custody_stall(mut self, at_us: Option<u64>) {
         let size = self.sample_size();
-        let Some(FirstAbsence { start_us, origins }) = self.fill_custody(size) else { return };
+        let Some(FirstAbsence { start_us, origins }) = self.fill_custody(size, at_us) else { return };
         let drain_every_us = self.mail.drain_every_us;
 
         // The hub needs some time to open after its return, so three intervals leave time for two drain
@@ -92,7 +112,7 @@ impl MailEpisode<'_, '_> {
     pub(super) fn add_store_reset(mut self) {
         let size = self.sample_size();
         let carriers_lose_mail = fault_occurs(self.draft, &mut self.dice, &MAIL.lost_per_mille);
-        let Some(FirstAbsence { start_us, origins }) = self.fill_custody(size) else { return };
+        let Some(FirstAbsence { start_us, origins }) = self.fill_custody(size, None) else { return };
         let drain_every_us = self.mail.drain_every_us;
 
         // Each absence is followed by the time for the hub to open and drain twice.
@@ -129,8 +149,8 @@ impl MailEpisode<'_, '_> {
 
     /// Stops the application from taking mail, and adds an absence with exactly enough mail to fill custody.
     /// Returns `None` if the hub has no neighbour to send that mail.
-    fn fill_custody(&mut self, size: EpisodeSize) -> Option<FirstAbsence> {
-        let start_us = OPEN_US + self.dice.below(START_JITTER_US);
+    fn fill_custody(&mut self, size: EpisodeSize, at_us: Option<u64>) -> Option<FirstAbsence> {
+        let start_us = at_us.unwrap_or_else(|| OPEN_US + self.dice.below(START_JITTER_US));
         self.add_mail_act(start_us, STOP_TAKING);
         let origins = self.pick_origins(size.requested_origins);
         let origin_count = origins.len() as u32;

@@ -7,7 +7,7 @@
 mod absence;
 mod full_custody;
 
-pub(crate) use full_custody::crashes_of_stalls;
+pub(crate) use full_custody::{add_custody_stall_at, crashes_of_stalls, longest_stall_us};
 
 use super::draft::Draft;
 use crate::plan::generator::adjust::LONGER_CHAOS;
@@ -75,7 +75,7 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
             let episode = MailEpisode { draft: &mut *draft, dice, index, hub: *hub, neighbours, mail };
             match kind {
                 EpisodeKind::Absence => episode.add_absence(count),
-                EpisodeKind::CustodyStall => episode.add_custody_stall(),
+                EpisodeKind::CustodyStall => episode.add_custody_stall(None),
                 EpisodeKind::StoreReset => episode.add_store_reset(),
                 EpisodeKind::Flood => episode.add_flood(count),
             }

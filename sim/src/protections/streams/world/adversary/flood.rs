@@ -115,6 +115,8 @@ impl StreamsWorld<'_> {
         let tag = FrameTag::new(name, self.now());
         if self.give_to_holder(sender, &QueuedFrame { message: None, bytes, tag }) {
             self.count_attack(attacks::MAIL_FLOOD, Site::Node(to));
+        } else {
+            self.ineffective.is_current_action = true;
         }
     }
 

@@ -17,6 +17,9 @@ impl StreamsWorld<'_> {
     pub fn run_mail_action(&mut self, action: &Action, ordinal: u32, act: &MailAct) {
         let node = action.node;
         let account = self.account_of(node);
+        if matches!(act, MailAct::Lose {} | MailAct::LoseOne {} | MailAct::Unreachable { .. }) {
+            self.ineffective.is_current_action = self.carriers_holding_for(node).is_empty();
+        }
         match *act {
             // All carriers lose the node's mail.
             MailAct::Lose {} => {

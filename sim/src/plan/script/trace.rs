@@ -1,0 +1,201 @@
+//! Traces a plan's actions and faults back to the entries of its script, to report those that did not happen as
+//! they were written.
+
+use super::SECTION;
+use crate::figures::{Cell, Figure, Shape};
+use crate::outcome::{FaultSpan, Outcome};
+use crate::plan::crash_model::Point;
+use crate::plan::{Adjustment, ClockFault, Death, Fault, FaultKind, Plan, PlanError, When, is_default};
+use crate::units::{ActionId, FaultId};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The id of the metric that counts the [`IneffectiveItems`] of each entry, and the name of its column.
+const INEFFECTIVE: &str = "without-target";
+
+/// What one entry has become.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct EntryTrace {
+    #[serde(rename = "do")]
+    kind: String,
+    #[serde(skip_serializing_if = "is_default")]
+    pub actions: Vec<ActionId>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub faults: Vec<FaultId>,
+    /// The number of nodes whose clock it has set.
+    #[serde(skip_serializing_if = "is_default")]
+    pub clocks: usize,
+    /// Why it cannot be applied. Generation cannot fail, so this makes the plan invalid instead.
+    #[serde(skip_serializing_if = "is_default")]
+    pub problem: Option<String>,
+}
+
+impl EntryTrace {
+    pub(super) fn new(kind: &str) -> Self {
+        Self { kind: kind.to_owned(), ..Self::default() }
+    }
+}
+
+/// The actions and faults of a run that found nothing to act on.
+#[derive(Debug, Default)]
+pub(crate) struct IneffectiveItems {
+    /// Whether that is true of the repetition of an action that is being performed.
+    pub is_current_action: bool,
+    /// By index in the plan, whether any repetition of an action had an effect.
+    has_effect: Vec<bool>,
+    pub faults: BTreeSet<FaultId>,
+}
+
+impl IneffectiveItems {
+    /// Call this after each repetition of the action at `index`.
+    pub fn end_action(&mut self, index: usize) {
+        if self.has_effect.len() <= index {
+            self.has_effect.resize(index + 1, false);
+        }
+        self.has_effect[index] |= !self.is_current_action;
+    }
+
+    /// Adds a metric to the outcome if any of them belongs to the plan's script.
+    pub fn report(&self, plan: &Plan, outcome: &mut Outcome) {
+        let is_ineffective = |id: &&ActionId| {
+            let index = plan.actions.binary_search_by_key(*id, |action| action.id);
+            index.is_ok_and(|index| self.has_effect.get(index) != Some(&true))
+        };
+        let mut rows = BTreeMap::new();
+        for (trace, index) in plan.extensions().script.iter().zip(0..) {
+            let faults = trace.faults.iter().filter(|id| self.faults.contains(id)).count();
+            let count = faults + trace.actions.iter().filter(is_ineffective).count();
+            if count > 0 {
+                rows.insert(index, vec![Cell::Count(count as u64)]);
+            }
+        }
+        if !rows.is_empty() {
+            let table = Shape::Table { columns: &[INEFFECTIVE], rows };
+            outcome.figures.insert(
+                INEFFECTIVE,
+                Figure::new("Script entries that found nothing to act on", "entry", table),
+            );
+        }
+    }
+}
+
+impl Plan {
+    pub(in crate::plan) fn check_script(&self) -> Result<(), PlanError> {
+        for (index, trace) in self.extensions().script.iter().enumerate() {
+            if let Some(problem) = &trace.problem {
+                return Err(PlanError::wrong(format_args!("{SECTION}.{index}"), problem));
+            }
+        }
+        Ok(())
+    }
+
+    /// The faults that come from its script.
+    #[doc(hidden)]
+    pub fn scripted_faults(&self) -> BTreeSet<FaultId> {
+        self.extensions().script.iter().flat_map(|trace| &trace.faults).copied().collect()
+    }
+
+    /// Whether its script has an entry of this kind.
+    #[doc(hidden)]
+    pub fn has_scripted(&self, kind: &str) -> bool {
+        self.extensions().script.iter().any(|trace| trace.kind == kind)
+    }
+
+    /// One note for each way in which a completed run departed from an entry of the script.
+    #[doc(hidden)]
+    pub fn missed_entries(&self, outcome: &Outcome) -> Vec<Adjustment> {
+        let traces = &self.extensions().script;
+        if traces.is_empty() {
+            return Vec::new();
+        }
+        let run = FinishedRun {
+            plan: self,
+            faults: self.faults.iter().map(|fault| (fault.id, fault)).collect(),
+            // A fault can have several spans, of which the first is kept.
+            spans: outcome.fault_spans.iter().rev().map(|span| (span.fault, span)).collect(),
+        };
+        let mut notes = Vec::new();
+        for (trace, index) in traces.iter().zip(0..) {
+            let total = (trace.actions.len() + trace.faults.len() + trace.clocks) as u64;
+            let mut misses = run.missed_faults(trace);
+            let ineffective = outcome.counted_in(INEFFECTIVE, Some(index), INEFFECTIVE);
+            if ineffective > 0 || total == 0 {
+                let miss =
+                    "never struck, because a node was down or the packet, mail, record or link did not exist";
+                misses.insert(miss.to_owned(), ineffective);
+            }
+            for (miss, count) in misses {
+                let extent = if count < total { "a part of " } else { "" };
+                notes.push(Adjustment::note(
+                    &format!("{SECTION}.{index}"),
+                    &format!("{extent}{} {miss}", trace.kind),
+                ));
+            }
+        }
+        notes
+    }
+}
+
+struct FinishedRun<'a> {
+    plan: &'a Plan,
+    faults: BTreeMap<FaultId, &'a Fault>,
+    spans: BTreeMap<FaultId, &'a FaultSpan>,
+}
+
+impl FinishedRun<'_> {
+    /// Counts the faults of an entry by how they departed from it.
+    fn missed_faults(&self, trace: &EntryTrace) -> BTreeMap<String, u64> {
+        let first_us =
+            trace.faults.iter().filter_map(|id| self.spans.get(id)).map(|span| span.from.as_us()).min();
+        let mut misses = BTreeMap::new();
+        for fault in trace.faults.iter().filter_map(|id| self.faults.get(id)) {
+            if let Some(miss) = self.describe_miss(fault, first_us.unwrap_or(0)) {
+                *misses.entry(miss).or_default() += 1;
+            }
+        }
+        misses
+    }
+
+    /// `first_us` is when the first fault of the same entry struck.
+    fn describe_miss(&self, fault: &Fault, first_us: u64) -> Option<String> {
+        let Some(span) = self.spans.get(&fault.id) else {
+            let reason = match fault.kind {
+                FaultKind::Disk { .. } => ", because it met no disk operation that it affects",
+                FaultKind::Crash { .. } => ", because its node was down",
+                _ => "",
+            };
+            return Some(format!("never struck{reason}"));
+        };
+        let When::Time { us: at_us } = fault.at else { return None };
+        match fault.kind {
+            FaultKind::Crash { down_us, .. } => {
+                let trigger = self.plan.trigger(fault);
+                let due_us = if trigger.is_some() { first_us } else { at_us };
+                if let Some(trigger) = trigger
+                    && Some(first_us) >= fault.until_us
+                {
+                    let point = match trigger.on {
+                        Point::Step { step, .. } => format!("step `{}`", step.id()),
+                        _ => "disk operation".to_owned(),
+                    };
+                    Some(format!("missed its {point}, and struck at the end of its wait"))
+                } else if span.from.as_us() > due_us {
+                    Some("struck late, because its node was down".to_owned())
+                } else {
+                    let is_cut_short = span.until.as_us() < due_us.saturating_add(down_us);
+                    is_cut_short.then(|| "ended early, because its node was restarted".to_owned())
+                }
+            }
+            FaultKind::Clock { node, fault: ClockFault::BehindAtBoot { .. } } => {
+                let reboots_machine = |other: &&Fault| {
+                    matches!(other.kind, FaultKind::Crash { node: crashed, death: Death::Power, .. } if crashed == node)
+                        && self.spans.get(&other.id).is_some_and(|outage| outage.until >= span.from)
+                };
+                let has_boot = self.faults.values().any(reboots_machine);
+                (!has_boot).then(|| "never struck, because no power failure followed".to_owned())
+            }
+            _ => None,
+        }
+    }
+}
