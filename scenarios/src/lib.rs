@@ -60,6 +60,7 @@ mod support;
 pub use runner::sim_test::{SimTest, SimTestError};
 pub use support::registration::Own;
 
+use groundhog_sim::external::{allowed_write_warning, outside_server_warning};
 use groundhog_sim::protection;
 use std::process::ExitCode;
 use support::registration::REGISTERED;
@@ -87,7 +88,7 @@ fn start(own: Option<Own>) -> ExitCode {
     }
     let code = cli::main();
     groundhog_sim::external::shut_down();
-    if let Some(warning) = groundhog_sim::external::outside_server_warning() {
+    for warning in outside_server_warning().into_iter().chain(allowed_write_warning()) {
         support::print::text::err(format_args!("warning: {warning}\n"));
     }
     code

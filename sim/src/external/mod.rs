@@ -51,6 +51,8 @@ pub use diagnosis::invariants::NOT_TESTED_WITHOUT_TRACE;
 pub use diagnosis::service_invariants::with_short_wait;
 pub use diagnosis::{Diagnosis, Investigation, OperationLog, SmallCases, diagnose};
 #[doc(hidden)]
+pub use files::trace::allowed_write_warning;
+#[doc(hidden)]
 pub use node::http::judge::has_never_matched;
 pub use process::stderr::split_abort_reason;
 pub use protection::protection;

@@ -6,8 +6,9 @@
 
 use super::Abilities;
 use super::prelude::*;
+use super::transport::arrivals::RefusedCopy;
 use crate::cases::CaseCounts;
-use crate::invariants::{Effect, Explanation, InvariantKind, View};
+use crate::invariants::{Effect, EffectCause, Explanation, InvariantKind, View};
 use crate::ledger::mask::EventMask;
 use crate::outcome::Violation;
 use crate::sorted::SortedMap;
@@ -101,12 +102,14 @@ pub(super) struct MessageName {
     pub name: String,
 }
 
-/// What the nodes have declared about themselves and their messages.
+/// What the nodes have declared about themselves, and what is known about their messages.
 #[derive(Default)]
 struct Declarations {
     is_external: bool,
     abilities: SortedMap<NodeId, Abilities>,
     names: SortedMap<MessageId, String>,
+    refused_copies: SortedMap<MessageId, RefusedCopy>,
+    node_count: usize,
 }
 
 impl Found<'_> {
@@ -122,6 +125,21 @@ impl Found<'_> {
 
     pub(crate) fn has_late_effects(&self, node: NodeId) -> bool {
         self.declarations.abilities.get(&node).is_some_and(|abilities| abilities.has_late_effects)
+    }
+
+    /// The attacker's copy of a message that its receiver refused before the original arrived.
+    pub(super) fn refused_copy(&self, message: MessageId) -> Option<RefusedCopy> {
+        self.declarations.refused_copies.get(&message).copied()
+    }
+
+    /// Replaces the advice to declare a refusal as expected, if that could hide lost writes. Those of a sender or
+    /// a server can cause a refusal too.
+    pub(super) fn lost_writes_hint(&self) -> Option<String> {
+        let has_lost_writes = |node: &NodeId| {
+            self.view.effects(*node, Life(0)).iter().any(|effect| effect.cause != EffectCause::ReadError)
+        };
+        let node = (0..).map(NodeId).take(self.declarations.node_count).find(has_lost_writes)?;
+        Some(format!("{node} had lost writes before, so check how it recovers its state"))
     }
 
     /// Tells the author of an external program how to declare a refusal as expected, in its answer to the
@@ -263,6 +281,7 @@ impl<J: Judge> Invariant for Judged<J> {
 
     fn begin(&mut self, plan: &Plan) {
         self.declarations.is_external = plan.protection.is_external();
+        self.declarations.node_count = plan.nodes.len();
         self.judge.begin(plan);
     }
 
@@ -282,6 +301,8 @@ impl<J: Judge> Invariant for Judged<J> {
             self.declarations.abilities.insert(node, abilities.clone());
         } else if let Some(MessageName { message, name }) = value.downcast_ref() {
             self.declarations.names.insert(*message, name.clone());
+        } else if let Some(copy) = value.downcast_ref::<RefusedCopy>() {
+            self.declarations.refused_copies.insert(copy.message, *copy);
         } else {
             self.with_found(at, view, violations, |judge, found| judge.observation(node, value, found));
         }

@@ -35,7 +35,7 @@ pub use abilities::{Abilities, Forge};
 pub use adapter::protected;
 pub use checks::{Accepted, ActedOnce, Explained, REFUSED_NEW, WITHHELD};
 #[cfg(feature = "external")]
-pub(crate) use checks::{Authentic, Delivers, ServerAccess};
+pub(crate) use checks::{Authentic, Delivers, ServerAccess, UnsavedWrite};
 pub use event::NodeEvent;
 pub use guarantee::GUARANTEE_SECTION;
 pub use invariants::{Found, Judge, judged};
@@ -148,7 +148,8 @@ pub trait Program: Send + Sync + 'static {
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()>;
 
     /// Alters a recorded packet in a way that needs no key, such as respelling the sender's name. It is
-    /// applied to `load.altered_per_mille` of the replays. The default changes nothing.
+    /// applied to `load.altered_per_mille` of the replays, and to copies that precede their originals.
+    /// The default changes nothing.
     fn altered(&self, packet: &Bytes) -> Bytes {
         packet.clone()
     }

@@ -308,7 +308,8 @@ impl Peer {
         if !packet.is_authentic() {
             return self.record_forgery(world, packet, ForgeryStage::Refused(why));
         }
-        world.record_event(&packet.refused_by(self.id(), self.life(), why));
+        let refusal = transport::arrivals::refuse(world, self.id(), packet, why);
+        world.record_event(&refusal);
     }
 
     /// Records the decision about a forged packet, which has its own event because it holds no message.

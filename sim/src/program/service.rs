@@ -8,7 +8,7 @@ use super::attacks::forgeries::{Forgery, ForgeryStage, SignatureDefect};
 use super::attacks::history;
 use super::guarantee::{Guarantee, Restarts, Scope};
 use super::service_events::{Fact, Finding, Response};
-use super::transport::{self, Transport, Verdict, replays};
+use super::transport::{self, Transport, Verdict, arrivals, replays};
 use super::work::{Message, Packet, Sent, Tampering, Work};
 use crate::plan::Plan;
 use crate::units::{FrameNumber, MessageId, NodeId, REPLAYED};
@@ -50,14 +50,16 @@ impl Peer {
     pub(crate) fn respond(&self, packet: Packet, status: &'static str, presumption: Presumption) {
         let node = self.id();
         let life = self.life();
-        let decision = match presumption {
-            Presumption::Accepted => Some((packet.acted_by(node, life), Verdict::Accepted)),
-            Presumption::Refused => Some((packet.refused_by(node, life, status), Verdict::Refused)),
-            Presumption::None => None,
-        };
-        let presumed = decision.map(|(event, _)| event);
-        let response = Response { message: packet.id(), node, life, copy: packet.copy, status, presumed };
         self.node.alive(|world| {
+            let decision = match presumption {
+                Presumption::Accepted => Some((packet.acted_by(node, life), Verdict::Accepted)),
+                Presumption::Refused => {
+                    Some((arrivals::refuse(world, node, &packet, status), Verdict::Refused))
+                }
+                Presumption::None => None,
+            };
+            let presumed = decision.map(|(event, _)| event);
+            let response = Response { message: packet.id(), node, life, copy: packet.copy, status, presumed };
             world.record_event(&response);
             if let Some((_, verdict)) = decision {
                 transport::packet_decided(world, node, packet, verdict);

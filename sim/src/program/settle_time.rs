@@ -22,12 +22,13 @@ fn bursts(plan: &Plan) -> impl Iterator<Item = (&Action, Burst)> {
             Some((action, Burst { to, count, every_us, bytes: 0 }))
         }
         ParsedAction::Replay { target: to, .. }
-        | ParsedAction::Forge { to, .. }
+        | ParsedAction::Tamper { to, .. }
         | ParsedAction::Retry { to, .. }
         | ParsedAction::Race { to, .. } => Some((action, Burst { to, count: 1, every_us: 0, bytes: 0 })),
         // A restore sends nothing. Replays of accepted packets need no estimate, and neither do drills, because
         // the run is extended until they have ended.
         ParsedAction::Drill { .. }
+        | ParsedAction::Hold(_)
         | ParsedAction::LateCrashes
         | ParsedAction::ReplayAccepted(_)
         | ParsedAction::Restore(_) => None,
@@ -65,7 +66,12 @@ pub(super) fn estimate_idle_us(plan: &Plan, work_ms: impl FnOnce(u64) -> u64) ->
     let slowest_link_us = plan.links.iter().map(|link| link_time_us(link, bytes_on(link))).max().unwrap_or(0);
     let most_packets = packets_per_node.into_values().max().unwrap_or(0);
     let busiest_node_us = work_ms(most_packets).saturating_mul(1_000);
-    last_due_us.saturating_add(slowest_link_us).saturating_add(busiest_node_us)
+    let idle_us = last_due_us.saturating_add(slowest_link_us).saturating_add(busiest_node_us);
+    // Replays of accepted packets extend the run only once they have begun.
+    let is_replay =
+        |action: &&Action| matches!(ParsedAction::parse(&action.act), Ok(ParsedAction::ReplayAccepted(_)));
+    let later_replays = plan.actions.iter().filter(|action| action.at_us >= idle_us).filter(is_replay);
+    later_replays.map(|action| action.at_us.saturating_add(1)).max().unwrap_or(idle_us)
 }
 
 /// The time that a link needs to carry `bytes`, in microseconds.

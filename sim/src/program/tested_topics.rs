@@ -49,6 +49,8 @@ pub(crate) enum TopicReport {
         expect(dead_code, reason = "only an external program reports this")
     )]
     Signed,
+    /// Another replica gets a copy of a request that has been held since this time.
+    Held { since: SimTime },
     /// The node has decided this packet.
     Decided { packet: Packet, is_accepted: bool },
 }
@@ -164,6 +166,7 @@ impl TestedTopics {
             TopicReport::Unavailable(topic) => self.tested.rule_out(*topic),
             TopicReport::Applies(topic) => self.tested.start_counting(*topic),
             TopicReport::Irrelevant(topic) => self.tested.stop_counting(*topic),
+            TopicReport::Held { since } => self.tested.record_hold((at.as_us() - since.as_us()) / 1_000),
             TopicReport::Signed => self.is_signed = true,
             TopicReport::ServerUnavailable => self.nodes[node.index()].has_missed_server = true,
             TopicReport::Decided { packet, is_accepted } => {

@@ -112,10 +112,6 @@ impl Packet {
         NodeEvent::Acted { message: message.id, node, life, copy: self.copy, intended_ns, sent_ns: at.0 }
     }
 
-    pub(super) fn refused_by(&self, node: NodeId, life: Life, why: &'static str) -> NodeEvent {
-        NodeEvent::Refused { message: self.id(), node, life, copy: self.copy, in_order: self.in_order, why }
-    }
-
     pub(crate) fn is_authentic(&self) -> bool {
         !self.sent.is_forged()
     }

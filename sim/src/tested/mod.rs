@@ -40,6 +40,9 @@ const REPLAY_AGE: &str = "replay-age";
 /// The id of the metric that counts runs by the most packets that overtook another.
 const REORDERING_DEPTH: &str = "reordering-depth";
 
+/// The id of the metric that counts runs by the longest time for which a request was held.
+const HOLD_LENGTH: &str = "hold-length";
+
 /// The replay distance from which a replay counts as [`Topic::LongRuns`].
 pub(crate) const LONG_RUN_MESSAGES: u64 = 1_000;
 
@@ -110,6 +113,9 @@ pub struct Tested {
     /// The most packets that overtook another of their sender. `None` in the counts of 0.1.4 and before.
     #[serde(default)]
     reordering_depth: Option<u32>,
+    /// The longest time for which a request was held before another replica got a copy.
+    #[serde(default)]
+    hold_ms: Option<u32>,
 }
 
 impl Tested {
@@ -159,6 +165,7 @@ impl Tested {
             replay_distance: read_greatest(REPLAY_DISTANCE),
             replay_age_ms: read_greatest(REPLAY_AGE),
             reordering_depth: read_greatest(REORDERING_DEPTH),
+            hold_ms: read_greatest(HOLD_LENGTH),
         };
         // 0.1.4 never looked for loss, and counted altered replays that it sent to a service unaltered.
         if tested.is_service() && tested.reordering_depth.is_none() {
@@ -174,6 +181,7 @@ impl Tested {
         self.replay_distance = self.replay_distance.max(more.replay_distance);
         self.replay_age_ms = self.replay_age_ms.max(more.replay_age_ms);
         self.reordering_depth = self.reordering_depth.max(more.reordering_depth);
+        self.hold_ms = self.hold_ms.max(more.hold_ms);
         for (sums, counts) in [(&mut self.tried, &more.tried), (&mut self.unavailable, &more.unavailable)] {
             for (topic, count) in counts {
                 *sums.entry(*topic).or_default() += count;
@@ -225,6 +233,7 @@ impl Tested {
             (Topic::DeeperReordering, Some(depth)) => {
                 remedy::for_deeper_reordering(depth, caller, is_external)
             }
+            (Topic::LongerHolds, hold_ms) => remedy::for_longer_holds(hold_ms, caller),
             (Topic::StrictDisk, _) if self.is_untried(Topic::Durability) && !self.is_ruled_out(topic) => {
                 remedy::for_topics(&[topic, Topic::Durability], caller)
             }
@@ -245,6 +254,7 @@ impl Tested {
             Topic::LongRuns | Topic::LongerRuns => self.replay_distance,
             Topic::LaterReplays => self.replay_age_ms,
             Topic::DeeperReordering => self.reordering_depth,
+            Topic::LongerHolds => self.hold_ms,
             _ => None,
         }
     }
@@ -256,6 +266,7 @@ impl Tested {
             Topic::LongerRuns => was_tried(Topic::LongRuns),
             Topic::LaterReplays => self.replay_age_ms.is_some(),
             Topic::DeeperReordering => was_tried(Topic::Reordering) && self.reordering_depth.is_some(),
+            Topic::LongerHolds => self.has_server(),
             // The entry for signatures covers it.
             Topic::Forgeries if self.is_ruled_out(Topic::Signatures) => false,
             // One entry covers both.
@@ -288,6 +299,10 @@ impl Tested {
             (Topic::DeeperReordering, Some(depth)) => {
                 format!("a packet overtaken by more than {}", counted(depth, "newer one"))
             }
+            (Topic::LongerHolds, Some(hold_ms)) => format!(
+                "a request that pauses for more than {}, when its lock may have expired",
+                time(hold_ms * 1_000)
+            ),
             (Topic::SharedKeys, _) if self.tried.get(&Topic::SharedObjects) == Some(&0) => {
                 format!("{}, and {}", topic.description(), Topic::SharedObjects.description())
             }
@@ -297,10 +312,12 @@ impl Tested {
 
     /// Records a replay by the newer packets and the time since its original.
     pub(crate) fn record_replay(&mut self, distance: u64, age_ms: u64) {
-        // Rounded down to two digits, so that the totals of many runs have few distinct values.
-        let unit_ms = 10_u64.pow(age_ms.max(10).ilog10() - 1);
-        raise(&mut self.replay_age_ms, age_ms / unit_ms * unit_ms);
+        raise(&mut self.replay_age_ms, two_digits(age_ms));
         raise(&mut self.replay_distance, distance);
+    }
+
+    pub(crate) fn record_hold(&mut self, length_ms: u64) {
+        raise(&mut self.hold_ms, two_digits(length_ms));
     }
 
     pub(crate) fn record_reordering(&mut self, depth: u64) {
@@ -339,6 +356,7 @@ impl Tested {
             (REPLAY_DISTANCE, "Greatest distance of a replay in a run", "messages", self.replay_distance),
             (REPLAY_AGE, "Greatest age of a replay in a run", "ms", self.replay_age_ms),
             (REORDERING_DEPTH, "Deepest reordering in a run", "packets", self.reordering_depth),
+            (HOLD_LENGTH, "Longest hold of a request in a run", "ms", self.hold_ms),
         ] {
             let Some(greatest) = greatest else { continue };
             // A histogram with one sample, so that the totals count the runs at each value.
@@ -346,6 +364,12 @@ impl Tested {
             outcome.figures.entry(id).or_insert(Figure::new(title, unit, runs));
         }
     }
+}
+
+/// Rounds down to two digits, so that the totals of many runs have few distinct values.
+fn two_digits(value: u64) -> u64 {
+    let unit = 10_u64.pow(value.max(10).ilog10() - 1);
+    value / unit * unit
 }
 
 fn raise(greatest: &mut Option<u32>, value: u64) {

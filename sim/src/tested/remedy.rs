@@ -68,6 +68,7 @@ fn enabling_settings(topic: Topic) -> Vec<(&'static str, &'static str)> {
         | Topic::BlockingForgeries
         | Topic::Loss
         | Topic::LaterReplays
+        | Topic::LongerHolds
         | Topic::LongerRuns
         | Topic::DeeperReordering
         | Topic::CrashAfterSkip
@@ -162,6 +163,19 @@ pub(super) fn for_later_replays(age_ms: u32, caller: Caller, is_external: bool) 
     keys.push((GUARANTEE.horizon_ms.path, horizon));
     let settings = outside_sweep(format_settings(&keys, caller), caller, is_external);
     format!("if it must refuse them, {settings}")
+}
+
+/// The remedy for [`Topic::LongerHolds`], if the longest hold lasted `hold_ms`.
+pub(super) fn for_longer_holds(hold_ms: Option<u32>, caller: Caller) -> String {
+    // The hold that the highest limit gives.
+    const LONGEST_HOLD_MS: u32 = 260_000;
+    // Slow calls would get the same delay.
+    let settings = format_settings(&[(SERVER.delay_us.path, "5m"), (SERVER.slow_calls.path, "0")], caller);
+    match hold_ms {
+        None => format!("needs an odd seed, server.races, and a sender's `timeout` or {settings}"),
+        Some(LONGEST_HOLD_MS..) => "not supported".to_owned(),
+        Some(_) => format!("to go beyond the sender's `timeout`, {settings}"),
+    }
 }
 
 /// The remedy for [`Topic::DeeperReordering`], if at most `depth` packets overtook another. The jitter is

@@ -50,6 +50,7 @@ topics! {
     RealClock = "real-clock", "expiry and clock faults in code that reads the system's clocks";
     IgnoredClock = "ignored-clock", "expiry and clock faults in a process that ignores the simulated clocks, as static and Go executables do";
     LaterReplays = "later-replays", "later replays";
+    LongerHolds = "longer-holds", "a request that pauses until its lock has expired";
     SharedKeys = "shared-keys", "two callers with one key";
     SharedObjects = "shared-objects", "several events about one object";
     Signatures = "signatures", "signatures and forged packets";
@@ -86,6 +87,7 @@ impl Topic {
             Self::BlockingForgeries
                 | Self::Loss
                 | Self::LaterReplays
+                | Self::LongerHolds
                 | Self::LongerRuns
                 | Self::DeeperReordering
                 | Self::CrashAfterSkip

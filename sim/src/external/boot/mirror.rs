@@ -14,8 +14,8 @@ use crate::external::files::operation::{Operation, UNNAMED, is_within};
 use crate::external::files::real_file;
 use crate::external::files::trace::Batch;
 use crate::plan::DiskFault;
-use crate::program::Peer;
 use crate::program::tested_topics::TopicReport;
+use crate::program::{Peer, UnsavedWrite};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::tested::Topic;
 use crate::world::DATA_DIRECTORY;
@@ -82,9 +82,13 @@ impl Mirror {
         // details, and losses can depend on random file contents, which must not affect the fingerprint.
         let is_restart = self.boot_number() > 0;
         if is_restart {
-            let losses = with_world(&self.peer, |world| {
+            let mut losses = with_world(&self.peer, |world| {
                 sessions::with(node, |session| session.losses.since_last_boot(world, node))
             });
+            if let Some(change) = sessions::with(node, |session| session.unsaved_change.take()) {
+                self.peer.observe(&UnsavedWrite);
+                losses.push(change);
+            }
             self.report(Step::Lost(losses.into()));
         }
         contents

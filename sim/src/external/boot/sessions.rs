@@ -5,7 +5,7 @@ use super::census::Census;
 use crate::external::command::ExternalProgram;
 use crate::external::command::Role;
 use crate::external::files::directory::Directory;
-use crate::external::files::losses::LossTracker;
+use crate::external::files::losses::{Loss, LossTracker};
 use crate::external::preload::clock::ClockReading;
 use crate::external::process::Process;
 use crate::external::process::launch::{self, Launch};
@@ -41,6 +41,7 @@ pub struct Session {
     pub numbering: Numbering,
     /// What is needed to describe the writes that its crashes lose.
     pub losses: LossTracker,
+    pub(super) unsaved_change: Option<Loss>,
     pub(super) census: Census,
 }
 
@@ -99,6 +100,7 @@ impl Session {
 
     /// Checks that no change to the directory went unobserved, and kills the process.
     pub fn stop(&mut self) -> Result<(), String> {
+        self.unsaved_change = self.process.as_ref().and_then(Process::unsaved_change);
         let verified =
             self.process.as_mut().map_or(Ok(()), Process::verify).map_err(|cause| self.append_stderr(cause));
         self.process = None;

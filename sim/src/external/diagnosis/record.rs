@@ -172,7 +172,9 @@ impl Record {
         }
         if let Some((node, step)) = ProgramEvent::node_and_step(line.event) {
             self.record_step(node, step, line.at);
-        } else if let Some(Forgery { stage: ForgeryStage::Sent { ahead: 0 }, .. }) = line.event.seen() {
+        } else if let Some(Forgery { stage: ForgeryStage::Sent { ahead: 0, is_early: true }, .. }) =
+            line.event.seen()
+        {
             self.is_next_packet_forged = true;
         } else if let Some(Finding { message, fact: Fact::AcknowledgementLost, .. }) = line.event.seen() {
             let has_just_ended = |request: &&mut Request| {

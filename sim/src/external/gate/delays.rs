@@ -4,6 +4,7 @@
 //! Otherwise the replica has given up on a healthy server.
 
 use super::{ConnectionId, Gate, with_gate};
+use crate::program::attacks::holds;
 use crate::units::{NodeId, SimTime};
 use crate::world::World;
 
@@ -76,6 +77,7 @@ pub(super) fn has_fault_affected(world: &World, replica: NodeId, since: SimTime)
         let was_blocked = gate.route(replica).delays.blocked_at >= Some(since);
         let mut nodes = (0..).map(NodeId).take(gate.routes.len());
         was_server_delayed
+            || holds::has_held_since(world, since)
             || gate.was_delayed(world, replica, since)
             || (was_blocked && nodes.any(|other| gate.was_delayed(world, other, since)))
     })

@@ -9,7 +9,7 @@ use crate::external::command::request_file::RequestFile;
 use crate::external::command::settings::{can_be_positive, sample, server_count};
 use crate::plan::keys::program::{EXEC, GUARANTEE, LOAD, SERVER, ServerKeys};
 use crate::plan::{Action, Dice, Draft, Draw, Entry, FaultKind, Key, When};
-use crate::program::attacks::{Attack, ReplaySelection};
+use crate::program::attacks::{Attack, ReplaySelection, holds};
 use crate::program::drills::StallManner;
 use crate::program::plan_fields::PlanFields;
 use crate::program::{Act, Burst, add_action};
@@ -94,7 +94,7 @@ pub fn add_attacks_and_faults(draft: &mut Draft) {
     }
 }
 
-/// Probes every replica when the faults end, and stalls one after everything else. Call this last.
+/// Probes every replica when the faults end, and then stalls one and holds requests. Call this last.
 pub fn add_drills(draft: &mut Draft) {
     if draft.server.is_none() {
         return;
@@ -120,16 +120,20 @@ pub fn add_drills(draft: &mut Draft) {
     for route in &routes {
         add_probe(draft, draft.chaos_us, *route);
     }
-    let stall_ms: u64 = sample(draft, &SERVER.stall_ms);
-    let Some(&(from, to)) = draft.dice(SERVER.stall_ms.path, 1).pick(&routes).filter(|_| stall_ms > 0) else {
-        return;
-    };
     let ends_us = draft.actions.iter().map(|action| {
         action.at_us.saturating_add(action.act.number("count").saturating_mul(action.act.number("every_us")))
     });
     let at_us = ends_us.max().unwrap_or(0).max(draft.chaos_us) + 1;
+    let has_races = can_be_positive(&draft.scenario, &SERVER.races) && has_group_scope(draft);
+    if has_races {
+        holds::generate(draft, at_us + 2, &routes, ExternalProgram::http().and_then(RequestFile::timeout));
+    }
+    let stall_ms: u64 = sample(draft, &SERVER.stall_ms);
+    let Some(&(from, to)) = draft.dice(SERVER.stall_ms.path, 1).pick(&routes).filter(|_| stall_ms > 0) else {
+        return;
+    };
     // A slow replica may have a backlog during every other race, but a probe finds it idle.
-    if can_be_positive(&draft.scenario, &SERVER.races) && has_group_scope(draft) {
+    if has_races {
         for &(sender, receiver) in routes.iter().filter(|route| **route != (from, to)) {
             add_action(draft, at_us, sender, &Attack::Race { to: receiver, target: sender, after_calls: 0 });
         }

@@ -10,6 +10,7 @@ use super::{Call, ConnectionId, ToReplica, ToServer, delays, mailbox, with_peer_
 use crate::external::boot::event::{Step, Timeout};
 use crate::external::boot::{Boot, with_world};
 use crate::external::system::port::Port;
+use crate::program::attacks::holds;
 use crate::program::drills::CurrentStall;
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Peer, ServerAccess};
@@ -133,8 +134,10 @@ impl Replica {
 
     pub fn expectation(&self) -> Expectation {
         let replica = self.peer.id();
+        // A call may wait for a lock of the held request.
+        let is_holding = with_world(&self.peer, |world| holds::has_held_since(world, world.now()));
         with_peer_gate(&self.peer, |gate| {
-            if gate.has_traffic(replica) {
+            if is_holding || gate.has_traffic(replica) {
                 Expectation::Traffic
             } else if gate.stall.is_some_and(|stall| stall.replica == replica) {
                 Expectation::StallEnd

@@ -120,10 +120,9 @@ impl Launch<'_> {
         stdout: &PipeWriter,
         shared_files: impl Iterator<Item = PathBuf>,
     ) -> io::Result<Recorder> {
-        let mut allowed = AllowedPaths { listed: self.program.allowed.to_vec() };
-        allowed.listed.push(self.home.join(SCRATCH));
-        // The preloaded library writes to these.
-        allowed.listed.extend(shared_files);
+        // The preloaded library writes to the shared files.
+        let provided = shared_files.chain([self.home.join(SCRATCH)]).collect();
+        let allowed = AllowedPaths { listed: self.program.allowed.to_vec(), provided };
         // The recorder must recognise writes to standard output. The trace names that pipe as its link in
         // `/proc` does, such as `pipe:[7]`.
         let stdout_name = descriptor_path(stdout)?.read_link()?;

@@ -17,6 +17,7 @@ pub(super) mod stderr;
 use crate::external::command::ExternalProgram;
 use crate::external::command::Role;
 use crate::external::files::directory::Directory;
+use crate::external::files::losses::Loss;
 use crate::external::files::trace::Batch;
 use crate::external::preload::clock::{ClockReading, SharedClock};
 use crate::external::system::pipe::{Deadline, Pipe};
@@ -297,6 +298,21 @@ impl Process {
             batch.append(self.output.take_operations()?);
         }
         Ok(Turn { batch, lines, end })
+    }
+
+    /// What a crash would lose because the program did it after its latest answer.
+    pub fn unsaved_change(&self) -> Option<Loss> {
+        let operation = self.output.recorder.as_ref()?.pending_change()?;
+        Some(Loss {
+            description: format!(
+                "the program writes after its answer, and the crash came before `{operation}`"
+            ),
+            path: operation.changed_paths()[0].to_owned(),
+            // It follows every operation of the simulated disk.
+            operations: vec![u64::MAX],
+            is_mapped: false,
+            is_unavoidable: false,
+        })
     }
 
     /// Lets real time pass, which counts towards the timeout.

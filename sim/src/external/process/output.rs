@@ -30,7 +30,7 @@ pub struct ProcessOutput {
     /// The write end of the trace pipe. It is kept open because strace opens it through `/proc`.
     _trace_writer: PipeWriter,
     /// `None` if tracing is off.
-    recorder: Option<Recorder>,
+    pub(super) recorder: Option<Recorder>,
     /// The standard output that has been processed, but not yet taken as an answer.
     answers: Lines,
     /// Set if standard output is the log of an HTTP service, which may contain anything.

@@ -125,7 +125,7 @@ impl Protection for Supervised {
         let work_faults = service::sample_work_faults(draft);
         disk_errors::adapt(draft);
         replays::generate(draft);
-        service::vary_forgeries(draft);
+        service::adapt_tampering(draft);
         service::delay_retries(draft);
         service::keep_losses_visible(draft);
         crash_times::spread(draft);

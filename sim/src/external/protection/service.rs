@@ -61,7 +61,10 @@ pub fn keep_losses_visible(draft: &mut Draft) {
     let faults_end_us = draft.chaos_us;
     draft.actions.retain(|action| {
         let is_replay = matches!(action.act.read(), Ok(Act::Replay(_)))
-            || matches!(action.act.read(), Ok(Attack::Redirect { .. } | Attack::ReplayAccepted(_)));
+            || matches!(
+                action.act.read(),
+                Ok(Attack::Redirect { .. } | Attack::ReplayAccepted(_) | Attack::Alter { .. })
+            );
         !is_replay || action.at_us >= faults_end_us
     });
     // Without a crash, the key would be reported as unused.
@@ -96,16 +99,20 @@ pub fn sample_work_faults(draft: &Draft) -> Vec<WorkFault> {
     faults
 }
 
-/// Lets the forgeries of a signed request take turns with their defects.
-pub fn vary_forgeries(draft: &mut Draft) {
+/// Lets the forgeries of a signed request take turns with their defects, and drops the alterations of a request
+/// that has nothing to alter.
+pub fn adapt_tampering(draft: &mut Draft) {
+    if ExternalProgram::http().is_some_and(|file| !file.has_unsigned()) {
+        draft.actions.retain(|action| !matches!(action.act.read(), Ok(Attack::Alter { .. })));
+    }
     if !ExternalProgram::http().is_some_and(RequestFile::is_signed) {
         return;
     }
     let mut defects = SignatureDefect::ALL.into_iter().cycle();
     for action in &mut draft.actions {
-        if let Ok(Attack::Forge { to, ahead, .. }) = action.act.read() {
+        if let Ok(Attack::Forge { to, ahead, order, .. }) = action.act.read() {
             action.act =
-                Entry::of(&Attack::Forge { to, ahead, signature: defects.next().unwrap_or_default() });
+                Entry::of(&Attack::Forge { to, ahead, order, signature: defects.next().unwrap_or_default() });
         }
     }
 }

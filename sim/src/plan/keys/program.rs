@@ -32,7 +32,7 @@ declare! {
             aim: Attack;
         /// Delay between a packet and its replay, in milliseconds; 0 picks any time.
         replay_after_ms = 0, TIME_MS, needs: &[replays];
-        /// Replays per 1,000 in which the attacker alters unsigned parts of the packet.
+        /// Replays per 1,000 in which the attacker alters unsigned parts of the packet. With an `[attacks]` section, at least as many altered copies arrive just before or after their originals.
         altered_per_mille = 0, PER_MILLE, needs: &[replays];
         /// Replays per 1,000 that are reflected to the packet's sender.
         returned_per_mille = 0, PER_MILLE, needs: &[replays];
@@ -81,7 +81,7 @@ declare! {
     ATTACKS AttackKeys attacks {
         /// Number of each sender's latest accepted packets that are replayed when the faults have ended, together with some older ones.
         final_replays = 0, 0..=4_000;
-        /// In every Nth seed, one node sends a burst of attacks.long_run_messages messages to another; 0 disables this. The period with faults is extended by the length of the burst.
+        /// In every Nth seed, one node sends a burst of attacks.long_run_messages messages to another; 0 disables this. The period with faults is extended by the length of the burst. If guarantee.restarts is `forget`, the burst follows the faults instead.
         long_run_every = 0, COUNT;
         /// Number of messages in the burst that attacks.long_run_every adds.
         long_run_messages = 1_100, 1..=MAX_LONG_RUN_MESSAGES as i64;
@@ -123,7 +123,7 @@ declare! {
     SERVER ServerKeys server {
         /// Longest time that a call or a reply takes between a replica and the server, in microseconds. The shortest is a fifth of it.
         latency_us = 500, WAIT_US;
-        /// Packets that are also sent to a second replica while the first is deciding them. Either one copy arrives together with the original, or copies arrive after the first replica's calls to the server.
+        /// Packets that are also sent to a second replica while the first is deciding them. Either one copy arrives together with the original, or copies arrive after the first replica's calls to the server. Unless this is 0, odd seeds also hold a request at each of its calls.
         races = 0, COUNT;
         /// Periods in which one replica or all of them lose their connections to the server and cannot make new ones.
         outages = 0, COUNT;
@@ -131,7 +131,7 @@ declare! {
         lost_replies = 0, COUNT;
         /// Periods in which the calls of one replica are delayed.
         slow_calls = 0, COUNT;
-        /// Delay of a slow call, in microseconds.
+        /// Delay of a slow call, in microseconds. From one second on, it also replaces the sender's timeout as the limit for holding a request.
         delay_us = 3_000, TIME_US;
         /// Length of an outage or of a period with slow calls, in milliseconds.
         lasts_ms = 20, TIME_MS;

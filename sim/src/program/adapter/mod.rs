@@ -266,6 +266,8 @@ impl<P: Program> Protection for ProgramProtection<P> {
             drills::check(world, timer);
         } else if timer == transport::late_crashes::TIMER {
             transport::late_crashes::advance(world);
+        } else if timer == attacks::holds::TIMER {
+            attacks::holds::advance(world);
         } else {
             attacks::retries::timer_fired(world, timer);
         }

@@ -1,12 +1,15 @@
 //! Generates the actions of the `[attacks]` section.
 
 use super::forgeries::SignatureDefect;
+use super::tampering::Order;
 use super::{Attack, ReplaySelection, gaps};
 use crate::plan::keys::MACHINES;
 use crate::plan::keys::program::{ATTACKS, LOAD};
-use crate::plan::{Dice, Draft, Key};
+use crate::plan::{Action, Dice, Draft, Key};
+use crate::program::guarantee::{Guarantee, Restarts};
+use crate::program::plan_fields::PlanFields;
 use crate::program::workload::{ParsedAction, RouteBursts, add_action, sample_packet};
-use crate::program::{Abilities, Act, Burst};
+use crate::program::{Abilities, Act, Burst, RecordedPacket, ReplayMode};
 use crate::sorted::SortedSet;
 use crate::units::NodeId;
 
@@ -36,24 +39,54 @@ fn sample_key(draft: &Draft, key: &Key) -> u64 {
     draft.roll(key, &mut draft.dice(key.path, 0))
 }
 
-/// Generates the long run and the number gaps. They extend the period with faults, so call this before the
-/// rest of the workload.
-pub(in crate::program) fn add_long_bursts(draft: &mut Draft, abilities: &Abilities) {
+pub(super) fn guarantee_of(draft: &Draft) -> Guarantee {
+    draft.own.read::<PlanFields>().unwrap_or_default().guarantee
+}
+
+/// The interval between the messages of a long burst.
+fn long_burst_interval_us(draft: &Draft) -> u64 {
     let max_value = |key| {
         let (_, max) = draft.scenario.distribution(key).bounds();
         max.unsigned_abs()
     };
-    let slowest_flush_us = max_value(&MACHINES.flush_us).max(max_value(&MACHINES.flush_directory_us));
-    let every_us = slowest_flush_us * FLUSHES_PER_MESSAGE;
-    let has_long_run = is_nth_seed(draft, &ATTACKS.long_run_every, LONG_RUN_SEED_OFFSET);
-    let has_gaps = is_nth_seed(draft, &ATTACKS.number_gaps_every, NUMBER_GAPS_SEED_OFFSET);
-    if has_long_run {
-        let mut dice = draft.dice("long-run", 0);
-        let count = draft.roll(&ATTACKS.long_run_messages, &mut dice);
-        let bytes = draft.roll(&LOAD.bytes, &mut dice);
-        let BurstSlot { at_us, from, to } = make_room(draft, u64::from(count) * every_us, &mut dice);
-        add_action(draft, at_us, from, &Act::Send(Burst { to, count, every_us, bytes }));
+    max_value(&MACHINES.flush_us).max(max_value(&MACHINES.flush_directory_us)) * FLUSHES_PER_MESSAGE
+}
+
+/// Whether the long run must follow the faults, because a crash would empty the cache that it should overflow.
+fn is_long_run_late(draft: &Draft) -> bool {
+    guarantee_of(draft).restarts == Restarts::Forget
+}
+
+fn add_long_run(draft: &mut Draft) {
+    if !is_nth_seed(draft, &ATTACKS.long_run_every, LONG_RUN_SEED_OFFSET) {
+        return;
     }
+    let mut dice = draft.dice("long-run", 0);
+    let count = draft.roll(&ATTACKS.long_run_messages, &mut dice);
+    let bytes = draft.roll(&LOAD.bytes, &mut dice);
+    let every_us = long_burst_interval_us(draft);
+    let length_us = u64::from(count) * every_us;
+    let BurstSlot { at_us, from, to } = if is_long_run_late(draft) {
+        pick_link(draft, draft.end_us, &mut dice)
+    } else {
+        make_room(draft, length_us, &mut dice)
+    };
+    add_action(draft, at_us, from, &Act::Send(Burst { to, count, every_us, bytes }));
+    let latest = final_replay_count(draft);
+    if is_long_run_late(draft) && latest > 0 {
+        let settle_us = draft.end_us - draft.chaos_us;
+        let selection = ReplaySelection { latest, older: true, altered: false };
+        add_action(draft, at_us + length_us + settle_us, to, &Attack::ReplayAccepted(selection));
+    }
+}
+
+/// Generates the bursts that extend the period with faults. Call this before the rest of the workload.
+pub(in crate::program) fn add_long_bursts(draft: &mut Draft, abilities: &Abilities) {
+    if !is_long_run_late(draft) {
+        add_long_run(draft);
+    }
+    let every_us = long_burst_interval_us(draft);
+    let has_gaps = is_nth_seed(draft, &ATTACKS.number_gaps_every, NUMBER_GAPS_SEED_OFFSET);
     // The gaps take a few messages around each power of two that fits into the program's message numbers. A
     // program that does not declare the width of its numbers gets none.
     let gap_messages = abilities.number_bits.map_or(0, gaps::series_length);
@@ -76,41 +109,76 @@ struct BurstSlot {
     to: NodeId,
 }
 
-/// Extends the period with faults for a burst, and picks its start and its link. If one end of the link is a
-/// hub (a node that many others talk to), that end receives.
+/// Extends the period with faults for a burst, and picks its start and its link.
 fn make_room(draft: &mut Draft, length_us: u64, dice: &mut Dice) -> BurstSlot {
     let at_us = dice.below(draft.chaos_us);
     draft.chaos_us += length_us;
     draft.end_us += length_us;
+    let slot = pick_link(draft, at_us, dice);
+    // Faults strike busy nodes more often.
+    draft.busy.push(slot.from);
+    slot
+}
+
+/// If one end of the link is a hub (a node that many others talk to), that end receives.
+fn pick_link(draft: &Draft, at_us: u64, dice: &mut Dice) -> BurstSlot {
     let (a, b) = draft.busy_link(dice);
     let (from, to) = if draft.hubs.iter().any(|hub| hub.node == a) { (b, a) } else { (a, b) };
-    // Faults strike busy nodes more often.
-    draft.busy.push(from);
     BurstSlot { at_us, from, to }
 }
 
 /// Generates the attacks on the packets of the workload.
 pub(in crate::program) fn add_attacks(draft: &mut Draft, abilities: &Abilities, routes: &[RouteBursts]) {
     report_unused_keys(draft, abilities);
+    let first_order = draft.seed % Order::GENERATED.len() as u64;
+    let mut orders = Order::GENERATED.into_iter().cycle().skip(first_order as usize);
+    let mut next_order = || orders.next().unwrap_or_default();
     if abilities.forge.is_some() {
         let forge = |to, dice: &mut Dice| Attack::Forge {
             to,
             ahead: dice.weighted(&FORGED_AHEAD),
             signature: SignatureDefect::Wrong,
+            order: next_order(),
         };
-        arm_at_packets(draft, &ATTACKS.forgeries, routes, forge);
+        arm_at_packets(
+            draft,
+            &ATTACKS.forgeries,
+            draft.count(&ATTACKS.forgeries, ATTACKS.forgeries.path),
+            routes,
+            forge,
+        );
+    }
+    // Steady traffic measures the attacks that were asked for, and no others.
+    if draft.steady.is_none() {
+        let replay_count = draft.actions.iter().filter(|action| is_altered_replay(action)).count();
+        let count = replay_count.next_multiple_of(Order::GENERATED.len()) as u64;
+        let alter = |to, _: &mut Dice| Attack::Alter { to, order: next_order() };
+        arm_at_packets(draft, &LOAD.altered_per_mille, count, routes, alter);
     }
     if abilities.retries {
         let retry = |to, dice: &mut Dice| Attack::Retry {
             to,
             after_us: dice.between(MIN_RETRY_AFTER_US, MAX_RETRY_AFTER_US),
         };
-        arm_at_packets(draft, &ATTACKS.retries, routes, retry);
+        arm_at_packets(
+            draft,
+            &ATTACKS.retries,
+            draft.count(&ATTACKS.retries, ATTACKS.retries.path),
+            routes,
+            retry,
+        );
     }
     let latest = final_replay_count(draft);
     if latest > 0 {
         replay_after_faults(draft, ReplaySelection { latest, older: true, altered: false });
     }
+    if is_long_run_late(draft) {
+        add_long_run(draft);
+    }
+}
+
+fn is_altered_replay(action: &Action) -> bool {
+    matches!(action.act.read(), Ok(Act::Replay(RecordedPacket { manner: ReplayMode::Altered, .. })))
 }
 
 /// Warns about keys that the scenario sets, but that have no effect without a declaration or another key.
@@ -131,14 +199,14 @@ fn report_unused_keys(draft: &Draft, abilities: &Abilities) {
     }
 }
 
-/// Arms as many attacks as `key` specifies, each at the time when some message is due.
+/// Arms the attacks of `key`, each at the time when some message is due.
 fn arm_at_packets(
     draft: &mut Draft,
     key: &Key,
+    attack_count: u64,
     routes: &[RouteBursts],
-    attack: impl Fn(NodeId, &mut Dice) -> Attack,
+    mut attack: impl FnMut(NodeId, &mut Dice) -> Attack,
 ) {
-    let attack_count = draft.count(key, key.path);
     for mut dice in draft.random_streams(attack_count, key.path) {
         let Some(&RouteBursts { from, to, ref bursts }) = dice.pick(routes) else {
             return draft.report_unused(&[key.path], "set load.bursts=20");

@@ -69,6 +69,10 @@ pub(in crate::program) struct History {
     /// The accepted packets, by receiver and by the neighbour that can deliver them again.
     accepted: SortedMap<NodeId, SortedMap<NodeId, VecDeque<CapturedPacket>>>,
     armed: Vec<ArmedReplay>,
+    /// Whether a restart ends the guarantee, so that the oldest packets of a run may test nothing.
+    pub may_forget: bool,
+    /// If so, the first new packets that each receiver has accepted from each sender since it lost its state.
+    first_since_restart: SortedMap<(NodeId, NodeId), Vec<CapturedPacket>>,
 }
 
 impl History {
@@ -87,6 +91,16 @@ impl History {
             packets.remove(OLDEST_KEPT);
         }
         packets.push_back(packet.capture());
+        if self.may_forget && packet.in_order {
+            let first = self.first_since_restart.entry((node, from)).or_default();
+            if first.len() < OLDEST_KEPT {
+                first.push(packet.capture());
+            }
+        }
+    }
+
+    pub fn record_crash(&mut self, node: NodeId, is_server: bool) {
+        self.first_since_restart.retain(|(receiver, _), _| !is_server && *receiver != node);
     }
 
     fn packets_by_sender(&self, node: NodeId) -> impl Iterator<Item = (&NodeId, &VecDeque<CapturedPacket>)> {
@@ -128,8 +142,13 @@ fn replay(world: &mut World, armed: ArmedReplay) {
     let transport = world.protection_state::<Transport>();
     let mut replays = Vec::new();
     for (from, packets) in transport.history.packets_by_sender(target) {
-        for index in selection.indices(packets.len()) {
-            let packet = packets[index].clone();
+        let mut selected: Vec<_> =
+            selection.indices(packets.len()).iter().map(|index| &packets[*index]).collect();
+        if selection.older && packets.len() > selection.latest as usize {
+            selected
+                .extend(transport.history.first_since_restart.get(&(target, *from)).into_iter().flatten());
+        }
+        for packet in selected.into_iter().cloned() {
             replays.push((*from, if selection.altered { transport.altered(packet) } else { packet }));
         }
     }

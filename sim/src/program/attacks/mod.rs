@@ -9,16 +9,20 @@ pub(super) mod gaps;
 pub(crate) mod generate;
 pub(crate) mod guarantee;
 pub(super) mod history;
+pub(crate) mod holds;
 pub(crate) mod races;
 pub(super) mod retries;
+pub(crate) mod tampering;
 
 use super::drills::StallManner;
 use crate::plan::{Entry, is_default};
 use crate::units::NodeId;
 use crate::words::{apart, counted, nth, time};
 use forgeries::SignatureDefect;
+use holds::Hold;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use tampering::Order;
 
 pub(crate) use history::ReplaySelection;
 
@@ -43,14 +47,22 @@ pub(crate) enum Attack {
     /// Replays packets that the node has accepted, as soon as it is ready and idle.
     #[schemars(skip)]
     ReplayAccepted(ReplaySelection),
-    /// Precedes the node's next packet to `to` with a forgery whose number is higher by `ahead`.
+    /// Sends a forgery of the node's next packet to `to`, whose number is higher by `ahead`.
     #[schemars(skip)]
     Forge {
         to: NodeId,
         ahead: u64,
         #[serde(default, skip_serializing_if = "is_default")]
         signature: SignatureDefect,
+        #[serde(default, skip_serializing_if = "is_default")]
+        order: Order,
     },
+    /// Sends a copy of the node's next packet to `to`, with its unsigned parts altered.
+    #[schemars(skip)]
+    Alter { to: NodeId, order: Order },
+    /// See [`holds`].
+    #[schemars(skip)]
+    Hold(Hold),
     /// Makes the node retry the next message that `to` accepts from it, `after_us` later.
     #[schemars(skip)]
     Retry { to: NodeId, after_us: u64 },
@@ -87,10 +99,12 @@ pub(crate) enum Attack {
 
 impl Attack {
     /// The values of an action's `do` field that select an attack.
-    const KINDS: [&str; 9] = [
+    const KINDS: [&str; 11] = [
         "redirect",
         "replay-accepted",
         "forge",
+        "alter",
+        "hold",
         "retry",
         "number-gaps",
         "race",
@@ -122,12 +136,12 @@ impl Attack {
                      accepted from each sender{altered}"
                 )
             }
-            Self::Forge { to, ahead, signature } => {
+            Self::Forge { to, ahead, signature, order } => {
                 let number = forgeries::describe_number(ahead) + signature.remark();
-                format!(
-                    "an attacker precedes the next packet from {node} to {to} with a forgery that has {number}"
-                )
+                order.describe(node, to, &format!("a forgery that has {number}"))
             }
+            Self::Alter { to, order } => order.describe(node, to, "a copy whose unsigned parts are altered"),
+            Self::Hold(hold) => hold.describe(node),
             Self::Retry { to, after_us } => {
                 format!("{node} retries the next message that {to} accepts from it, {} later", time(after_us))
             }

@@ -84,7 +84,7 @@ pub(crate) fn copy_after_call(
     is_ready
 }
 
-fn hand_over(world: &mut World, node: NodeId, copy: Packet) {
+pub(super) fn hand_over(world: &mut World, node: NodeId, copy: Packet) {
     let life = world.life(node);
     world.record_event(&NodeEvent::Noted {
         message: copy.id(),

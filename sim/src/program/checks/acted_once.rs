@@ -8,6 +8,7 @@ use crate::program::guarantee::{Guarantee, HorizonStart, Restarts, Scope};
 use crate::program::prelude::*;
 use crate::sorted::SortedMap;
 use crate::words::time;
+use std::any::Any;
 
 const NS_PER_MS: u64 = 1_000_000;
 
@@ -28,7 +29,12 @@ pub struct ActedOnce {
     server: Option<NodeId>,
     /// Whether some message was acted on twice without a restart in between.
     has_repeated_in_one_boot: bool,
+    /// Whether any node has tried to use its disk.
+    uses_files: bool,
 }
+
+/// An observation that a program has written to a file, and crashed before that reached the simulated disk.
+pub(crate) struct UnsavedWrite;
 
 /// When a packet reached a node. The node can have recorded the message only with later disk operations.
 #[derive(Clone, Copy, Debug, Default)]
@@ -138,7 +144,8 @@ impl ActedOnce {
         if earlier.is_renewed {
             text += &format!(" that a duplicate renewed at t={}", earlier.horizon_start);
         }
-        let is_in_memory = self.server.is_none() && found.view.disk_operations(earlier.node) == 0;
+        let is_in_memory =
+            self.server.is_none() && !self.uses_files && found.view.disk_operations(earlier.node) == 0;
         if is_in_memory && earlier.node == node && !self.has_repeated_in_one_boot {
             text += "; if it forgets at a restart by design, set guarantee.restarts=forget";
         }
@@ -179,6 +186,10 @@ impl Judge for ActedOnce {
         self.server = plan.protection.server(plan);
     }
 
+    fn observation(&mut self, _: NodeId, value: &dyn Any, _: &mut Found<'_>) {
+        self.uses_files |= value.is::<UnsavedWrite>();
+    }
+
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         match *event {
             // A crash discards the packets that the node held.
@@ -189,6 +200,7 @@ impl Judge for ActedOnce {
                     act.precedes_restart |= act.node == node || self.server == Some(node);
                 }
             }
+            Event::DiskAnswered { .. } => self.uses_files = true,
             Event::FrameDelivered { message: Some(message), to, .. } => {
                 let arrival = Arrival { at: found.at, disk_operations: found.view.disk_operations(to) };
                 self.arrivals.entry((to, message)).or_insert(arrival);

@@ -17,6 +17,7 @@ struct SentForgery {
     from: NodeId,
     /// How much higher its number is than that of the genuine packet.
     ahead: u64,
+    is_early: bool,
 }
 
 #[derive(Default)]
@@ -32,8 +33,8 @@ impl ForgeryLog {
     pub fn track(&mut self, at: SimTime, event: &Event<'_>) {
         let Some(Forgery { from, to, stage }) = event.seen() else { return };
         match stage {
-            ForgeryStage::Sent { ahead } => {
-                self.sent.entry(to).or_default().push(SentForgery { at, from, ahead })
+            ForgeryStage::Sent { ahead, is_early } => {
+                self.sent.entry(to).or_default().push(SentForgery { at, from, ahead, is_early })
             }
             ForgeryStage::Accepted | ForgeryStage::Refused(_) => _ = self.reached.insert(to),
         }
@@ -51,10 +52,11 @@ impl ForgeryLog {
         if !self.has_reached(node) {
             return subject;
         }
-        for &SentForgery { at, from, ahead } in self.sent.get(&node).into_iter().flatten() {
+        for &SentForgery { at, from, ahead, is_early } in self.sent.get(&node).into_iter().flatten() {
             let number = describe_number(ahead);
+            let verb = if is_early { "preceded" } else { "followed" };
             let sentence = format!(
-                "an attacker preceded a packet from {from} to {node} with a forgery that had {number} (t={at})"
+                "an attacker {verb} a packet from {from} to {node} with a forgery that had {number} (t={at})"
             );
             subject = subject.with_attack(at, sentence);
         }

@@ -16,11 +16,12 @@ mod tests;
 pub use accepted::Accepted;
 pub(super) use accepted_as_guaranteed::AcceptedAsGuaranteed;
 pub use acted_once::ActedOnce;
+#[cfg(feature = "external")]
+pub(crate) use acted_once::UnsavedWrite;
 pub(crate) use authentic::Authentic;
 pub(crate) use delivers::Delivers;
 pub use delivers::WITHHELD;
 pub use explained::Explained;
 pub use refusal_bound::REFUSED_NEW;
 pub(super) use refusal_bound::RefusalBound;
-#[cfg(feature = "external")]
 pub(crate) use server_requests::ServerAccess;

@@ -7,7 +7,7 @@ use super::{Transport, drills, inbox, late_crashes, replays};
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
 use crate::plan::Action;
-use crate::program::attacks::{forgeries, gaps, history, races, retries};
+use crate::program::attacks::{gaps, history, holds, races, retries, tampering};
 use crate::program::work::{Message, Work};
 use crate::program::workload::{Burst, DiskRollback, ParsedAction};
 use crate::units::{Lane, MessageId, NodeId, SimTime};
@@ -44,10 +44,11 @@ pub(in crate::program) fn execute_action(world: &mut World, index: u32, ordinal:
         ParsedAction::ReplayAccepted(selection) => {
             history::replay_when_idle(world, action.id, node, selection)
         }
-        ParsedAction::Forge { to, ahead, signature } => {
-            let forgery = forgeries::Armed { from: node, to, ahead, signature };
-            world.protection_state_mut::<Transport>().forgeries.push(forgery);
+        ParsedAction::Tamper { to, kind, order } => {
+            let armed = tampering::Armed { from: node, to, kind, order };
+            world.protection_state_mut::<Transport>().tamperings.push(armed);
         }
+        ParsedAction::Hold(hold) => holds::start(world, index, hold),
         ParsedAction::Drill { to, stall } => drills::start(world, index, to, stall),
         ParsedAction::LateCrashes => late_crashes::start(world),
         ParsedAction::Race { to, target, after_calls } => {
@@ -75,7 +76,12 @@ pub(in crate::program) fn execute_action(world: &mut World, index: u32, ordinal:
 }
 
 /// Hands a message to the node of the action at `index`.
-pub(super) fn offer_single_message(world: &mut World, index: u32, ordinal: u32, to: NodeId) -> MessageId {
+pub(in crate::program) fn offer_single_message(
+    world: &mut World,
+    index: u32,
+    ordinal: u32,
+    to: NodeId,
+) -> MessageId {
     offer_message(
         world,
         index,

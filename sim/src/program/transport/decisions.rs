@@ -7,6 +7,7 @@ use super::late_crashes::Progress;
 use super::{CHALLENGE_SALT, FrameHeader, Transport, send_frame};
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
+use crate::program::attacks::tampering;
 use crate::program::event::RETRY_REQUESTED;
 use crate::program::tested_topics::TopicReport;
 use crate::program::work::{Message, Packet, Sent};
@@ -37,6 +38,7 @@ pub(in crate::program) fn packet_decided(world: &mut World, node: NodeId, packet
     if packet.sent.at.0 / 1_000 <= world.plan.end_us {
         world.await_until(now);
     }
+    tampering::follow(world, &packet);
     let transport = world.protection_state_mut::<Transport>();
     transport.drills.record_decision(node, &packet, is_accepted, now);
     transport.inboxes[node.index()].undecided_packets.remove(&packet.frame);

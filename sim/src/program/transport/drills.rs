@@ -25,7 +25,7 @@ const SHORTEST_CHECK_INTERVAL_NS: u64 = 1_000_000;
 const SHORTEST_PROBE_INTERVAL_NS: u64 = 10_000_000;
 
 /// The intervals are the time since the drill began, divided by these.
-const CHECK_INTERVAL_DIVISOR: u64 = 16;
+pub(in crate::program) const CHECK_INTERVAL_DIVISOR: u64 = 16;
 const PROBE_INTERVAL_DIVISOR: u64 = 4;
 
 /// A run ends if its unfinished work stops reaching new lows, so a drill must outweigh its own messages.
@@ -126,7 +126,21 @@ pub(crate) fn actions_of(plan: &Plan) -> SortedSet<ActionId> {
 }
 
 pub(crate) fn is_drill(action: &Action) -> bool {
-    matches!(action.act.read(), Ok(Attack::Probe { .. } | Attack::Stall { .. }))
+    matches!(action.act.read(), Ok(Attack::Probe { .. } | Attack::Stall { .. } | Attack::Hold(_)))
+}
+
+/// Whether no probe, stall, late crash or replay is still waiting for its turn.
+pub(in crate::program) fn have_ended(world: &World) -> bool {
+    let transport = world.protection_state::<Transport>();
+    transport.drills.unfinished.is_empty()
+        && transport.late_crashes.unfinished_work() == 0
+        && !transport.holds_replays
+}
+
+/// Whether a replica is stalled or held.
+#[cfg(feature = "external")]
+pub(crate) fn is_disturbing(world: &World) -> bool {
+    current_stall(world).is_some() || crate::program::attacks::holds::has_held_since(world, world.now())
 }
 
 #[cfg(feature = "external")]

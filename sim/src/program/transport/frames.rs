@@ -7,9 +7,9 @@
 //! - `Message`: a challenge, which asks a sender to retry that message with a token.
 //! - `()`: a control message, which a program sends on its own.
 
-use super::{CONTROL_SALT, PACKET_SALT, Transport, inbox};
+use super::{CONTROL_SALT, PACKET_SALT, Transport, arrivals, inbox};
 use crate::ledger::event::Event;
-use crate::program::attacks::{forgeries, races};
+use crate::program::attacks::{races, tampering};
 use crate::program::work::{CapturedPacket, ControlMessage, Message, Packet, Sent, Work};
 use crate::units::{Lane, MessageId, NodeId};
 use crate::world::World;
@@ -76,7 +76,7 @@ pub(in crate::program) fn send_packet(
     {
         *slot = Some(CapturedPacket { sent: Arc::clone(&sent), bytes: bytes.clone() });
     }
-    forgeries::send_if_armed(world, &sent, &bytes);
+    tampering::precede(world, &sent, &bytes);
     let header =
         FrameHeader { from, to, message: Some(message.id), copy: message.copy, number, salt: PACKET_SALT };
     if !send_frame(world, header, sent.clone(), bytes) {
@@ -115,13 +115,21 @@ pub(in crate::program) fn frame_arrived(world: &mut World, frame: Frame, duplica
     // A forgery counts as an attacker's packet.
     let copy = if sent.is_forged() { REPLAYED } else { copy };
     let is_original = !duplicate && is_original_copy(&sent.message, copy);
-    let transport = world.protection_state_mut::<Transport>();
-    let is_newest = transport.record_arrival(&sent, to);
-    let in_order = is_original && is_newest;
     let connection = generation.0;
-    let packet =
-        Packet { frame: frame.number, duplicate, copy, sent, in_order, from, connection, from_life, bytes };
-    if is_original && !transport.races.is_empty() {
+    let mut packet = Packet {
+        frame: frame.number,
+        duplicate,
+        copy,
+        sent,
+        in_order: false,
+        from,
+        connection,
+        from_life,
+        bytes,
+    };
+    let is_newest = arrivals::record(world, to, &packet);
+    packet.in_order = is_original && is_newest;
+    if is_original && !world.protection_state::<Transport>().races.is_empty() {
         return races::deliver_and_race(world, to, packet);
     }
     inbox(world, to).work.push(Work::Packet(packet));
@@ -132,20 +140,4 @@ fn is_original_copy(message: &Message, copy: u32) -> bool {
     // `first_copy` is the copy number with which the sender's program was given the message, so a replay or
     // a retransmission has a different number.
     copy == message.first_copy && !message.is_repeat
-}
-
-impl Transport {
-    /// Records that a packet has arrived at `to`. Returns whether its number is the highest so far from its
-    /// sender.
-    fn record_arrival(&mut self, sent: &Sent, to: NodeId) -> bool {
-        let highest_arrived = &mut self.routes.entry((sent.sender, to)).or_default().highest_arrived;
-        let is_newest = *highest_arrived < Some(sent.number);
-        // An attacker's packets must not make later genuine packets look out of order. The number of a
-        // redirected packet belongs to another route.
-        let is_redirected = sent.message.to != to;
-        if is_newest && !is_redirected && !sent.is_forged() {
-            *highest_arrived = Some(sent.number);
-        }
-        is_newest
-    }
 }

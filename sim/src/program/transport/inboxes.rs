@@ -82,8 +82,12 @@ pub(in crate::program) fn unfinished_work(world: &World) -> u64 {
         return 0;
     }
     // The world itself decides how long to wait for a node that does not start.
-    let late_crashes = if super::are_all_ready(world) { transport.late_crashes.unfinished_work() } else { 0 };
-    transport.drills.unfinished_work() + late_crashes + held_work(world)
+    let waiting_steps = if super::are_all_ready(world) {
+        transport.late_crashes.unfinished_work() + transport.holds.unfinished_work()
+    } else {
+        0
+    };
+    transport.drills.unfinished_work() + waiting_steps + held_work(world)
 }
 
 /// Counts the queued work, the undecided packets and the frames in flight.
@@ -135,7 +139,9 @@ pub(super) fn record_note(world: &mut World, node: NodeId, packet: &Packet, what
 
 /// Records everything that a crashed node held as lost.
 pub(in crate::program) fn node_crashed(world: &mut World, node: NodeId) {
-    world.protection_state_mut::<Transport>().late_crashes.record_crash(node);
+    let transport = world.protection_state_mut::<Transport>();
+    transport.late_crashes.record_crash(node);
+    transport.history.record_crash(node, transport.server == Some(node));
     let Inbox { work, unsent_messages, undecided_packets, .. } = std::mem::take(inbox(world, node));
     let mut lost_packets = undecided_packets;
     // After the faults, a node that never starts again must not keep the run going with its messages.

@@ -11,6 +11,7 @@
 //! A *route* is a sender and a receiver, and the packets of each route are numbered from 0.
 
 mod actions;
+pub(super) mod arrivals;
 mod decisions;
 pub(crate) mod drills;
 mod frames;
@@ -18,7 +19,7 @@ mod inboxes;
 pub(super) mod late_crashes;
 pub(super) mod replays;
 
-pub(super) use actions::{execute_action, first_due_us};
+pub(super) use actions::{execute_action, first_due_us, offer_single_message};
 pub(super) use decisions::{MAX_RETRIES, Verdict, packet_decided, request_retry};
 pub(super) use frames::{FrameHeader, frame_arrived, send_control_message, send_frame, send_packet};
 pub(super) use inboxes::{inbox, next_work, node_crashed, unfinished_work};
@@ -27,8 +28,8 @@ pub(super) use replays::replay;
 use super::abilities::Abilities;
 use super::attacks::history::History;
 use super::attacks::retries::Retries;
-use super::attacks::{forgeries, races};
-use super::guarantee::Guarantee;
+use super::attacks::{holds, races, tampering};
+use super::guarantee::{Guarantee, Restarts};
 use super::plan_fields::PlanFields;
 use super::tested_topics::TopicReport;
 use super::work::{CapturedPacket, Packet, Sent, Tampering};
@@ -46,7 +47,7 @@ use std::sync::Arc;
 
 // A frame's delay and loss are derived from its route, number and salt. The salts keep frames of different
 // kinds independent if they have the same number. The replays of a plan use their action's id plus 1.
-const PACKET_SALT: u64 = 0;
+pub(super) const PACKET_SALT: u64 = 0;
 const CONTROL_SALT: u64 = u64::MAX;
 const CHALLENGE_SALT: u64 = u64::MAX - 1;
 const RECENT_REPLAY_SALT: u64 = 1 << 63;
@@ -85,7 +86,8 @@ pub(super) struct Transport {
     alter: Alter,
     pub abilities: Vec<Abilities>,
     pub history: History,
-    pub forgeries: Vec<forgeries::Armed>,
+    pub tamperings: Vec<tampering::Armed>,
+    pub holds: holds::Holds,
     pub races: Vec<races::Armed>,
     pub staged_races: Vec<races::Staged>,
     pub retries: Retries,
@@ -101,7 +103,7 @@ pub(super) struct Transport {
 #[derive(Default)]
 struct RouteCounters {
     packets_sent: u64,
-    highest_arrived: Option<u64>,
+    arrivals: arrivals::Arrivals,
 }
 
 impl Transport {
@@ -114,6 +116,7 @@ impl Transport {
     ) -> Self {
         let mut packets_to_replay = SortedMap::new();
         let mut history = History::default();
+        history.may_forget = Guarantee::of(plan).restarts == Restarts::Forget;
         for action in &actions {
             match action {
                 ParsedAction::Replay { recorded: packet, .. } => {
@@ -140,7 +143,8 @@ impl Transport {
             alter,
             abilities: vec![abilities.clone(); plan.nodes.len()],
             history,
-            forgeries: Vec::new(),
+            tamperings: Vec::new(),
+            holds: holds::Holds::default(),
             races: Vec::new(),
             staged_races: Vec::new(),
             retries: Retries::default(),

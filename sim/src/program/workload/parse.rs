@@ -8,7 +8,8 @@ use crate::plan::check::{MAX_RUN_US, ensure, ensure_in_range};
 use crate::plan::keys::program::MAX_DRILL_MS;
 use crate::plan::message_limits::{MessageTotal, check_message_size};
 use crate::plan::{Action, Entry, Plan, PlanError};
-use crate::program::attacks::forgeries::SignatureDefect;
+use crate::program::attacks::holds::{self, Hold};
+use crate::program::attacks::tampering::{CopyKind, Order};
 use crate::program::attacks::{Attack, ReplaySelection};
 use crate::program::drills::Stall;
 use crate::program::plan_fields::PlanFields;
@@ -22,7 +23,8 @@ pub(in crate::program) enum ParsedAction {
     Replay { recorded: RecordedPacket, target: NodeId },
     Restore(DiskRollback),
     ReplayAccepted(ReplaySelection),
-    Forge { to: NodeId, ahead: u64, signature: SignatureDefect },
+    Tamper { to: NodeId, kind: CopyKind, order: Order },
+    Hold(Hold),
     Retry { to: NodeId, after_us: u64 },
     NumberGaps { to: NodeId, count: u32, every_us: u64 },
     Race { to: NodeId, target: NodeId, after_calls: u32 },
@@ -38,7 +40,11 @@ impl From<Attack> for ParsedAction {
                 target,
             },
             Attack::ReplayAccepted(selection) => Self::ReplayAccepted(selection),
-            Attack::Forge { to, ahead, signature } => Self::Forge { to, ahead, signature },
+            Attack::Forge { to, ahead, signature, order } => {
+                Self::Tamper { to, kind: CopyKind::Forged { ahead, signature }, order }
+            }
+            Attack::Alter { to, order } => Self::Tamper { to, kind: CopyKind::Altered, order },
+            Attack::Hold(hold) => Self::Hold(hold),
             Attack::Retry { to, after_us } => Self::Retry { to, after_us },
             Attack::NumberGaps { to, count, every_us } => Self::NumberGaps { to, count, every_us },
             Attack::Race { to, target, after_calls } => Self::Race { to, target, after_calls },
@@ -107,7 +113,7 @@ impl Validator {
                 ensure_linked(action.node, to)?;
             }
             ParsedAction::Replay { target, .. } => ensure_linked(action.node, target)?,
-            ParsedAction::Forge { to, .. } => ensure_linked(action.node, to)?,
+            ParsedAction::Tamper { to, .. } => ensure_linked(action.node, to)?,
             ParsedAction::Retry { to, after_us } => {
                 ensure_in_range(format_args!("after_us of action {}", action.id.0), after_us, 0, MAX_RUN_US)?;
                 ensure_linked(action.node, to)?;
@@ -119,6 +125,18 @@ impl Validator {
                     ensure_in_range(subject, limit_us, 0, MAX_DRILL_MS.unsigned_abs() * 1_000)?;
                     ensure_linked_or_same(to, target)?;
                 }
+                ensure_linked(action.node, to)?;
+            }
+            ParsedAction::Hold(Hold { to, target, first_call, last_call, limit_us }) => {
+                ensure(self.has_server, location, "the plan has no server")?;
+                ensure(
+                    (1..=last_call).contains(&first_call),
+                    location,
+                    "`first_call` must be from 1 to `last_call`",
+                )?;
+                let subject = format_args!("limit_us of action {}", action.id.0);
+                ensure_in_range(subject, limit_us, 0, holds::LONGEST_LIMIT_US)?;
+                ensure_linked(to, target)?;
                 ensure_linked(action.node, to)?;
             }
             ParsedAction::Race { to, target, .. } => {

@@ -17,6 +17,8 @@ use crate::external::command::ExternalProgram;
 use crate::outcome::{Outcome, Violation};
 use crate::plan::{Action, ClockPlan, Entry, Fault, FaultKind, Plan, When};
 use crate::program::attacks::forgeries::SignatureDefect;
+use crate::program::attacks::holds::Hold;
+use crate::program::attacks::tampering::Order;
 use crate::program::attacks::{Attack, ReplaySelection};
 use crate::program::{Act, Authentic, Burst, Judge, RecordedPacket, ReplayMode, drills};
 use crate::units::{ActionId, NodeId, SimTime};
@@ -31,6 +33,7 @@ const LONG_GAP_US: u64 = 10 * PAUSE_US;
 const ATTEMPTS: u64 = 4;
 
 const FAR_AHEAD: u64 = 1_000_000;
+const MAX_HOLDS: usize = 8;
 
 /// Simpler plans that may show the same violation.
 #[derive(Clone, Debug, Default)]
@@ -129,7 +132,9 @@ fn with_forgeries(case: &Plan, ahead: u64) -> Vec<Plan> {
         if ExternalProgram::http().is_some() { &SignatureDefect::ALL[..] } else { &[SignatureDefect::Wrong] };
     defects
         .iter()
-        .filter_map(|&signature| with_attack(case, |to| Attack::Forge { to, ahead, signature }))
+        .filter_map(|&signature| {
+            with_attack(case, |to| Attack::Forge { to, ahead, signature, order: Order::Before })
+        })
         .collect()
 }
 
@@ -199,7 +204,7 @@ impl<'a> CaseBuilder<'a> {
         let send = plan.actions.iter().find(|action| action.id == incident.message.action)?;
         let burst = match (send.act.read(), send.act.read()) {
             (Ok(Act::Send(burst)), _) => burst,
-            (_, Ok(Attack::Probe { to } | Attack::Stall { to, .. }))
+            (_, Ok(Attack::Probe { to } | Attack::Stall { to, .. } | Attack::Hold(Hold { to, .. })))
                 if incident.is_overlap() || !diagnosis.story.is_empty() =>
             {
                 Burst { to, count: 1, every_us: 0, bytes: 0 }
@@ -223,6 +228,7 @@ impl<'a> CaseBuilder<'a> {
             cases.splice(..0, self.retry(earlier, 0));
         }
         cases.push(self.repeated_replay(earlier));
+        cases.extend(self.holds());
         cases.extend(self.struck_work());
         if self.diagnosis.was_altered {
             cases.push(self.altered_replay(earlier));
@@ -254,6 +260,9 @@ impl<'a> CaseBuilder<'a> {
         let arrivals = Arrivals { original_us: self.incident.violating.asked_at.as_us(), copy: None };
         let alone = without_faults(self.case(arrivals, Vec::new()));
         let mut cases = vec![alone.clone()];
+        if self.plan.actions.iter().any(|action| matches!(action.act.read(), Ok(Attack::Alter { .. }))) {
+            cases.extend(with_attack(&alone, |to| Attack::Alter { to, order: Order::Before }));
+        }
         if self.diagnosis.story.is_empty() {
             return cases;
         }
@@ -301,6 +310,17 @@ impl<'a> CaseBuilder<'a> {
         case.actions[1].node = self.burst.to;
         case.actions[1].act = Entry::of(&Attack::ReplayAccepted(selection));
         case
+    }
+
+    /// If the message was held: that hold alone. A new connection makes more calls, so later ones are tried too.
+    fn holds(&self) -> Vec<Plan> {
+        let Ok(Attack::Hold(hold)) = self.send.act.read() else { return Vec::new() };
+        let case = |call| {
+            let act = Entry::of(&Attack::Hold(Hold { first_call: call, last_call: call, ..hold }));
+            let actions = vec![Action { at_us: PAUSE_US, act, ..self.send.clone() }];
+            ended_at(without_faults(Plan { actions, ..self.plan.clone() }), 2 * PAUSE_US)
+        };
+        (hold.first_call + self.incident.message.ordinal..=hold.last_call).take(MAX_HOLDS).map(case).collect()
     }
 
     /// The message in a race. The observed times seldom make one, because an idle node answers sooner.

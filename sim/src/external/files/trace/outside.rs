@@ -12,6 +12,7 @@ use super::parse::Call;
 use crate::external::system::file_name;
 use crate::external::system::shared_memory::SharedObject;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 /// Paths that hold no state of the program. The C library contacts the last three to look up user names.
 const STATELESS: &[&str] = &[
@@ -35,8 +36,10 @@ const NOT_ITS_OWN: &str =
 
 /// Absolute paths that the program may change, in addition to `STATELESS` and `CACHES`.
 pub struct AllowedPaths {
-    /// The paths of `--allow`, and those that Groundhog provides, such as `TMPDIR`.
+    /// The paths of `--allow`.
     pub listed: Vec<PathBuf>,
+    /// Those that Groundhog provides, such as `TMPDIR`.
+    pub provided: Vec<PathBuf>,
 }
 
 impl AllowedPaths {
@@ -50,8 +53,20 @@ impl AllowedPaths {
 
     /// Whether the path is at or below a listed one. `STATELESS` and `CACHES` do not count.
     pub(super) fn is_listed(&self, path: &Path) -> bool {
-        self.listed.iter().any(|allowed| path.starts_with(allowed))
+        self.listed.iter().chain(&self.provided).any(|allowed| path.starts_with(allowed))
     }
+}
+
+/// The first path that any run has changed with the permission of `--allow`.
+static ALLOWED_WRITE: OnceLock<String> = OnceLock::new();
+
+/// A warning, if the program has written to a path that was [allowed](crate::external::ExternalProgram::allowed).
+pub fn allowed_write_warning() -> Option<String> {
+    let path = ALLOWED_WRITE.get()?;
+    Some(format!(
+        "the program writes to {path}, which survives every simulated crash and is shared by all nodes and seeds. If it \
+         holds the program's state, the verdict means nothing: keep it in the working directory instead"
+    ))
 }
 
 fn writes_outside(path: &Path) -> String {
@@ -69,6 +84,10 @@ impl Recorder {
 
     /// Checks a change to a path that is not on the node's disk.
     pub(super) fn check_change(&self, path: &Path) -> Result<(), String> {
+        let is_below = |paths: &[PathBuf]| paths.iter().any(|allowed| path.starts_with(allowed));
+        if is_below(&self.allowed.listed) && !is_below(&self.allowed.provided) {
+            ALLOWED_WRITE.get_or_init(|| file_name::encode(path));
+        }
         // Pipes and other anonymous files have no absolute path.
         if path.is_relative() || self.allowed.contains(path) || self.has_created(path) {
             return Ok(());

@@ -144,6 +144,11 @@ impl Recorder {
         std::mem::take(&mut self.tasks.new_threads)
     }
 
+    /// The first change that [`take_operations`](Self::take_operations) has not returned yet.
+    pub fn pending_change(&self) -> Option<&Operation> {
+        self.batch.operations.iter().find(|operation| !operation.changed_paths().is_empty())
+    }
+
     /// The operations since the previous call, followed by the changes made through memory mappings.
     pub fn take_operations(&mut self) -> Result<Batch, String> {
         self.sockets.confirm_connections()?;

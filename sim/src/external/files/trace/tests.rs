@@ -19,7 +19,7 @@ const RESERVED_PORT: u16 = 20_000;
 fn recorder() -> Recorder {
     let root = "/d".into();
     let stdout = "pipe:[1]".into();
-    let allowed = AllowedPaths { listed: vec!["/logs".into()] };
+    let allowed = AllowedPaths { listed: vec!["/logs".into()], provided: Vec::new() };
     Recorder::new(root, Directory::default(), stdout, allowed, &[RESERVED_PORT])
 }
 

@@ -112,7 +112,7 @@ fn try_count(
         return Ok(Some(settled_at));
     }
     let is_retrying = deliveries.all.iter().any(|delivery| delivery.is_retried);
-    if is_retrying || !service::is_quiet(world) || drills::current_stall(world).is_some() {
+    if is_retrying || !service::is_quiet(world) || drills::is_disturbing(world) {
         // Senders may retry for days.
         return Ok(Some(now.plus_ns(settle_ns(world).max((now.0 - calm_since.0) / BUSY_DIVISOR))));
     }

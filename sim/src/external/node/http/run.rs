@@ -21,7 +21,7 @@ pub(in crate::external) fn file_with_effects() -> Option<&'static RequestFile> {
 /// Handles a timer if it is one of this module. Returns whether it is.
 pub fn handle_timer(world: &mut World, timer: u32) -> bool {
     let Some(file) = file_with_effects() else { return false };
-    if drills::current_stall(world).is_some() {
+    if drills::is_disturbing(world) {
         deliveries::with(|deliveries| deliveries.disturbed_at = world.now());
     }
     match timer {

@@ -69,6 +69,9 @@ impl Delivers {
             Fate::Refused { reason } if !is_withheld && self.forgeries.has_reached(to) => {
                 format!("refused as {reason}; {FORGERY_HINT}")
             }
+            Fate::Refused { reason } if let Some(hint) = found.lost_writes_hint() => {
+                format!("refused as {reason}; {hint}")
+            }
             Fate::Refused { reason } => {
                 let hint = found.external_refusal_hint(reason);
                 let hint = hint.as_deref().unwrap_or("list it in Program::EXPECTED_REFUSALS");
