@@ -146,6 +146,8 @@ fn simulate(
 ) -> Result<FinishedRun, RunError> {
     // All nodes run on this thread, so they can share the results of repeated cryptographic work.
     groundhog_engine::identity::memo::enable_on_this_thread();
+    #[cfg(feature = "external")]
+    let state = crate::world::run_state::RunState::default();
     let runtime = Runtime::new(plan.schedule_seed);
     let stop = Arc::clone(&options.stop);
     let reached_us = Arc::clone(&options.reached_us);
@@ -155,6 +157,8 @@ fn simulate(
         Probing::History(probe) => (Some(Probe::default()), Some(probe)),
     };
     let world = World::begin(plan, runtime.handle(), options, nondeterminism, probe)?;
+    #[cfg(feature = "external")]
+    world.with(|world| state.attach_to(world));
     if let Some(probe) = history_probe {
         world.with(|world| world.probe_history(probe));
     }

@@ -18,14 +18,9 @@ use crate::tested::Topic;
 use crate::units::{NodeId, SimTime};
 use crate::words::{nth, time};
 use crate::world::World;
+use crate::world::run_state::Part;
 use serde::{Deserialize, Serialize};
-use std::cell::RefCell;
 use std::collections::VecDeque;
-
-thread_local! {
-    /// Every run has its own thread.
-    static WORK: RefCell<Work> = RefCell::default();
-}
 
 /// A fault that lets `skip` steps pass once the previous one has struck. A plan stores it in a `FaultKind::Own`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -97,37 +92,36 @@ struct Work {
     observed: Observed,
 }
 
+fn state(world: &World) -> Part<Work> {
+    Part::of(world)
+}
+
 pub fn arm(world: &mut World, index: usize, fault: WorkFault) {
     world.detach_fault(index);
-    WORK.with_borrow_mut(|work| work.armed.push_back((index, fault)));
+    state(world).with(|work| work.armed.push_back((index, fault)));
 }
 
 /// Sets whether effects are still to be counted.
-pub fn set_expected(is_expected: bool) {
-    WORK.with_borrow_mut(|work| work.is_expected = is_expected);
+pub fn set_expected(world: &World, is_expected: bool) {
+    state(world).with(|work| work.is_expected = is_expected);
 }
 
-pub fn is_expected() -> bool {
-    WORK.with_borrow(|work| work.is_expected)
+pub fn is_expected(world: &World) -> bool {
+    state(world).with(|work| work.is_expected)
 }
 
-pub fn observed() -> Observed {
-    WORK.with_borrow(|work| work.observed)
+pub fn observed(world: &World) -> Observed {
+    state(world).with(|work| work.observed)
 }
 
 /// Records that effects can follow their answers, so that `not tested` names them unless a fault strikes.
 pub fn record_worker(world: &mut World, node: NodeId) {
-    WORK.with_borrow_mut(|work| work.observed.has_worker = true);
+    state(world).with(|work| work.observed.has_worker = true);
     world.observe(node, &TopicReport::Applies(Topic::Workers));
 }
 
-pub fn record_crash(node: NodeId) {
-    WORK.with_borrow_mut(|work| work.working.remove(&node));
-}
-
-/// Call this at the end of a run.
-pub fn remove() {
-    WORK.take();
+pub fn record_crash(world: &World, node: NodeId) {
+    state(world).with(|work| work.working.remove(&node));
 }
 
 /// Makes the steps of `node` count if `activity` shows that it works on an event.
@@ -137,7 +131,7 @@ pub fn notice(world: &mut World, node: NodeId, activity: Activity<'_>) {
         Activity::Call { names_message, .. } => names_message,
     };
     let is_new = |work: &mut Work| work.is_expected && work.working.insert(node);
-    if is_evidence && world.is_ready(node) && WORK.with_borrow_mut(is_new) {
+    if is_evidence && world.is_ready(node) && state(world).with(is_new) {
         record_worker(world, node);
     }
 }
@@ -153,7 +147,7 @@ pub fn count_step(world: &mut World, node: NodeId, activity: Activity<'_>) -> Op
     if !is_step || drills::current_stall(world).is_some() {
         return None;
     }
-    let (index, fault) = WORK.with_borrow_mut(|work| work.take_due(node, activity, world.now()))?;
+    let (index, fault) = state(world).with(|work| work.take_due(node, activity, world.now()))?;
     world.record(&Event::FaultBegan { fault: world.plan.faults[index].id });
     world.record_event(&ProgramEvent { node, life: world.life(node), step: Step::WorkStruck });
     world.observe(node, &TopicReport::Tried(Topic::Workers));

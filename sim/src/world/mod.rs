@@ -43,6 +43,8 @@ mod ready_tasks;
 pub(crate) mod recently_accepted;
 mod record;
 mod resources;
+#[cfg(feature = "external")]
+pub(crate) mod run_state;
 mod second_errors;
 mod setup;
 mod shared;
@@ -172,6 +174,8 @@ pub struct World {
     pub(crate) failure: Option<String>,
     /// Lists crash points, if the run is part of a crash sweep.
     prober: Option<Box<Prober>>,
+    #[cfg(feature = "external")]
+    parts: Weak<run_state::Parts>,
 }
 
 impl World {

@@ -96,6 +96,8 @@ impl World {
                 nondeterminism: nondeterminism.map(Arc::new),
                 store_root,
                 failure: None,
+                #[cfg(feature = "external")]
+                parts: Default::default(),
                 prober: probe.map(|probe| Box::new(Prober::new(probe, externally_visible_events))),
                 plan,
             })))

@@ -6,8 +6,7 @@
 
 use super::event::{ProgramEvent, Step};
 use super::outside_server;
-use super::sessions;
-use super::sessions::with_world;
+use super::sessions::{self, Session, with_world};
 use crate::external::files::directory::{Directory, FileId};
 use crate::external::files::losses::{RequestWork, relative_path};
 use crate::external::files::operation::{Operation, UNNAMED, is_within};
@@ -20,6 +19,7 @@ use crate::sorted::{SortedMap, SortedSet};
 use crate::tested::Topic;
 use crate::world::DATA_DIRECTORY;
 use crate::world::disk::Disk;
+use crate::world::run_state::Part;
 use groundhog_engine::host::disk::{DiskError, DiskPath, DiskRequest, FileHandle, OpenOptions};
 use std::ops::Range;
 use std::sync::Arc;
@@ -61,6 +61,7 @@ enum WriteMode {
 /// Applies the operations of one boot to the simulated disk.
 pub struct Mirror {
     peer: Peer,
+    pub(super) session: Part<Session>,
     /// The files that are open on the simulated disk.
     handles: SortedMap<HandleKey, FileHandle>,
     /// The operations of the requests in progress, which may take several turns.
@@ -68,8 +69,9 @@ pub struct Mirror {
 }
 
 impl Mirror {
-    pub const fn new(peer: Peer) -> Self {
-        Self { peer, handles: SortedMap::new(), work: None }
+    pub fn new(peer: Peer) -> Self {
+        let session = with_world(&peer, |world| sessions::of(world, peer.id()));
+        Self { peer, session, handles: SortedMap::new(), work: None }
     }
 
     /// Returns the files that the boot starts on, and reports what faults have done to them.
@@ -83,9 +85,9 @@ impl Mirror {
         let is_restart = self.boot_number() > 0;
         if is_restart {
             let mut losses = with_world(&self.peer, |world| {
-                sessions::with(node, |session| session.losses.since_last_boot(world, node))
+                self.session.with(|session| session.losses.since_last_boot(world, node))
             });
-            if let Some(change) = sessions::with(node, |session| session.unsaved_change.take()) {
+            if let Some(change) = self.session.with(|session| session.unsaved_change.take()) {
                 self.peer.observe(&UnsavedWrite);
                 losses.push(change);
             }
@@ -97,7 +99,6 @@ impl Mirror {
     /// Applies a batch to the simulated disk. If `is_answered`, an answer follows the batch, and the
     /// request's work is reported.
     pub async fn apply(&mut self, batch: &Batch, is_answered: bool) -> Result<(), String> {
-        let node = self.peer.id();
         if let Some(socket) = &batch.outside_server {
             outside_server::record(socket);
             self.peer.observe(&TopicReport::Unavailable(Topic::OutsideServer));
@@ -121,7 +122,7 @@ impl Mirror {
         }
         work.operations.end = last_number + 1;
         if is_answered {
-            sessions::with(node, |session| session.losses.answered_operations = last_number);
+            self.session.with(|session| session.losses.answered_operations = last_number);
             self.report(Step::Answered(Arc::new(work.clone())));
         }
         self.work = Some(work);
@@ -140,7 +141,7 @@ impl Mirror {
         let applied = self.apply_one(operation).await;
         applied.map_err(|error| format!("the simulated disk rejected `{operation}`: {error}"))?;
         let number = self.peer.inspect_disk(Disk::operations);
-        sessions::with(self.peer.id(), |session| session.losses.record_operation(operation, number));
+        self.session.with(|session| session.losses.record_operation(operation, number));
         Ok(number)
     }
 

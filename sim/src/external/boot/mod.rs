@@ -182,7 +182,7 @@ impl Boot {
     }
 
     pub fn with_session<T>(&self, action: impl FnOnce(&mut Session) -> T) -> T {
-        sessions::with(self.peer.id(), action)
+        self.mirror.session.with(action)
     }
 
     pub fn with_process<T>(

@@ -1,5 +1,4 @@
-//! The state that outlasts the boots of each node that runs an external program. Every run has its own
-//! thread, so the state is thread-local.
+//! The state that outlasts the boots of each node that runs an external program.
 
 use super::census::Census;
 use crate::external::command::ExternalProgram;
@@ -14,16 +13,11 @@ use crate::external::protocol::numbering::Numbering;
 use crate::external::system::port::Ports;
 use crate::external::system::workspace::NodeDirectory;
 use crate::program::Peer;
-use crate::sorted::SortedMap;
 use crate::units::NodeId;
 use crate::world::World;
-use std::cell::RefCell;
+use crate::world::run_state::Part;
 use std::io;
 use std::path::PathBuf;
-
-thread_local! {
-    static SESSIONS: RefCell<SortedMap<NodeId, Session>> = const { RefCell::new(SortedMap::new()) };
-}
 
 /// One node's real process and directory, and its bookkeeping, for the length of a run.
 #[derive(Default)]
@@ -45,20 +39,14 @@ pub struct Session {
     pub(super) census: Census,
 }
 
-/// Calls `action` with the node's session, which is created on first use.
-pub fn with<T>(node: NodeId, action: impl FnOnce(&mut Session) -> T) -> T {
-    SESSIONS.with_borrow_mut(|sessions| action(sessions.entry(node).or_default()))
+pub fn of(world: &World, node: NodeId) -> Part<Session> {
+    Part::of_node(world, node)
 }
 
 /// Calls `action` with the simulated world that the node belongs to. `action` must not call back into the
 /// node.
 pub fn with_world<T>(peer: &Peer, action: impl FnOnce(&mut World) -> T) -> T {
     peer.node.shared().with(action)
-}
-
-/// Removes the sessions of this run. Dropping them kills their processes and removes their directories.
-pub fn take_all() -> impl Iterator<Item = Session> {
-    SESSIONS.take().into_values()
 }
 
 impl Session {

@@ -33,10 +33,10 @@ use crate::program::plan_fields::PlanFields;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{MessageId, NodeId, SimTime};
 use crate::world::World;
+use crate::world::run_state::Part;
 use delays::{ReplicaDelays, ServerDelays};
 use faults::GateFault;
 use mailbox::Mailbox;
-use std::cell::RefCell;
 use std::time::Duration;
 
 /// The shortest latency is the longest divided by this.
@@ -44,11 +44,6 @@ const LATENCY_SPREAD: u64 = 5;
 
 /// A reply is held for this many of the longest latencies, which covers the calls of a short transaction.
 const HELD_LATENCIES: u64 = 24;
-
-thread_local! {
-    /// The gate of the current run. Every run has its own thread.
-    static GATE: RefCell<Option<Gate>> = const { RefCell::new(None) };
-}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ConnectionId {
@@ -143,7 +138,7 @@ pub(super) struct Gate {
 
 /// Calls `action` with the gate, which is created on first use. The run must have a server.
 pub(super) fn with_gate<T>(world: &World, action: impl FnOnce(&mut Gate) -> T) -> T {
-    GATE.with_borrow_mut(|gate| {
+    Part::of(world).with(|gate: &mut Option<Gate>| {
         let gate = gate.get_or_insert_with(|| Gate::new(&world.plan));
         gate.now = world.now();
         action(gate)
@@ -153,11 +148,6 @@ pub(super) fn with_gate<T>(world: &World, action: impl FnOnce(&mut Gate) -> T) -
 /// Like [`with_gate`], for a node's task.
 fn with_peer_gate<T>(peer: &Peer, action: impl FnOnce(&mut Gate) -> T) -> T {
     with_world(peer, |world| with_gate(world, action))
-}
-
-/// Discards the gate. Call this at the end of a run.
-pub(super) fn remove() {
-    GATE.take();
 }
 
 impl Gate {

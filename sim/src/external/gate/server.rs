@@ -287,7 +287,7 @@ impl Server {
         let peer = &self.boot.peer;
         let replica = connection.replica;
         let is_idle = || with_peer_gate(peer, |gate| gate.route(replica).messages.is_empty());
-        if reply.is_empty() || !work::is_expected() || !is_idle() {
+        if reply.is_empty() || !with_world(peer, |world| work::is_expected(world)) || !is_idle() {
             return None;
         }
         let names_message = self.upstreams.get(&connection).is_some_and(|upstream| upstream.names_message)

@@ -29,8 +29,10 @@ use crate::program::{Abilities, Peer};
 use crate::sorted::SortedMap;
 use crate::tested::Topic;
 use crate::world::World;
+use crate::world::run_state::Part;
 use disk_errors::DiskErrors;
 use http::Service;
+use http::deliveries::Deliveries;
 use requests::Pending;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -56,6 +58,7 @@ struct ProgramNode {
     replica: Option<Replica>,
     /// Set if the program is an HTTP service.
     service: Option<Service>,
+    deliveries: Part<Deliveries>,
     declarations: Opened,
     /// Whether the program is booting, and the plan gives boots no duration.
     is_instant: bool,
@@ -76,6 +79,7 @@ pub async fn run(peer: Peer, has_server: bool) {
         boot: Boot::new(peer.clone(), Role::Program),
         replica: None,
         service: None,
+        deliveries: with_world(&peer, |world| Part::of(world)),
         declarations: Opened::default(),
         is_instant: with_world(&peer, |world| PlanFields::of(&world.plan).instant_boots),
         pending: SortedMap::new(),

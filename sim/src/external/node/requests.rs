@@ -1,7 +1,6 @@
 //! Turns work into requests, and answers into decisions. [`protocol`](crate::external::protocol) defines the
 //! requests and answers, and [`http`](super::http) those of a service.
 
-use super::http::deliveries;
 use super::{ProgramNode, intern};
 use crate::external::boot::event::Step;
 use crate::external::boot::sessions::Session;
@@ -199,7 +198,7 @@ impl ProgramNode {
         let max_number = self.declarations.max_number();
         let next = |numbering: &mut Numbering| numbering.next(message.skip_to(), max_number);
         let number = if ExternalProgram::http().is_some_and(RequestFile::needs_shared_numbers) {
-            deliveries::with(|deliveries| next(&mut deliveries.shared_numbering))
+            self.deliveries.with(|deliveries| next(&mut deliveries.shared_numbering))
         } else {
             self.boot.with_session(|session| next(&mut session.numbering))
         };

@@ -4,7 +4,7 @@
 //! without one is a refusal until a line comes. With `acted.command`, the first successful response counts as the
 //! act, and the counts of the effects show whether that was true.
 
-use super::http::deliveries::{self, Delivery, Forgery, Named};
+use super::http::deliveries::{Deliveries, Delivery, Forgery, Named};
 use super::http::history::{Answer, AttemptState, Count, History, Moment};
 use super::http::{Response, ServiceOutput, TIMED_OUT, counts, file_with_effects, provider};
 use super::requests::Task;
@@ -31,7 +31,7 @@ impl ProgramNode {
         let Some(packet) = self.peer.send_and_keep(message, bytes) else { return };
         let is_retried = file.is_retried();
         self.peer.node.alive(|world| {
-            let index = deliveries::with(|deliveries| deliveries.add(packet, is_retried, world.now()));
+            let index = self.deliveries.with(|deliveries| deliveries.add(packet, is_retried, world.now()));
             if is_retried {
                 provider::start(world, index);
             }
@@ -44,7 +44,7 @@ impl ProgramNode {
         let timeout = ExternalProgram::http().and_then(RequestFile::timeout);
         let Some(timeout) = timeout.filter(|_| packet.is_authentic()) else { return 0 };
         let waited_ms = self.peer.node.alive(|world| {
-            deliveries::with(|deliveries| {
+            self.deliveries.with(|deliveries| {
                 // A replay is no attempt, and keeps its stamp.
                 let attempt = deliveries.of(packet.id()).history.attempts.get(packet.copy as usize)?;
                 Some((world.now().0 - attempt.began_at.0) / 1_000_000)
@@ -58,8 +58,8 @@ impl ProgramNode {
         let node = self.peer.id();
         if let Some(file) = file_with_effects() {
             self.peer.node.alive(|world| {
-                record_names(file, header, &packet, world.now());
-                deliveries::with(|deliveries| {
+                self.deliveries.with(|deliveries| {
+                    record_names(deliveries, file, header, &packet, world.now());
                     deliveries.receivers.insert(node);
                     if packet.is_authentic() {
                         record_taken(world, node, deliveries.of(packet.id()), packet.copy);
@@ -79,7 +79,7 @@ impl ProgramNode {
             return packet;
         }
         // The service sees one sequence, in which the packets of different senders can overtake each other.
-        let highest = deliveries::with(|deliveries| {
+        let highest = self.deliveries.with(|deliveries| {
             let highest = deliveries.highest_numbers.entry(node).or_default();
             *highest = header.number.max(*highest);
             *highest
@@ -115,7 +115,7 @@ impl ProgramNode {
 
     /// Reports if an earlier event had the same key or the same object as this one.
     fn report_sharing(&self, file: &RequestFile, &Header { from, number, .. }: &Header) {
-        let (first_sender, first_number) = deliveries::with(|deliveries| {
+        let (first_sender, first_number) = self.deliveries.with(|deliveries| {
             let first_sender = *deliveries.senders_by_number.entry(number).or_insert(from);
             (first_sender, *deliveries.numbers_by_sender.entry(from).or_insert(number))
         });
@@ -130,7 +130,7 @@ impl ProgramNode {
     fn record_line(&mut self, copy: Packet) {
         let Some(file) = file_with_effects() else { return };
         let Some(at) = self.peer.node.alive(|world| world.now()) else { return };
-        deliveries::with(|deliveries| {
+        self.deliveries.with(|deliveries| {
             deliveries.matching.has_matched = true;
             if copy.is_authentic() {
                 let history = &mut deliveries.of(copy.id()).history;
@@ -174,7 +174,7 @@ impl ProgramNode {
         };
         let file = file_with_effects();
         let stderr = || self.boot.with_session(Session::stderr);
-        deliveries::with(|deliveries| {
+        self.deliveries.with(|deliveries| {
             let matching = &mut deliveries.matching;
             matching.record_answer(status, &body);
             matching.record_output(stderr);
@@ -212,14 +212,14 @@ impl ProgramNode {
         let copy = packet.copy;
         let may_be_act = is_success && matches!(file.acted, Acted::Command(_));
         let presume_act = |world: &mut World| {
-            deliveries::with(|deliveries| deliveries.of(message).presume_act(world, node))
+            self.deliveries.with(|deliveries| deliveries.of(message).presume_act(world, node))
         };
         if may_be_act && self.peer.node.alive(presume_act) == Some(true) {
             presumption = Presumption::Accepted;
         }
         self.peer.respond(packet, status, presumption);
         self.peer.node.alive(|world| {
-            deliveries::with(|deliveries| {
+            self.deliveries.with(|deliveries| {
                 let delivery = deliveries.of(message);
                 set_state(delivery, copy, AttemptState::Answered(status));
                 let is_promise = is_success && copy != REPLAYED && reaches_sender(world, delivery, node);
@@ -238,23 +238,25 @@ impl ProgramNode {
 }
 
 /// Lets lines of output name the packet. A genuine packet takes its names over from a forgery.
-fn record_names(file: &RequestFile, header: &Header, packet: &Packet, now: SimTime) {
+fn record_names(
+    deliveries: &mut Deliveries,
+    file: &RequestFile,
+    header: &Header,
+    packet: &Packet,
+    now: SimTime,
+) {
     let names = match &file.acted {
         Acted::Log(pattern) => vec![pattern.id_of(header)],
         _ => file.names_of(header),
     };
-    deliveries::with(|deliveries| {
-        if packet.is_authentic() {
-            return deliveries
-                .names
-                .extend(names.into_iter().map(|name| (name, Named::Genuine(packet.id()))));
-        }
-        for name in names {
-            deliveries.names.entry(name).or_insert(Named::Forged(deliveries.forgeries.len()));
-        }
-        let history = History::new(packet.receiver(), now);
-        deliveries.forgeries.push(Forgery { packet: packet.extra_copy(), history, is_announced: false });
-    });
+    if packet.is_authentic() {
+        return deliveries.names.extend(names.into_iter().map(|name| (name, Named::Genuine(packet.id()))));
+    }
+    for name in names {
+        deliveries.names.entry(name).or_insert(Named::Forged(deliveries.forgeries.len()));
+    }
+    let history = History::new(packet.receiver(), now);
+    deliveries.forgeries.push(Forgery { packet: packet.extra_copy(), history, is_announced: false });
 }
 
 fn record_taken(world: &World, node: NodeId, delivery: &mut Delivery, copy: u32) {

@@ -1,7 +1,7 @@
 //! Closes the connection of a request that a service has not answered within its sender's timeout.
 
 use super::ProgramNode;
-use super::http::{Response, TIMED_OUT, deliveries};
+use super::http::{Response, TIMED_OUT};
 use super::requests::Task;
 use crate::external::boot::{Stop, with_world};
 use crate::external::command::ExternalProgram;
@@ -34,7 +34,7 @@ impl ProgramNode {
         })?;
         self.has_timed_out = true;
         let now = with_world(&self.peer, |world| world.now());
-        deliveries::with(|deliveries| deliveries.abandoned_at = Some(now));
+        self.deliveries.with(|deliveries| deliveries.abandoned_at = Some(now));
         let response =
             Response { status: TIMED_OUT.to_owned(), body: String::new(), is_success: false, is_2xx: false };
         self.finish_with(number, response);

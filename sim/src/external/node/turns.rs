@@ -81,7 +81,7 @@ impl ProgramNode {
                 Output::Service(output) => self.handle_service_output(output),
             }
         }
-        if self.pending.is_empty() && work::is_expected() {
+        if self.pending.is_empty() && with_world(&self.peer, |world| work::is_expected(world)) {
             self.apply_background_work(&mut batch).await?;
         }
         self.boot.mirror.apply(&batch, false).await?;
@@ -134,7 +134,8 @@ impl ProgramNode {
         let Some(service) = &mut self.service else {
             return Ok(lines.into_iter().map(|line| (line.position, Output::Answer(line.bytes))).collect());
         };
-        let outputs = service.collect_outputs(&lines, batch)?;
+        let outputs =
+            self.deliveries.with(|deliveries| service.collect_outputs(&lines, batch, deliveries))?;
         Ok(outputs.into_iter().map(|(position, output)| (position, Output::Service(output))).collect())
     }
 

@@ -5,7 +5,6 @@
 //! until it answers or times out. If it does continue after such a step, the result reports that.
 
 use super::ProgramNode;
-use super::http::deliveries;
 use super::requests::Task;
 use crate::external::boot::{Stop, with_world};
 use crate::external::gate::ToReplica;
@@ -43,17 +42,17 @@ enum Wait {
     Real(Duration),
 }
 
-/// Whether a request of this run has waited in vain for something real, if only now.
-fn has_hung(is_hanging: bool) -> bool {
-    deliveries::with(|deliveries| {
-        deliveries.has_hung |= is_hanging;
-        deliveries.has_hung
-    })
-}
-
 impl ProgramNode {
     pub(super) fn expectation(&self) -> Expectation {
         self.replica.as_ref().map(Replica::expectation).unwrap_or_default()
+    }
+
+    /// Whether a request of this run has waited in vain for something real, if only now.
+    fn has_hung(&self, is_hanging: bool) -> bool {
+        self.deliveries.with(|deliveries| {
+            deliveries.has_hung |= is_hanging;
+            deliveries.has_hung
+        })
     }
 
     /// The age of the oldest request in progress.
@@ -150,7 +149,7 @@ impl ProgramNode {
         let until_timer = self.boot.update_clock()?;
         let Some(waited) = self.waited() else {
             let idle = self.elapsed() - self.answered_at;
-            let shortest_jump = deliveries::with(|deliveries| {
+            let shortest_jump = self.deliveries.with(|deliveries| {
                 if deliveries.seems_broken() {
                     pace::shortest_idle_jump(idle)
                 } else if deliveries.has_overdue_sender() {
@@ -197,7 +196,7 @@ impl ProgramNode {
         let timeout = self.boot.with_process(|process| Ok(process.timeout))?;
         if let Some(until_timeout) = self.time_until_timeout()
             && !needs_real_time
-            && has_hung(waited > timeout / REAL_STALL_DIVISOR)
+            && self.has_hung(waited > timeout / REAL_STALL_DIVISOR)
         {
             return Ok(Wait::Simulated(if expectation == Expectation::Nothing {
                 until_timeout

@@ -25,7 +25,7 @@ use crate::invariants::InvariantSelection;
 use crate::metrics::Instrument;
 use crate::plan::keys::program::{EXEC, ExecKeys, ServerKeys};
 use crate::plan::script::EntryKind;
-use crate::plan::{Draft, Fault, FaultDescription, FaultKind, PlanError, Scenario, When};
+use crate::plan::{Draft, Fault, FaultDescription, FaultKind, NodePlan, PlanError, Scenario, When};
 use crate::program::attacks::Attack;
 use crate::program::plan_fields::PlanFields;
 use crate::program::prelude::*;
@@ -195,11 +195,11 @@ impl Protection for Supervised {
     fn died(&self, world: &mut World, node: NodeId) {
         self.inner.died(world, node);
         http::record_crash(world, node);
-        work::record_crash(node);
+        work::record_crash(world, node);
         if settings::has_server() {
             gate::with_gate(world, |gate| gate.node_crashed(node));
         }
-        if let Err(cause) = sessions::with(node, Session::stop) {
+        if let Err(cause) = sessions::of(world, node).with(Session::stop) {
             world.abort(cause);
         }
     }
@@ -208,9 +208,8 @@ impl Protection for Supervised {
     fn over(&self, world: &mut World) {
         self.inner.over(world);
         http::end_run(world);
-        gate::remove();
-        work::remove();
-        if let Err(cause) = sessions::take_all().try_for_each(|mut session| session.stop()) {
+        let stop = |node: &NodePlan| sessions::of(world, node.id).with(Session::stop);
+        if let Err(cause) = world.plan.nodes.iter().try_for_each(stop) {
             world.abort(cause);
         }
     }

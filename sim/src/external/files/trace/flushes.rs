@@ -13,6 +13,7 @@ use super::recorder::not_modelled;
 use super::tasks::{Access, Task};
 use crate::external::files::operation::Operation;
 use crate::world::disk::FILE_BYTES_MAX;
+use crate::world::run_state::lock;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
@@ -118,7 +119,7 @@ impl Recorder {
         let length_in_memory = call.argument(1).number()?;
         let addresses = pages(address, length_in_memory);
         let mut flushes = Vec::new();
-        for region in task.memory.borrow().within(&addresses) {
+        for region in lock(&task.memory).within(&addresses) {
             let Some(name) = self.directory.name(region.file) else { continue };
             let path = name.to_owned();
             let length = self.directory.length(name);

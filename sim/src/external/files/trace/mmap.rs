@@ -7,11 +7,12 @@ use super::Recorder;
 use super::memory::{Region, pages};
 use super::parse::Call;
 use super::tasks::{Access, Task};
+use crate::world::run_state::lock;
 
 impl Recorder {
     /// Records `mmap(address, length, protection, flags, descriptor, offset)`, which returned `address`.
     pub(super) fn mmap(&mut self, task: &Task, call: &Call<'_>, address: u64) -> Result<(), String> {
-        let mut memory = task.memory.borrow_mut();
+        let mut memory = lock(&task.memory);
         let length = call.argument(1).number()?;
         let descriptor = call.argument(4);
         let addresses = pages(address, length);
@@ -35,7 +36,7 @@ impl Recorder {
 
     /// Records `mremap(old_address, old_length, new_length, ...)`, which returned `new_address`.
     pub(super) fn mremap(task: &Task, call: &Call<'_>, new_address: u64) -> Result<(), String> {
-        let mut memory = task.memory.borrow_mut();
+        let mut memory = lock(&task.memory);
         let new_length = call.argument(2).number()?;
         let old_address = call.argument(0).number()?;
         let addresses = pages(new_address, new_length);

@@ -8,7 +8,7 @@ use super::Recorder;
 use super::parse::{Call, Target, Value};
 use super::tasks::{Access, OpenFile, Task};
 use crate::external::files::operation::{Operation, UNNAMED};
-use std::rc::Rc;
+use std::sync::Arc;
 
 /// What the flags of an `open` ask for.
 struct OpenFlags {
@@ -49,7 +49,7 @@ impl Recorder {
         if let Some(path) = path.clone() {
             self.create_or_truncate(path, &flags)?;
         }
-        let file = Rc::new(OpenFile {
+        let file = Arc::new(OpenFile {
             id: path.as_ref().and_then(|path| self.directory.id(path)),
             access: flags.access,
             offset: 0.into(),
@@ -60,7 +60,7 @@ impl Recorder {
         if flags.is_unnamed
             && let Some(path) = path
         {
-            self.unnamed.insert(path, Rc::downgrade(&file));
+            self.unnamed.insert(path, Arc::downgrade(&file));
         }
         task.set_file(descriptor.number()?, Some(file));
         Ok(())

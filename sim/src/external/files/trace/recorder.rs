@@ -22,7 +22,7 @@ use crate::external::system::file_name;
 use crate::external::system::workspace::{SharedMemory, real_disk_failed};
 use crate::sorted::SortedMap;
 use std::path::{Path, PathBuf};
-use std::rc::Weak;
+use std::sync::Weak;
 
 /// Errors that come from the real file system. The simulated disk would not have returned them.
 const REAL_DISK_ERRORS: [&str; 2] = ["ENOSPC", "EDQUOT"];

@@ -8,9 +8,9 @@ use super::memory::AddressSpace;
 use super::parse::Call;
 use crate::external::files::directory::FileId;
 use crate::sorted::SortedMap;
-use std::cell::{Cell, RefCell};
+use crate::world::run_state::lock;
 use std::path::{Component, Path, PathBuf};
-use std::rc::Rc;
+use std::sync::{Arc, Mutex};
 
 /// What a descriptor may be used for.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -26,16 +26,17 @@ pub struct OpenFile {
     /// The file on the node's disk. `None` for a directory, and for a file outside that disk.
     pub id: Option<FileId>,
     pub access: Access,
-    pub offset: Cell<u64>,
+    pub offset: Mutex<u64>,
     /// Whether `O_APPEND` is set.
-    pub appends: Cell<bool>,
+    pub appends: Mutex<bool>,
     /// Whether it was opened with `O_SYNC` or `O_DSYNC`.
     pub is_synchronous: bool,
 }
 
 impl OpenFile {
     pub fn advance(&self, bytes: u64) {
-        self.offset.update(|offset| offset.saturating_add(bytes));
+        let mut offset = lock(&self.offset);
+        *offset = offset.saturating_add(bytes);
     }
 }
 
@@ -43,19 +44,19 @@ impl OpenFile {
 #[derive(Clone)]
 pub struct Task {
     /// The working directory.
-    directory: Rc<RefCell<PathBuf>>,
+    directory: Arc<Mutex<PathBuf>>,
     /// Only the descriptors that were opened by path.
-    descriptors: Rc<RefCell<SortedMap<u64, Rc<OpenFile>>>>,
-    pub memory: Rc<RefCell<AddressSpace>>,
+    descriptors: Arc<Mutex<SortedMap<u64, Arc<OpenFile>>>>,
+    pub memory: Arc<Mutex<AddressSpace>>,
 }
 
 impl Task {
-    pub fn file(&self, descriptor: u64) -> Option<Rc<OpenFile>> {
-        self.descriptors.borrow().get(&descriptor).cloned()
+    pub fn file(&self, descriptor: u64) -> Option<Arc<OpenFile>> {
+        lock(&self.descriptors).get(&descriptor).cloned()
     }
 
-    pub fn set_file(&self, descriptor: u64, file: Option<Rc<OpenFile>>) {
-        let mut descriptors = self.descriptors.borrow_mut();
+    pub fn set_file(&self, descriptor: u64, file: Option<Arc<OpenFile>>) {
+        let mut descriptors = lock(&self.descriptors);
         match file {
             Some(file) => descriptors.insert(descriptor, file),
             None => descriptors.remove(&descriptor),
@@ -69,7 +70,7 @@ impl Task {
 
     /// Makes a path absolute.
     pub fn resolve(&self, path: &Path) -> PathBuf {
-        normalize(&self.directory.borrow().join(path))
+        normalize(&lock(&self.directory).join(path))
     }
 
     /// The absolute path given by the directory descriptor at `index` and the argument after it.
@@ -86,19 +87,21 @@ impl Task {
         match (call.name, file) {
             ("dup" | "dup2" | "dup3", file) => self.set_file(result, file),
             ("fcntl", file) if call.argument(1).text.starts_with("F_DUPFD") => self.set_file(result, file),
-            ("fcntl", Some(file)) if call.has_flag("F_SETFL") => file.appends.set(call.has_flag("O_APPEND")),
+            ("fcntl", Some(file)) if call.has_flag("F_SETFL") => {
+                *lock(&file.appends) = call.has_flag("O_APPEND")
+            }
             ("read" | "readv", Some(file)) => file.advance(result),
             // A position of -1, which is printed unsigned, selects the file's offset.
             ("preadv2", Some(file)) if call.argument(3).number() == Ok(u64::MAX) => file.advance(result),
-            ("lseek", Some(file)) => file.offset.set(result),
+            ("lseek", Some(file)) => *lock(&file.offset) = result,
             ("close_range", _) if !call.has_flag("CLOSE_RANGE_CLOEXEC") => {
                 let first = call.argument(0).number()?;
                 let last = call.argument(1).number().unwrap_or(u64::MAX);
                 let closed = first..=last;
-                self.descriptors.borrow_mut().retain(|descriptor, _| !closed.contains(descriptor));
+                lock(&self.descriptors).retain(|descriptor, _| !closed.contains(descriptor));
             }
-            ("chdir", _) => _ = self.directory.replace(self.path(call, 0)?),
-            ("fchdir", _) => _ = self.directory.replace(call.argument(0).target().unwrap_or_default()),
+            ("chdir", _) => *lock(&self.directory) = self.path(call, 0)?,
+            ("fchdir", _) => *lock(&self.directory) = call.argument(0).target().unwrap_or_default(),
             _ => {}
         }
         Ok(())
@@ -107,8 +110,8 @@ impl Task {
     /// The task that a `clone` or a `fork` creates. It shares or copies each part of the state, as the flags
     /// specify.
     fn child(&self, call: &Call<'_>) -> Self {
-        fn inherit<T: Clone>(state: &Rc<T>, is_shared: bool) -> Rc<T> {
-            if is_shared { Rc::clone(state) } else { Rc::new(T::clone(state)) }
+        fn inherit<T: Clone>(state: &Arc<Mutex<T>>, is_shared: bool) -> Arc<Mutex<T>> {
+            if is_shared { Arc::clone(state) } else { Arc::new(Mutex::new(lock(state).clone())) }
         }
         Self {
             directory: inherit(&self.directory, call.has_flag("CLONE_FS")),
@@ -146,8 +149,11 @@ pub struct Tasks {
 
 impl Tasks {
     pub fn new(directory: PathBuf) -> Self {
-        let first =
-            Task { directory: Rc::new(directory.into()), descriptors: Rc::default(), memory: Rc::default() };
+        let first = Task {
+            directory: Arc::new(directory.into()),
+            descriptors: Arc::default(),
+            memory: Arc::default(),
+        };
         Self {
             first,
             by_thread: SortedMap::new(),
@@ -174,7 +180,7 @@ impl Tasks {
     /// Updates the working directories that the rename of a directory has moved.
     pub fn follow_rename(&self, from: &Path, to: &Path) {
         for task in self.by_thread.values().chain(self.unfinished_children.values()) {
-            let mut directory = task.directory.borrow_mut();
+            let mut directory = lock(&task.directory);
             if let Ok(below) = directory.strip_prefix(from) {
                 *directory = to.join(below);
             }

@@ -10,6 +10,7 @@ use super::{MAX_WRITE_BYTES, Recorder};
 use crate::external::files::operation::Operation;
 use crate::external::files::real_file::check_data;
 use crate::external::system::workspace::real_disk_failed;
+use crate::world::run_state::lock;
 use std::fs::File;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
@@ -30,7 +31,7 @@ impl Endpoint<'_> {
             return Ok(self.position);
         }
         let Some(file) = file else { return Ok(None) };
-        let offset = file.offset.get();
+        let offset = *lock(&file.offset);
         file.advance(length);
         Ok(Some(offset))
     }
@@ -97,11 +98,12 @@ impl Recorder {
             return Ok(());
         }
         // On Linux, O_APPEND also overrides the position of a pwrite.
-        let appends = (file.appends.get() && !flags.has_flag("RWF_NOAPPEND")) || flags.has_flag("RWF_APPEND");
+        let appends =
+            (*lock(&file.appends) && !flags.has_flag("RWF_NOAPPEND")) || flags.has_flag("RWF_APPEND");
         let offset =
-            if appends { self.directory.length(&path) } else { position.unwrap_or(file.offset.get()) };
+            if appends { self.directory.length(&path) } else { position.unwrap_or(*lock(&file.offset)) };
         if position.is_none() {
-            file.offset.set(offset.saturating_add(bytes.len() as u64));
+            *lock(&file.offset) = offset.saturating_add(bytes.len() as u64);
         }
         let is_synchronous = file.is_synchronous || flags.has_flag("RWF_DSYNC") || flags.has_flag("RWF_SYNC");
         self.push(Operation::Write { path, offset, bytes: bytes.into(), is_synchronous, is_mapped: false })

@@ -8,6 +8,7 @@ use super::deliveries::{self, Deliveries, Delivery, Forgery, Named};
 use super::history::{Count, Moment};
 use super::judge::{NS_PER_MS, Rules, Verdict, is_forgery_accepted, judge};
 use super::listing;
+use crate::external::boot::sessions;
 use crate::external::command::request_file::{Acted, RequestFile};
 use crate::external::gate;
 use crate::external::work::{self, Observed};
@@ -64,11 +65,11 @@ fn settle_ns(world: &World) -> u64 {
 /// Notes that the effects may have changed, and schedules a count.
 pub fn record_activity(world: &mut World, file: &RequestFile) {
     let now = world.now();
-    let was_scheduled = deliveries::with(|deliveries| {
+    let was_scheduled = deliveries::of(world).with(|deliveries| {
         deliveries.active_at = Some(now);
         std::mem::replace(&mut deliveries.is_count_scheduled, true)
     });
-    work::set_expected(true);
+    work::set_expected(world, true);
     let faults_end = SimTime::from_us(world.plan.quiesce_us);
     if !was_scheduled {
         world.due_at(faults_end, None, TIMER);
@@ -79,13 +80,13 @@ pub fn record_activity(world: &mut World, file: &RequestFile) {
 }
 
 fn update_hold(world: &mut World, file: &RequestFile) {
-    let should_hold = deliveries::with(|deliveries| deliveries.has_uncounted_message(file));
+    let should_hold = deliveries::of(world).with(|deliveries| deliveries.has_uncounted_message(file));
     service::hold_replays(world, should_hold);
 }
 
 /// Counts if that is due, and otherwise sets the timer again.
 pub fn check(world: &mut World, file: &RequestFile) {
-    match deliveries::with(|deliveries| try_count(world, file, deliveries)) {
+    match deliveries::of(world).with(|deliveries| try_count(world, file, deliveries)) {
         Ok(Some(at)) => world.due_at(at, None, TIMER),
         Ok(None) => {}
         Err(cause) => world.abort(cause),
@@ -138,12 +139,12 @@ fn try_count(
         deliveries.slowest_effect_ns = deliveries.slowest_effect_ns.max(waited_ns);
         work::record_worker(world, NodeId(0));
     }
-    if let Some(at) = end_of_repetitions(deliveries, &rules).filter(|at| *at > now) {
+    if let Some(at) = end_of_repetitions(world, deliveries, &rules).filter(|at| *at > now) {
         deliveries.recount_at = Some(at);
         world.await_until(at);
         world.due_at(at, None, RECOUNT_TIMER);
     }
-    work::set_expected(false);
+    work::set_expected(world, false);
     world.observe(NodeId(0), &cases(deliveries, &rules));
     deliveries.active_at = None;
     deliveries.is_count_scheduled = false;
@@ -152,8 +153,8 @@ fn try_count(
 
 /// Until when a worker may still commit a second effect, which no count would await. A queue may redeliver a job
 /// that a fault has interrupted, and a late retry may have added one.
-fn end_of_repetitions(deliveries: &Deliveries, rules: &Rules) -> Option<SimTime> {
-    let Observed { has_worker, struck_at } = work::observed();
+fn end_of_repetitions(world: &World, deliveries: &Deliveries, rules: &Rules) -> Option<SimTime> {
+    let Observed { has_worker, struck_at } = work::observed(world);
     if !has_worker || !rules.is_listed {
         return None;
     }
@@ -168,7 +169,7 @@ fn end_of_repetitions(deliveries: &Deliveries, rules: &Rules) -> Option<SimTime>
 /// Schedules the count that [`end_of_repetitions`] has asked for, unless it has been postponed.
 pub fn recount(world: &mut World, file: &RequestFile) {
     let now = world.now();
-    if deliveries::with(|deliveries| deliveries.recount_at.take_if(|at| *at <= now)).is_some() {
+    if deliveries::of(world).with(|deliveries| deliveries.recount_at.take_if(|at| *at <= now)).is_some() {
         record_activity(world, file);
     }
 }
@@ -278,7 +279,7 @@ fn read_effects(world: &World, deliveries: &mut Deliveries) -> Result<Effects, S
     };
     let mut effects = Effects::new();
     for node in nodes {
-        let output = listing::run(node)?;
+        let output = sessions::of(world, node).with(listing::run)?;
         // Without any effect, the output of the service says more.
         if !output.trim().is_empty() {
             deliveries.matching.record_output(|| output.lines().map(str::to_owned).collect());

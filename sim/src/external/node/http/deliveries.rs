@@ -1,7 +1,7 @@
 //! The [`History`] of each message that was sent to a service in this run.
 //!
 //! The record outlasts boots and is shared by all replicas, because an effect can appear on any of them at any
-//! time. Every run has its own thread.
+//! time.
 
 use super::history::History;
 use super::judge::Rules;
@@ -17,11 +17,7 @@ use crate::program::service_events::Fact;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{MessageId, NodeId, SimTime};
 use crate::world::World;
-use std::cell::RefCell;
-
-thread_local! {
-    static DELIVERIES: RefCell<Deliveries> = RefCell::default();
-}
+use crate::world::run_state::Part;
 
 pub struct Delivery {
     pub packet: Packet,
@@ -98,14 +94,8 @@ pub struct Deliveries {
     pub matching: Matching,
 }
 
-/// `action` must not call this again.
-pub fn with<T>(action: impl FnOnce(&mut Deliveries) -> T) -> T {
-    DELIVERIES.with_borrow_mut(action)
-}
-
-/// Removes the record. Call this at the end of a run.
-pub fn take() -> Deliveries {
-    DELIVERIES.take()
+pub fn of(world: &World) -> Part<Deliveries> {
+    Part::of(world)
 }
 
 impl Deliveries {
@@ -151,7 +141,7 @@ impl Deliveries {
             // The user has set `server.recovery_ms`.
             Some(period_ms) => period_ms.min(recovery_ms),
         };
-        let disturbed_at = self.disturbed_at.max(work::observed().struck_at.unwrap_or_default());
+        let disturbed_at = self.disturbed_at.max(work::observed(world).struck_at.unwrap_or_default());
         Rules {
             is_acknowledged: file.acknowledged.is_some(),
             retry_ms: file.is_retried().then_some(retry_ms),

@@ -4,14 +4,13 @@
 //! time. Without a server, it runs in a copy of a node's directory, because even a reader may change files, as
 //! SQLite does when it opens a database.
 
-use crate::external::boot::sessions::{self, Session};
+use crate::external::boot::sessions::Session;
 use crate::external::command::ExternalProgram;
 use crate::external::command::settings::has_server;
 use crate::external::files::real_file;
 use crate::external::process::stderr::{StderrExcerpt, join_abort_reason};
 use crate::external::system::pipe::Lines;
 use crate::external::system::workspace::{NodeDirectory, ProcessGroup, create_private_directory};
-use crate::units::NodeId;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::symlink;
@@ -22,9 +21,8 @@ use std::process::{Command, Stdio};
 const MAX_OUTPUT_BYTES: u64 = 64 << 20;
 
 /// The standard output of the command for this node, or the reason for ending the run.
-pub fn run(node: NodeId) -> Result<String, String> {
-    let result = sessions::with(node, run_in);
-    result.unwrap_or_else(|error| Err(format!("cannot run acted.command: {error}")))
+pub fn run(session: &mut Session) -> Result<String, String> {
+    run_in(session).unwrap_or_else(|error| Err(format!("cannot run acted.command: {error}")))
 }
 
 fn run_in(session: &mut Session) -> io::Result<Result<String, String>> {

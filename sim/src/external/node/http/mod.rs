@@ -27,7 +27,7 @@ use crate::external::system::port::Port;
 use crate::external::system::socket::{self, Socket};
 use crate::program::Packet;
 use crate::sorted::SortedMap;
-use deliveries::Named;
+use deliveries::{Deliveries, Named};
 use response::ResponseReader;
 use std::collections::VecDeque;
 use std::net::TcpStream;
@@ -140,12 +140,13 @@ impl Service {
         &mut self,
         lines: &[OutputLine],
         batch: &Batch,
+        deliveries: &mut Deliveries,
     ) -> Result<Vec<(usize, ServiceOutput)>, String> {
         let mut outputs = Vec::new();
         if let Acted::Log(pattern) = &self.file.acted {
             for line in lines {
                 let text = String::from_utf8_lossy(&line.bytes);
-                for packet in pattern.ids_in(&text).filter_map(packet_named) {
+                for packet in pattern.ids_in(&text).filter_map(|name| packet_named(deliveries, name)) {
                     outputs.push((line.position, ServiceOutput::Logged(packet)));
                 }
             }
@@ -174,11 +175,11 @@ impl Service {
 }
 
 /// A copy of the packet that has this name in the log.
-fn packet_named(name: &str) -> Option<Packet> {
-    deliveries::with(|deliveries| match *deliveries.names.get(name)? {
+fn packet_named(deliveries: &mut Deliveries, name: &str) -> Option<Packet> {
+    match *deliveries.names.get(name)? {
         Named::Genuine(message) => Some(deliveries.of(message).packet.frameless_copy()),
         Named::Forged(index) => Some(deliveries.forgeries[index].packet.extra_copy()),
-    })
+    }
 }
 
 fn is_success(file: &RequestFile, status: u16) -> bool {

@@ -43,7 +43,7 @@ pub fn start(world: &mut World, index: usize) {
 /// Waits for the latest attempt, makes another, or gives up.
 pub fn check(world: &mut World, file: &RequestFile, timer: u32) {
     let index = (timer - FIRST_TIMER) as usize;
-    match deliveries::with(|deliveries| advance(world, file, deliveries, index)) {
+    match deliveries::of(world).with(|deliveries| advance(world, file, deliveries, index)) {
         Some(at) => world.due_at(at, None, timer),
         None => world.end_if_failed(),
     }

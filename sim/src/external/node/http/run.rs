@@ -22,7 +22,7 @@ pub(in crate::external) fn file_with_effects() -> Option<&'static RequestFile> {
 pub fn handle_timer(world: &mut World, timer: u32) -> bool {
     let Some(file) = file_with_effects() else { return false };
     if drills::is_disturbing(world) {
-        deliveries::with(|deliveries| deliveries.disturbed_at = world.now());
+        deliveries::of(world).with(|deliveries| deliveries.disturbed_at = world.now());
     }
     match timer {
         counts::TIMER => counts::check(world, file),
@@ -35,7 +35,7 @@ pub fn handle_timer(world: &mut World, timer: u32) -> bool {
 
 pub fn record_crash(world: &mut World, node: NodeId) {
     let Some(file) = file_with_effects() else { return };
-    deliveries::with(|deliveries| {
+    deliveries::of(world).with(|deliveries| {
         let is_server = world.plan.protection.server(&world.plan) == Some(node);
         for Delivery { history, .. } in &mut deliveries.all {
             let may_hold_id = is_server
@@ -56,7 +56,7 @@ pub fn record_crash(world: &mut World, node: NodeId) {
 
 /// Counts the effects unless that has been done, and records whether `acted` has matched.
 pub fn end_run(world: &mut World) {
-    let mut deliveries = deliveries::take();
+    let mut deliveries = deliveries::of(world).with(std::mem::take);
     let Some(file) = ExternalProgram::http().filter(|_| !world.is_aborted()) else { return };
     if deliveries.active_at.is_some() {
         counts::count_unsettled(world, file, &mut deliveries, Moment::CutShort);
@@ -82,7 +82,7 @@ pub fn unfinished_work(world: &World) -> u64 {
     if !service::are_all_ready(world) {
         return 0;
     }
-    deliveries::with(|deliveries| {
+    deliveries::of(world).with(|deliveries| {
         let retried = deliveries
             .all
             .iter()
