@@ -22,8 +22,10 @@ pub enum Step {
     /// What faults have done to the files since the previous boot.
     Lost(Arc<[Loss]>),
     /// The program is asked to decide a genuine packet or a copy of one. `altered` names the field that an
-    /// attacker has changed.
-    Asked { message: MessageId, copy: u32, altered: Option<&'static str> },
+    /// attacker has changed, and `request` identifies the request within its boot.
+    Asked { request: u64, message: MessageId, copy: u32, altered: Option<&'static str> },
+    /// The decision or the response that follows belongs to this request.
+    Answering { request: u64 },
     /// The program refuses a packet that is not a replay. This holds its standard error so far.
     Stderr(Vec<String>),
     /// The simulated disk begins this operation of the program.
@@ -149,6 +151,7 @@ impl ProgramEvent {
             Step::Started(_) => (50, "start"),
             Step::Lost(_) => (51, "lost"),
             Step::Asked { .. } => (70, "ask"),
+            Step::Answering { .. } => (79, "answer"),
             Step::Stderr(_) => (71, "stderr"),
             Step::File(_) => (52, "call"),
             Step::Answered(_) => (59, "answer"),
@@ -200,9 +203,12 @@ impl Reported for ProgramEvent {
                 let descriptions: Vec<&str> = losses.iter().map(|loss| loss.description.as_str()).collect();
                 write!(out, "data: {}", descriptions.join("; "))
             }
-            Step::Asked { message, altered: None, .. } => write!(out, "about message {message}"),
-            Step::Asked { message, altered: Some(field), .. } => {
-                write!(out, "about message {message} with {field} changed")
+            Step::Asked { request, message, altered: None, .. } => {
+                write!(out, "about message {message} (request {request})")
+            }
+            Step::Answering { request } => write!(out, "to request {request}"),
+            Step::Asked { request, message, altered: Some(field), .. } => {
+                write!(out, "about message {message} with {field} changed (request {request})")
             }
             // The lines themselves may differ between runs.
             Step::Stderr(_) => out.write_str("is read"),
@@ -268,9 +274,11 @@ impl Observation for ProgramEvent {
             | Step::Disconnected { .. }
             | Step::CallLost { .. }
             | Step::GaveUp { .. } => Some(DiagramStep::Fault),
-            Step::Started(_) | Step::Answered(_) | Step::Stderr(_) | Step::Listening => {
-                Some(DiagramStep::Routine)
-            }
+            Step::Started(_)
+            | Step::Answering { .. }
+            | Step::Answered(_)
+            | Step::Stderr(_)
+            | Step::Listening => Some(DiagramStep::Routine),
             _ => None,
         }
     }

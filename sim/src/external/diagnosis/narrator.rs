@@ -23,6 +23,9 @@ const DISK_ERROR_ADVICE: &str =
 const FORGERY_ADVICE: &str =
     "a forgery with the same id came first, so look for an id that is stored before its signature is checked";
 
+/// A lock that is taken again sooner than this was released.
+const SHORTEST_LOCK_US: u64 = 250_000;
+
 /// What a story shows, apart from the files that a crash lost.
 pub struct Account {
     pub diagnosis: Diagnosis,
@@ -136,6 +139,9 @@ fn second_actor<'s>(story: &'s Story<'_>, actors: &[&'s Handling], effects: u64)
 }
 
 fn explain_surplus(story: &Story<'_>, first: &Handling, second: &Handling, crash: Option<Crash>) -> Cause {
+    if let Some(sentence) = describe_expired_lock(story.record, story.message) {
+        return advice(&sentence);
+    }
     let effect_calls: Vec<&Call> = story.effect_calls().collect();
     let is_own_effect = |call: &&Call| effect_calls.iter().any(|effect| std::ptr::eq(*effect, *call));
     let is_single_actor = story.actors().len() == 1;
@@ -185,7 +191,7 @@ fn explain_surplus(story: &Story<'_>, first: &Handling, second: &Handling, crash
             "the effect is a call to {server}, which cannot commit together with the id, so pass it an idempotency key"
         ));
     }
-    if is_single_actor && first.calls.iter().filter(is_own_effect).any(|call| call.is_reply_lost) {
+    if is_single_actor && story.possible_calls(first).filter(is_own_effect).any(|call| call.is_reply_lost) {
         return advice(
             "a reply was lost and the request repeated its call, so look for a client that retries by itself",
         );
@@ -215,6 +221,37 @@ fn explain_surplus(story: &Story<'_>, first: &Handling, second: &Handling, crash
     Cause::default()
 }
 
+/// Quotes two calls that took the same lock, if the request that can have made the first was still in progress.
+fn describe_expired_lock(record: &Record, message: MessageId) -> Option<String> {
+    let locks: Vec<_> = record
+        .calls_for(message)
+        .filter_map(|(call, requests)| Some((call.lock()?, call, requests)))
+        .collect();
+    for (index, (key, second, rivals)) in locks.iter().enumerate() {
+        let Some((_, first, holders)) = locks[..index].iter().rfind(|(other, ..)| other == key) else {
+            continue;
+        };
+        let apart_us = (second.at.as_us() - first.at.as_us()) / 1_000 * 1_000;
+        let is_holding = |holder: &usize| record.requests[*holder].end.is_none_or(|(at, _)| at > second.at);
+        let is_server_crash =
+            |crash: &Crash| Some(crash.node) == record.server && (first.at..second.at).contains(&crash.at);
+        if apart_us >= SHORTEST_LOCK_US
+            && holders.iter().any(is_holding)
+            && rivals != holders
+            && !record.crashes.iter().any(is_server_crash)
+        {
+            let [first, second] =
+                [first, second].map(|call| format!("{} (t={})", call.describe(message), call.at));
+            return Some(format!(
+                "{first} and {second} both succeeded, {} apart, so look for a lock that expires while its request is \
+                 in progress",
+                time(apart_us)
+            ));
+        }
+    }
+    None
+}
+
 /// The time from a lost acknowledgement to its retry, if that was late.
 fn late_retry_us(story: &Story<'_>) -> Option<u64> {
     let mut requests = story.requests.iter().map(|handling| &handling.request);
@@ -242,7 +279,7 @@ fn explain_loss(
 ) -> Cause {
     let promise = story.requests.iter().find(|handling| handling.status() == Some(status));
     if promise.is_some_and(|promise| {
-        promise.failed_server.is_some() && !promise.request.server_use.failed_servers.is_empty()
+        promise.request.failed_server.is_some() && !promise.request.server_use.failed_servers.is_empty()
     }) {
         return advice("the service acknowledged the message although it had lost its server");
     }
@@ -255,9 +292,12 @@ fn explain_loss(
             "a fault followed the work of a worker, so look for a job that leaves its queue before its effect is committed",
         );
     }
-    if let Some(interrupted) =
-        interrupted.filter(|handling| handling.may_have_stored() || story.record.is_interleaved || is_log)
-    {
+    if let Some(interrupted) = interrupted.filter(|handling| {
+        handling.may_have_stored()
+            || handling.request.is_failure_shared
+            || !story.unowned.is_empty()
+            || is_log
+    }) {
         if is_log {
             return advice(LOG_ADVICE);
         }
@@ -348,7 +388,8 @@ fn crash_after(record: &Record, first: &Handling, before: Option<&Handling>) -> 
 /// Adds the story, and the calls after which a fault may have mattered, the likeliest first.
 fn with_story(diagnosis: Diagnosis, story: &Story<'_>, interrupted: Option<&Handling>) -> Diagnosis {
     let others = story.requests.iter().filter(|handling| handling.is_interrupted());
-    let in_requests = interrupted.into_iter().chain(others).flat_map(Handling::notable_calls);
+    let in_requests =
+        interrupted.into_iter().chain(others).flat_map(Handling::notable_calls).chain(&story.unowned);
     let suspect = |is_background| move |call: &Call| SuspectCall { call: call.clone(), is_background };
     let mut calls: Vec<SuspectCall> =
         story.background.iter().map(suspect(true)).chain(in_requests.map(suspect(false))).collect();
@@ -381,7 +422,7 @@ pub fn explain_second_line(mut diagnosis: Diagnosis, story: &Story<'_>, second: 
 pub fn causes_without_server_crash(record: &Record, first: &Acceptance, second: &Acceptance) -> Vec<String> {
     let server_use =
         |acceptance: &Acceptance| acceptance.request.map(|index| &record.requests[index].server_use);
-    let mut causes = Vec::new();
+    let mut causes = Vec::from_iter(describe_expired_lock(record, second.message));
     for acceptance in [first, second] {
         let Decision { node, at, .. } = acceptance.decision;
         let Some(server_use) = server_use(acceptance) else { continue };

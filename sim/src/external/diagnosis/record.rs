@@ -8,6 +8,7 @@ use crate::external::node::http::file_with_effects;
 use crate::ledger::observer::Line;
 use crate::plan::Death;
 use crate::program::attacks::forgeries::{Forgery, ForgeryStage};
+use crate::program::attacks::holds::HELD;
 use crate::program::prelude::*;
 use crate::program::service_events::{Fact, Finding, Response};
 use crate::sorted::{SortedMap, SortedSet};
@@ -65,6 +66,8 @@ pub struct ServerUse {
 
 #[derive(Clone, Debug)]
 pub struct Request {
+    /// See [`Step::Asked`].
+    number: u64,
     pub message: MessageId,
     pub node: NodeId,
     pub copy: u32,
@@ -72,6 +75,7 @@ pub struct Request {
     /// The field that an attacker has changed.
     pub altered: Option<&'static str>,
     is_decided: bool,
+    pub was_held: bool,
     /// Whether a line of the log reported an act while it was in progress.
     pub has_logged: bool,
     pub is_acknowledgement_lost: bool,
@@ -80,10 +84,9 @@ pub struct Request {
     pub end: Option<(SimTime, Ending)>,
     /// The writes to its node's files while it was the oldest request there.
     pub file_writes: usize,
-    /// The first server to which a call of its node failed, and whether it was then the oldest request.
-    pub failure: Option<(usize, bool)>,
-    /// Whether other requests were in progress at that failure. Even the oldest may have been answered earlier in
-    /// the same turn.
+    /// The first server to which a call of its node failed.
+    pub failed_server: Option<usize>,
+    /// Whether other requests were in progress at that failure.
     pub is_failure_shared: bool,
     pub server_use: ServerUse,
 }
@@ -137,8 +140,6 @@ pub struct Record {
     pub exits: SortedMap<NodeId, Exit>,
     /// `None` until a server has started to listen.
     pub server: Option<NodeId>,
-    /// Whether a node was seen to work on two requests at once. Otherwise each serves its oldest.
-    pub is_interleaved: bool,
     /// The connections on which a ready node has polled the server without a request.
     pub worker_connections: SortedSet<u64>,
     /// When faults struck background work, and at which nodes.
@@ -146,10 +147,10 @@ pub struct Record {
     pub has_seen_tls: bool,
     /// The requests in progress at each node, oldest first.
     open: SortedMap<NodeId, Vec<usize>>,
+    /// The request that the latest [`Step::Answering`] has named.
+    answering: Option<usize>,
     /// The index of each call, by its connection and its number.
     call_indices: SortedMap<(u64, u64), usize>,
-    /// The nodes with a request that waits for a reply.
-    waiting: SortedSet<NodeId>,
     ready: SortedSet<NodeId>,
     is_next_packet_forged: bool,
 }
@@ -176,19 +177,18 @@ impl Record {
             line.event.seen()
         {
             self.is_next_packet_forged = true;
-        } else if let Some(Finding { message, fact: Fact::AcknowledgementLost, .. }) = line.event.seen() {
-            let has_just_ended = |request: &&mut Request| {
-                request.message == message && request.end.is_some_and(|(at, _)| at == line.at)
-            };
-            if let Some(request) = self.requests.iter_mut().rfind(has_just_ended) {
-                request.is_acknowledgement_lost = true;
-            }
+        } else if let Some(Finding { fact: Fact::AcknowledgementLost, .. }) = line.event.seen() {
+            self.requests[self.answering?].is_acknowledgement_lost = true;
+        } else if let Some(NodeEvent::Noted { message, what: HELD, .. }) = line.event.seen() {
+            let requests = &self.messages[&message].requests;
+            let original = *requests.iter().find(|index| self.requests[**index].copy == 0)?;
+            self.requests[original].was_held = true;
         }
         let response: Option<Response> = line.event.seen();
         let decision =
             line.event.seen().and_then(|event| self.record_decision(event, response.is_some(), line.at));
-        if let Some(Response { node, message, copy, status, .. }) = response {
-            self.end_request(node, message, copy, status, line.at);
+        if let Some(Response { status, .. }) = response {
+            self.end_request(status, line.at);
         }
         decision
     }
@@ -198,7 +198,6 @@ impl Record {
             self.requests[index].end = Some((crash.at, Ending::Crashed(crash)));
         }
         self.ready.remove(&crash.node);
-        self.waiting.remove(&crash.node);
         self.exits.remove(&crash.node);
         self.crashes.push(crash);
     }
@@ -214,14 +213,15 @@ impl Record {
             NodeEvent::Refused { message, node, copy, why, .. } => (message, node, copy, Some(why)),
             _ => return None,
         };
-        let request = self.find_open(node, message, copy, |request| !request.is_decided);
+        // An effect that a worker logs or a count finds belongs to no request.
+        let request = self.answering.filter(|index| !self.requests[*index].is_decided);
         let first_request = self.message(message).requests.first().copied();
         let asked_at = self.requests[request.or(first_request)?].asked_at;
         let decision = Decision { node, asked_at, at };
         if let Some(index) = request {
             self.requests[index].is_decided = true;
             if file_with_effects().is_none() {
-                self.end_request(node, message, copy, refusal.unwrap_or("accepted"), at);
+                self.end_request(refusal.unwrap_or("accepted"), at);
             } else if !is_response {
                 self.requests[index].has_logged = true;
             }
@@ -234,58 +234,41 @@ impl Record {
         Some((message, decision))
     }
 
-    fn end_request(
-        &mut self,
-        node: NodeId,
-        message: MessageId,
-        copy: u32,
-        answer: &'static str,
-        at: SimTime,
-    ) {
-        let Some(index) = self.find_open(node, message, copy, |_| true) else { return };
+    fn end_request(&mut self, answer: &'static str, at: SimTime) {
+        let Some(index) = self.answering else { return };
         self.requests[index].end = Some((at, Ending::Answered(answer)));
-        let open = self.open.entry(node).or_default();
-        self.is_interleaved |= self.requests[open[0]].message != message;
-        open.retain(|other| *other != index);
-    }
-
-    /// The node's oldest wanted request for this copy, or else for any copy of the message.
-    fn find_open(
-        &self,
-        node: NodeId,
-        message: MessageId,
-        copy: u32,
-        is_wanted: fn(&Request) -> bool,
-    ) -> Option<usize> {
-        let open = self.open.get(&node)?.iter().copied();
-        let wanted = open
-            .filter(|index| self.requests[*index].message == message && is_wanted(&self.requests[*index]));
-        wanted.min_by_key(|index| self.requests[*index].copy != copy)
+        self.open.entry(self.requests[index].node).or_default().retain(|other| *other != index);
     }
 
     pub(super) fn record_step(&mut self, node: NodeId, step: Step, at: SimTime) {
         match step {
             Step::Listening => self.server = Some(node),
-            Step::Asked { message, copy, altered } => {
+            Step::Asked { request, message, copy, altered } => {
                 let index = self.requests.len();
                 self.open.entry(node).or_default().push(index);
                 self.message(message).requests.push(index);
                 self.requests.push(Request {
+                    number: request,
                     message,
                     node,
                     copy,
                     asked_at: at,
                     altered,
                     is_decided: false,
+                    was_held: false,
                     has_logged: false,
                     is_acknowledgement_lost: false,
                     disk_error: None,
                     end: None,
                     file_writes: 0,
-                    failure: None,
+                    failed_server: None,
                     is_failure_shared: false,
                     server_use: ServerUse::default(),
                 });
+            }
+            Step::Answering { request } => {
+                self.answering =
+                    self.open_at(node).into_iter().find(|index| self.requests[*index].number == request);
             }
             Step::File(Operation::Write { .. }) => {
                 if let Some(&oldest) = self.open_at(node).first() {
@@ -313,9 +296,9 @@ impl Record {
             }
             Step::Replied { server_index, chunk, .. } => {
                 self.for_undecided(node, |server_use| _ = server_use.failed_servers.remove(&server_index));
-                self.record_reply(node, chunk, false);
+                self.record_reply(chunk, false);
             }
-            Step::ReplyLost { to, chunk } => self.record_reply(to, chunk, true),
+            Step::ReplyLost { chunk, .. } => self.record_reply(chunk, true),
             Step::GaveUp { server_index, timeout } => {
                 self.record_failure(node, server_index, timeout.is_due_to_fault);
                 for index in if timeout.is_due_to_fault { Vec::new() } else { self.open_at(node) } {
@@ -341,15 +324,6 @@ impl Record {
         if during.is_empty() && chunk.messages.is_empty() && self.ready.contains(&node) {
             self.worker_connections.insert(chunk.connection);
         }
-        if let [oldest, younger @ ..] = &during[..]
-            && !self.worker_connections.contains(&chunk.connection)
-        {
-            let was_waiting = !self.waiting.insert(node);
-            let oldest_message = self.requests[*oldest].message;
-            let mut others = younger.iter().map(|index| self.requests[*index].message);
-            self.is_interleaved |= (was_waiting && !younger.is_empty())
-                || others.any(|other| other != oldest_message && chunk.messages.contains(&other));
-        }
         self.call_indices.insert((chunk.connection, chunk.number), self.calls.len());
         let call = Call {
             at,
@@ -364,10 +338,7 @@ impl Record {
         self.calls.push(call);
     }
 
-    fn record_reply(&mut self, node: NodeId, chunk: Chunk, is_lost: bool) {
-        if !self.worker_connections.contains(&chunk.connection) {
-            self.waiting.remove(&node);
-        }
+    fn record_reply(&mut self, chunk: Chunk, is_lost: bool) {
         let Some(&index) = self.call_indices.get(&(chunk.connection, chunk.number)) else { return };
         let call = &mut self.calls[index];
         call.is_reply_lost |= is_lost;
@@ -376,15 +347,14 @@ impl Record {
     }
 
     fn record_failure(&mut self, node: NodeId, server_index: usize, is_due_to_fault: bool) {
-        self.waiting.remove(&node);
         if is_due_to_fault {
             self.for_undecided(node, |server_use| _ = server_use.failed_servers.insert(server_index));
         }
         let open = self.open_at(node);
-        for (position, index) in open.iter().enumerate() {
+        for index in &open {
             let request = &mut self.requests[*index];
-            if request.failure.is_none_or(|(_, was_oldest)| !was_oldest) {
-                request.failure = Some((server_index, position == 0));
+            if request.failed_server.is_none() || request.is_failure_shared {
+                request.failed_server = Some(server_index);
                 request.is_failure_shared = open.len() > 1;
             }
         }
@@ -412,16 +382,28 @@ impl Record {
         self.messages[&message].acceptances.iter().rev().copied()
     }
 
-    /// Whether two requests that were in progress together can have raced. A node that serves one request at a time
-    /// makes the calls of the second after it has answered the first.
-    pub fn may_race(&self, first: Decision, second: Decision) -> bool {
-        let is_later_call = |call: &Call| {
-            call.node == second.node
-                && (first.at..=second.at).contains(&call.at)
-                && !self.worker_connections.contains(&call.chunk.connection)
+    /// The calls that a request for `message` can have made, each with those requests.
+    pub fn calls_for(&self, message: MessageId) -> impl Iterator<Item = (&Call, Vec<usize>)> {
+        self.calls.iter().filter_map(move |call| {
+            let Chunk { messages, connection, .. } = &call.chunk;
+            let is_for_others = !messages.is_empty() || self.worker_connections.contains(connection);
+            let mut candidates = call.during.clone();
+            candidates.retain(|index| self.requests[*index].message == message);
+            if is_for_others && !messages.contains(&message) {
+                candidates.clear();
+            }
+            (!candidates.is_empty() || call.names(message)).then_some((call, candidates))
+        })
+    }
+
+    /// Whether two requests can have raced. They must overlap, and the older must still have had a write to make.
+    pub fn may_race(&self, one: Decision, other: Decision) -> bool {
+        let (older, newer) = if one.asked_at <= other.asked_at { (one, other) } else { (other, one) };
+        let is_write = |call: &&Call| {
+            call.has_written && call.node == older.node && (older.asked_at..=older.at).contains(&call.at)
         };
-        second.asked_at < first.at
-            && (first.node != second.node || self.is_interleaved || !self.calls.iter().any(is_later_call))
+        newer.asked_at < older.at
+            && self.calls.iter().rfind(is_write).is_none_or(|last| last.at >= newer.asked_at)
     }
 
     /// The time from the first request for a message until its first act or its first answer, whichever came later.

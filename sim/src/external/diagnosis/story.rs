@@ -1,5 +1,5 @@
 //! The *story* of one message to an HTTP service: each request with its calls and its status, the calls of workers,
-//! and the crashes in between. It has only the calls that can be attributed to the message.
+//! and the crashes in between. A call is attributed to a request only if no other can have made it.
 
 use super::record::{Call, Crash, Decision, Ending, Record, Request};
 use crate::external::boot::event::Chunk;
@@ -13,8 +13,8 @@ use crate::words::counted;
 const MAX_CALLS: usize = 5;
 const LAST_CALLS: usize = 2;
 
-/// A story shows this many of the calls outside its requests, and this many of the requests that acted.
-const MAX_BACKGROUND_CALLS: usize = 4;
+/// A story shows this many of the calls without a request, and this many of the requests that acted.
+const MAX_OTHER_CALLS: usize = 4;
 const MAX_ACTORS: usize = 4;
 
 /// Besides those, it shows the first requests and the last one.
@@ -28,8 +28,6 @@ const MAX_CHARACTERS: usize = 48;
 pub struct Handling {
     pub request: Request,
     pub calls: Vec<Call>,
-    /// The index of the first server to which a connection failed or a call timed out.
-    pub failed_server: Option<usize>,
 }
 
 pub struct Story<'r> {
@@ -39,6 +37,8 @@ pub struct Story<'r> {
     pub requests: Vec<Handling>,
     /// The calls that named it outside its requests, such as those of a worker.
     pub background: Vec<Call>,
+    /// The calls that one of several requests made.
+    pub unowned: Vec<Call>,
     /// Recognises the calls that made its effects, if it has several and the calls show that.
     is_effect: fn(&Call) -> bool,
 }
@@ -46,23 +46,28 @@ pub struct Story<'r> {
 impl<'r> Story<'r> {
     pub fn of(record: &'r Record, message: MessageId) -> Option<Self> {
         let indices = &record.messages.get(&message).filter(|facts| !facts.requests.is_empty())?.requests;
-        let handling = |index: &usize| {
-            let request = record.requests[*index].clone();
-            let failure = request.failure.filter(|(_, was_oldest)| *was_oldest || record.is_interleaved);
-            Handling {
-                request,
-                calls: Vec::new(),
-                failed_server: failure.map(|(server_index, _)| server_index),
-            }
-        };
+        let handling =
+            |index: &usize| Handling { request: record.requests[*index].clone(), calls: Vec::new() };
         let requests = indices.iter().map(handling).collect();
-        let mut story = Self { record, message, requests, background: Vec::new(), is_effect: |_| false };
-        for call in &record.calls {
-            match story.owner_of(call).and_then(|owner| indices.iter().position(|index| *index == owner)) {
-                Some(position) => story.requests[position].calls.push(call.clone()),
-                None if call.names(message) => story.background.push(call.clone()),
-                None => {}
-            }
+        let mut story = Self {
+            record,
+            message,
+            requests,
+            background: Vec::new(),
+            unowned: Vec::new(),
+            is_effect: |_| false,
+        };
+        for (call, candidates) in record.calls_for(message) {
+            let is_for_message = call.chunk.messages.contains(&message) || candidates == call.during;
+            let calls = match candidates[..] {
+                [] => &mut story.background,
+                [owner] if is_for_message && !story.follows_timeout(call) => {
+                    &mut story.requests[indices.partition_point(|index| *index < owner)].calls
+                }
+                _ if is_for_message || call.names(message) || call.is_reply_lost => &mut story.unowned,
+                _ => continue,
+            };
+            calls.push(call.clone());
         }
         // A server need not write its files, and a command need not share a word with the calls.
         let tests: [fn(&Call) -> bool; 3] = [
@@ -75,34 +80,10 @@ impl<'r> Story<'r> {
         Some(story)
     }
 
-    /// The index of the request for this message that made a call, if that can be told.
-    fn owner_of(&self, call: &Call) -> Option<usize> {
-        let record = self.record;
-        let own = call.during.iter().copied().filter(|index| record.requests[*index].message == self.message);
-        if !call.chunk.messages.is_empty() {
-            return self
-                .choose_owner(own.collect(), call)
-                .filter(|_| call.chunk.messages.contains(&self.message));
-        }
-        if record.worker_connections.contains(&call.chunk.connection) {
-            return None;
-        }
-        let is_certain = !record.is_interleaved || own.clone().count() == call.during.len();
-        let is_oldest = own.clone().next() == call.during.first().copied();
-        self.choose_owner(own.collect(), call).filter(|_| is_certain && is_oldest)
-    }
-
-    /// Chooses among the requests for this message that are in progress. If the node serves them at once, they run
-    /// the same code, so a call belongs to the oldest that has not made it yet.
-    fn choose_owner(&self, candidates: Vec<usize>, call: &Call) -> Option<usize> {
-        let indices = &self.record.messages[&self.message].requests;
-        let times_made = |candidate: &usize| {
-            let handling = indices.iter().position(|index| index == candidate).map(|at| &self.requests[at]);
-            let calls = handling.into_iter().flat_map(|handling| &handling.calls);
-            calls.filter(|made| made.chunk.text == call.chunk.text && !made.is_reply_lost).count()
-        };
-        let served = if self.record.is_interleaved { candidates.len() } else { 1 };
-        candidates.into_iter().take(served).min_by_key(times_made)
+    /// Whether the handler of a request that has timed out can have made the call.
+    fn follows_timeout(&self, call: &Call) -> bool {
+        let timed_out = self.requests.iter().filter(|handling| handling.status() == Some(TIMED_OUT));
+        timed_out.map(Handling::decision).any(|end| end.node == call.node && end.at < call.at)
     }
 
     /// The faults that struck background work which may have been for this message.
@@ -125,11 +106,18 @@ impl<'r> Story<'r> {
     }
 
     pub fn calls(&self) -> impl Iterator<Item = &Call> {
-        self.requests.iter().flat_map(|handling| &handling.calls).chain(&self.background)
+        self.requests.iter().flat_map(|handling| &handling.calls).chain(&self.background).chain(&self.unowned)
     }
 
     pub fn effect_calls(&self) -> impl Iterator<Item = &Call> {
         self.calls().filter(|call| (self.is_effect)(call))
+    }
+
+    /// The calls that a request has made or can have made.
+    pub fn possible_calls<'s>(&'s self, handling: &'s Handling) -> impl Iterator<Item = &'s Call> {
+        let Decision { node, asked_at, at } = handling.decision();
+        let is_during = move |call: &&Call| call.node == node && (asked_at..=at).contains(&call.at);
+        handling.calls.iter().chain(self.unowned.iter().filter(is_during))
     }
 
     /// The requests that can have made its effects. Those are all, unless their calls or their writes tell.
@@ -137,7 +125,7 @@ impl<'r> Story<'r> {
         let matching = |test: &dyn Fn(&Handling) -> bool| -> Vec<&Handling> {
             self.requests.iter().filter(|handling| test(handling)).collect()
         };
-        let callers = matching(&|handling| handling.calls.iter().any(self.is_effect));
+        let callers = matching(&|handling| self.possible_calls(handling).any(self.is_effect));
         let writers = matching(&|handling| handling.request.file_writes > 0);
         match (callers.is_empty(), writers.len()) {
             (false, _) => callers,
@@ -167,11 +155,13 @@ impl<'r> Story<'r> {
             };
             lines.push((handling.request.asked_at, text));
         }
-        for call in self.most_telling(self.background.iter().collect(), MAX_BACKGROUND_CALLS) {
-            lines.push((
-                call.at,
-                format!("t={}, {} outside a request: {}", call.at, call.node, call.describe(self.message)),
-            ));
+        for (calls, place) in
+            [(&self.background, "outside a request"), (&self.unowned, "in one of its requests")]
+        {
+            for call in self.most_telling(calls.iter().collect(), MAX_OTHER_CALLS) {
+                let text = format!("t={}, {} {place}: {}", call.at, call.node, call.describe(self.message));
+                lines.push((call.at, text));
+            }
         }
         let span = self.requests[0].request.asked_at..self.requests[self.requests.len() - 1].request.asked_at;
         let is_between = |crash: &&Crash| Some(crash.node) == self.record.server && span.contains(&crash.at);
@@ -191,7 +181,8 @@ impl<'r> Story<'r> {
     /// At most `limit` of `calls`, in order of time.
     fn most_telling<'c>(&self, mut calls: Vec<&'c Call>, limit: usize) -> Vec<&'c Call> {
         calls.sort_by_key(|call| {
-            (!call.chunk.names_effects || !(self.is_effect)(call), !call.is_reply_lost, !call.has_written)
+            let is_effect = call.chunk.names_effects && (self.is_effect)(call);
+            (!is_effect, !call.is_reply_lost, !call.has_written, !call.names(self.message))
         });
         calls.truncate(limit);
         calls.sort_by_key(|call| call.at);
@@ -201,13 +192,14 @@ impl<'r> Story<'r> {
     fn describe_request(&self, handling: &Handling) -> String {
         let request = &handling.request;
         let kind = match request.copy {
+            0 if request.was_held => "held request",
             0 => "request",
             REPLAYED => "replay",
             _ => "retry",
         };
         let calls = self.most_telling(handling.notable_calls().collect(), MAX_CALLS);
         let mut steps: Vec<String> = calls.into_iter().map(|call| call.describe(self.message)).collect();
-        if let Some(index) = handling.failed_server
+        if let Some(index) = request.failed_server
             && !handling.calls.iter().any(|call| call.is_reply_lost)
         {
             let doubt = if request.is_failure_shared { ", for this request or another" } else { "" };
@@ -236,7 +228,7 @@ impl<'r> Story<'r> {
 
 impl Handling {
     pub const fn is_interrupted(&self) -> bool {
-        self.failed_server.is_some() || matches!(self.request.end, Some((_, Ending::Crashed(_))))
+        self.request.failed_server.is_some() || matches!(self.request.end, Some((_, Ending::Crashed(_))))
     }
 
     pub fn repeats_headers(&self) -> bool {
@@ -280,8 +272,17 @@ impl Call {
         self.reply.iter().chain([&self.chunk]).any(|chunk| chunk.messages.contains(&message))
     }
 
+    /// The key, if the call is a `SET ... NX` or a `SETNX` that succeeded.
+    pub fn lock(&self) -> Option<&str> {
+        let is = |word: &str, expected: [&str; 2]| expected.iter().any(|one| word.eq_ignore_ascii_case(one));
+        let words = self.chunk.text.split(' ');
+        let key = words.clone().skip_while(|word| !is(word, ["SET", "SETNX"])).nth(1)?;
+        let has_succeeded = is(self.reply.as_ref()?.text.rsplit([' ', '+']).next()?, ["OK", "1"]);
+        (has_succeeded && words.into_iter().any(|word| is(word, ["NX", "SETNX"]))).then_some(key)
+    }
+
     /// Of a pipeline, this quotes the command that names `message`.
-    fn describe(&self, message: MessageId) -> String {
+    pub fn describe(&self, message: MessageId) -> String {
         let shortened = |text: &str| match text.char_indices().nth(MAX_CHARACTERS) {
             Some((end, _)) => format!("{}...", &text[..end]),
             None => text.to_owned(),
@@ -337,7 +338,15 @@ mod tests {
                 names_effects: false,
             };
             let (node, step) = if head.is_empty() {
-                (REPLICA, Step::Asked { message: message(text.parse().unwrap()), copy: 0, altered: None })
+                (
+                    REPLICA,
+                    Step::Asked {
+                        request: 0,
+                        message: message(text.parse().unwrap()),
+                        copy: 0,
+                        altered: None,
+                    },
+                )
             } else if step.contains('>') {
                 (
                     SERVER,
@@ -357,24 +366,17 @@ mod tests {
     }
 
     #[test]
-    fn overlapping_requests_for_one_message_share_its_calls() {
-        let record = record("?0 ?0 6>get:0 7>get:0 8>set:0 9>set:0");
-        for handling in Story::of(&record, message(0)).unwrap().requests {
-            assert_eq!(
-                Vec::from_iter(handling.calls.iter().map(|call| &call.chunk.text)),
-                ["get:0", "set:0"]
-            );
-        }
+    fn a_call_that_two_requests_can_have_made_is_given_to_neither() {
+        let record = record("?0 6>get:0 ?0 7>get:0 8>set:0 9>set:0");
+        let story = Story::of(&record, message(0)).unwrap();
+        assert_eq!(Vec::from_iter(story.requests.iter().map(|handling| handling.calls.len())), [1, 0]);
+        assert_eq!(Vec::from_iter(story.unowned.iter().map(|call| call.chunk.connection)), [7, 8, 9]);
     }
 
     #[test]
     fn a_failed_call_is_attributed_only_to_a_request_that_is_alone() {
-        for (requests, is_certain) in [(1, true), (2, false)] {
-            let mut record = Record::default();
-            for ordinal in 0..requests {
-                let asked = Step::Asked { message: message(ordinal), copy: 0, altered: None };
-                record.record_step(REPLICA, asked, SimTime(0));
-            }
+        for (steps, is_certain) in [("?0", true), ("?0 ?1", false)] {
+            let mut record = record(steps);
             record.record_step(REPLICA, Step::ConnectionRefused { server_index: 0 }, SimTime(0));
             let story = Story::of(&record, message(0)).unwrap().describe(None).concat();
             assert_eq!(story.contains("fails;"), is_certain, "{story}");
@@ -384,11 +386,9 @@ mod tests {
     #[test]
     fn a_story_has_only_its_own_calls_each_with_its_own_reply() {
         for (steps, expected) in [
-            // A node that waits for each reply serves its oldest request.
-            ("?0 ?1 7>begin 7<ok 8>get:0 8<nil", &["`begin` -> `ok`", "`get:0` -> `nil`"][..]),
-            ("?1 ?0 7>begin 7<ok", &[]),
-            // Once it has two calls in flight, a call without a name may be for either request.
-            ("?0 ?1 7>hash 8>hash 8<nil 7<ok", &[]),
+            ("?0 7>begin 7<ok 8>get:0 8<nil", &["`begin` -> `ok`", "`get:0` -> `nil`"][..]),
+            // A call without a name may be for either message.
+            ("?0 ?1 7>begin 7<ok", &[]),
             ("?0 ?1 7>get:0 8>get:1 8<one 7<zero", &["`get:0` -> `zero`"]),
             // A worker's reply names the message.
             ("?0 ?1 7>get:1 8>pop 8<job:0", &["`pop` -> `job:0`"]),

@@ -151,6 +151,9 @@ impl ProgramNode {
     /// Ends a request, and returns what its answer is needed for.
     pub(super) fn finish_request(&mut self, number: u64) -> Option<Task> {
         let pending = self.pending.remove(&number)?;
+        if pending.message.is_some() {
+            self.boot.report(Step::Answering { request: number });
+        }
         self.answered_at = self.elapsed();
         if self.pending.is_empty() {
             self.replica.iter_mut().for_each(|replica| replica.forget_unanswered_calls());
@@ -236,7 +239,13 @@ impl ProgramNode {
         let is_forged = header.authentic == Some(false);
         let message = if is_forged { None } else { Some(packet.id()) };
         if let Some(message) = message {
-            self.boot.report(Step::Asked { message, copy: packet.copy, altered: altered_field(&header) });
+            let altered = altered_field(&header);
+            self.boot.report(Step::Asked {
+                request: self.request_count,
+                message,
+                copy: packet.copy,
+                altered,
+            });
             self.peer.observe(&ServerAccess::Began(message));
             if self.pending.values().any(|pending| pending.message == Some(message)) {
                 self.peer.observe(&TopicReport::Tried(Topic::Overlaps));

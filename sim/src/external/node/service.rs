@@ -153,11 +153,12 @@ impl ProgramNode {
     fn take_undecided(&mut self, copy: &Packet) -> Option<Packet> {
         let is_same =
             |packet: &Packet| packet.id() == copy.id() && packet.is_authentic() == copy.is_authentic();
-        self.pending.values_mut().find_map(|pending| {
+        self.pending.iter_mut().find_map(|(&request, pending)| {
             let Task::Decide(packet) = &pending.task else { return None };
             if !is_same(packet) {
                 return None;
             }
+            self.boot.report(Step::Answering { request });
             let acted = Task::Respond(packet.frameless_copy());
             let Task::Decide(packet) = std::mem::replace(&mut pending.task, acted) else { return None };
             Some(packet)

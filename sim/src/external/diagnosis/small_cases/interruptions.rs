@@ -85,7 +85,7 @@ impl CaseBuilder<'_> {
         }
         let Some(request) = request else { return faults };
         let mut servers: Vec<usize> = (0..server_count()).rev().collect();
-        servers.sort_by_key(|index| request.failed_server != Some(*index));
+        servers.sort_by_key(|index| request.request.failed_server != Some(*index));
         // An outage is the more similar fault, unless the request itself lost a reply.
         let position = usize::from(request.calls.iter().any(|call| call.is_reply_lost)).min(faults.len());
         let outages =
