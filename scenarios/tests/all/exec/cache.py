@@ -1,8 +1,10 @@
-"""An in-memory replay cache for `groundhog exec`. Usage: cache.py [expires] [renews] [challenges].
+"""An in-memory replay cache for `groundhog exec`. Usage: cache.py [expires] [renews] [challenges] [saves-last] [locks].
 
 expires     An id is forgotten after 60 s.
 renews      A duplicate restarts those 60 s.
 challenges  After each boot, a sender must echo a token before its packets are accepted.
+saves-last  Writes a file after each answer.
+locks       Refuses everything if a file that it never fsyncs is damaged.
 
 The setting exec.parameter is the window: packets that far behind a sender's highest number are refused.
 0 is unlimited.
@@ -10,6 +12,7 @@ The setting exec.parameter is the window: packets that far behind a sender's hig
 
 import json
 import sys
+from pathlib import Path
 from typing import Any
 
 TTL_MS = 60_000 if "expires" in sys.argv else float("inf")
@@ -21,8 +24,14 @@ highest_numbers: dict[int, int] = {}
 # The number of each sender's first packet that echoed this boot's token. Older packets may be replays.
 floors: dict[int, int] = {}
 
+state = Path("state")
+if "locks" in sys.argv and boot["boot"] == 0:
+    state.write_bytes(b"intact")
+
 
 def decide(packet: dict[str, Any]) -> dict[str, Any]:
+    if "locks" in sys.argv and not (state.exists() and state.read_bytes() == b"intact"):
+        return {"verdict": "refuse", "reason": "locked"}
     sender = packet["from"]
     number = packet["number"]
     packet_id = packet["id"]
@@ -46,3 +55,5 @@ def decide(packet: dict[str, Any]) -> dict[str, Any]:
 print(json.dumps({"ready": True}), flush=True)
 for line in sys.stdin:
     print(json.dumps(decide(json.loads(line))), flush=True)
+    if "saves-last" in sys.argv:
+        state.write_text(json.dumps(seen_at_ms))

@@ -74,3 +74,16 @@ fn a_cache_may_forget_at_a_restart_if_its_guarantee_says_so() {
     project.assert_run(&format!("{RUN} -- python3 cache.py"), exit::FAILED, setting);
     project.assert_run(&format!("{RUN} --set {setting} -- python3 cache.py"), exit::SUCCESS, "PASSED");
 }
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn advice_does_not_hide_lost_writes() {
+    let project = project(&["load.messages = 2", "crashes.at_time = 3", "crashes.power_per_mille = 1000"]);
+    let shrunk = RUN.replace("--no-shrink", "");
+    let run = format!("{shrunk} -- python3 cache.py saves-last");
+    let text = project.assert_run(&run, exit::FAILED, "the program writes after its answer");
+    assert!(!text.contains("restarts=forget"), "{text}");
+    let run = format!("{RUN} --set guarantee.restarts=forget -- python3 cache.py locks");
+    let text = project.assert_run(&run, exit::FAILED, "had lost writes");
+    assert!(!text.contains("expected_refusals"), "{text}");
+}

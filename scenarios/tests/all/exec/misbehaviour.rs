@@ -81,7 +81,7 @@ fn protocol_errors_and_unobservable_writes_are_incomplete() {
     project.assert_run(
         &format!("exec --seed 0 --allow log.txt -- python3 journal.py {log_mode}"),
         exit::SUCCESS,
-        "PASSED",
+        "log.txt, which survives every simulated crash",
     );
 }
 

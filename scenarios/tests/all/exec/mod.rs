@@ -12,6 +12,7 @@ mod disk_errors;
 mod effects;
 mod examples;
 mod guarantees;
+mod holds;
 mod http;
 mod misbehaviour;
 mod ordinary;

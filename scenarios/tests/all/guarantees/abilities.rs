@@ -5,6 +5,7 @@
 //! for a valid signature. A [`Quirk`] gives it one bug or variation.
 
 use super::{ACTED_ONCE, assert_violates};
+use bytes::Bytes;
 use groundhog_reports::tested;
 use groundhog_scenarios::SimTest;
 use groundhog_sim::program::Abilities;
@@ -25,6 +26,14 @@ enum Quirk {
     IgnoresTag,
     /// Remembers a forgery's number, which blocks the genuine packet.
     RecordsBeforeTag,
+    /// Checks the tag only if the previous packet was another one.
+    TrustsRepeats,
+    /// Forgets a number when it refuses a forgery of it.
+    ForgetsAtForgery,
+    /// Refuses an altered packet, and may remember its number.
+    LimitsHops {
+        records: bool,
+    },
     /// Gives each retry a new number.
     RenumbersRetries,
     /// Replies to each accepted packet, and gives a retry after that reply a new number.
@@ -69,6 +78,12 @@ impl Program for NumberFilter {
         }
     }
 
+    fn altered(&self, genuine: &Bytes) -> Bytes {
+        let mut packet = parse(genuine);
+        packet["hops"] = 9.into();
+        packet.to_string().into()
+    }
+
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
         let mut node = Node {
             quirk: self.0,
@@ -78,6 +93,7 @@ impl Program for NumberFilter {
             seen: Vec::new(),
             open_tokens: BTreeSet::new(),
             last_token: 0,
+            previous: Bytes::new(),
         };
         Box::pin(async move {
             node.peer.ready();
@@ -102,6 +118,7 @@ struct Node {
     /// The tokens of challenges that have not been answered yet.
     open_tokens: BTreeSet<u64>,
     last_token: u64,
+    previous: Bytes,
 }
 
 impl Node {
@@ -139,16 +156,27 @@ impl Node {
         let sender = fields["from"].as_u64().unwrap();
         let number = fields["number"].as_u64().unwrap() & mask;
         let key = (sender, number);
+        let is_repeat = std::mem::replace(&mut self.previous, packet.bytes.clone()) == packet.bytes;
+        let is_trusted = self.quirk == Quirk::IgnoresTag || (self.quirk == Quirk::TrustsRepeats && is_repeat);
+        if self.quirk == Quirk::ForgetsAtForgery && fields["tag"] == false {
+            self.seen.retain(|seen| *seen != key);
+        }
         if self.seen.contains(&key) {
             return self.peer.refuse(packet, "replay");
         }
-        if fields["tag"] == false && self.quirk != Quirk::IgnoresTag {
+        if fields["tag"] == false && !is_trusted {
             if self.quirk == Quirk::RecordsBeforeTag {
                 self.seen.push(key);
             }
             return self.peer.refuse(packet, "bad-tag");
         }
         match self.quirk {
+            Quirk::LimitsHops { records } if fields["hops"] == 9 => {
+                if records {
+                    self.seen.push(key);
+                }
+                return self.peer.refuse(packet, "hops");
+            }
             Quirk::RefusesHalf { .. } if number.is_multiple_of(2) => {
                 return self.peer.refuse(packet, "spent");
             }
@@ -187,6 +215,26 @@ fn a_forgery_must_neither_be_accepted_nor_block_the_genuine_packet() {
 }
 
 #[test]
+fn tampered_copies_come_before_their_original_twice_and_after_it() {
+    // The network must not produce these orders by chance.
+    let test = |quirk| {
+        sim_test(quirk)
+            .set("links.jitter_us", 0)
+            .set("links.duplicate_per_mille", 0)
+            .set("load.messages", 5)
+            .set("load.altered_per_mille", 250)
+            .set("attacks.final_replays", 100)
+    };
+    assert_violates(&test(Quirk::LimitsHops { records: true }), ACCEPTED, "a refused copy must not block");
+    assert_violates(&test(Quirk::TrustsRepeats), "program/authentic", "forged");
+    assert_violates(&test(Quirk::ForgetsAtForgery), ACTED_ONCE, "twice");
+    for quirk in [Quirk::LimitsHops { records: false }, Quirk::None] {
+        test(quirk).run();
+    }
+    test(Quirk::SingleUseTokens).set("guarantee.new_packets", "always-challenge").run();
+}
+
+#[test]
 fn a_retry_must_be_recognised_as_the_same_message() {
     assert_violates(&sim_test(Quirk::RenumbersRetries), ACTED_ONCE, "twice");
     sim_test(Quirk::RenumbersRetries).set("attacks.retries", 0).run();
@@ -210,6 +258,23 @@ fn a_long_run_overflows_a_bounded_cache() {
     let bounded = sim_test(Quirk::KeepsOnly300).set("load.replays", 0);
     bounded.run();
     assert_violates(&with_long_runs(bounded), ACTED_ONCE, "twice");
+}
+
+#[test]
+fn crashes_do_not_empty_the_cache_that_a_long_run_overflows() {
+    // The numbers start again at each boot, so refusals are expected. No likely window lies between the size of
+    // the cache and the length of the run.
+    let test = |quirk| {
+        with_long_runs(sim_test(quirk))
+            .set("guarantee.restarts", "forget")
+            .set("guarantee.new_packets", "may-refuse")
+            .set("load.bursts", 2)
+            .set("load.after_quiesce_bursts", 0)
+            .set("crashes.at_time", 40)
+            .set("attacks.long_run_messages", 500)
+    };
+    assert_violates(&test(Quirk::KeepsOnly300), ACTED_ONCE, "twice");
+    test(Quirk::None).run();
 }
 
 #[test]
