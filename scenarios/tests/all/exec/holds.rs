@@ -4,7 +4,7 @@ use super::Project;
 use crate::common::{exit, single_spaced};
 
 const SCENARIO: &str = "format = 1\nname = 'one'\nnodes = 2\ntime = { chaos_ms = 40, settle_ms = 100 }\n\
-    load = { bursts = 1, after_quiesce_bursts = 0, messages = 1, replays = 0 }\nserver.races = 1\n";
+    load = { bursts = 1, after_quiesce_bursts = 0, messages = 1, replays = 1 }\nserver.races = 1\n";
 
 const REQUEST: &str =
     "request = 'POST /{id}'\nacknowledged = 200\nacted.command = 'redis-cli -p {port} lrange charges 0 -1'\n";

@@ -9,11 +9,9 @@ use crate::external::command::request_file::RequestFile;
 use crate::external::command::settings::{can_be_positive, sample, server_count};
 use crate::plan::keys::program::{EXEC, GUARANTEE, LOAD, SERVER, ServerKeys};
 use crate::plan::{Action, Dice, Draft, Draw, Entry, FaultKind, Key, When};
-use crate::program::attacks::{Attack, ReplaySelection, holds};
-use crate::program::drills::StallManner;
+use crate::program::attacks::{Attack, ReplaySelection};
 use crate::program::plan_fields::PlanFields;
 use crate::program::{Act, Burst, add_action};
-use crate::sorted::SortedSet;
 use crate::units::NodeId;
 
 /// The value of `guarantee.scope` that means `group`.
@@ -92,65 +90,6 @@ pub fn add_attacks_and_faults(draft: &mut Draft) {
     for (target, mut dice) in pick_targets(draft, &SERVER.slow_calls) {
         add_slow_calls(draft, target, &mut dice);
     }
-}
-
-/// Probes every replica when the faults end, and then stalls one and holds requests. Call this last.
-pub fn add_drills(draft: &mut Draft) {
-    if draft.server.is_none() {
-        return;
-    }
-    // Drills wait until all nodes are idle.
-    if draft.steady.is_some() {
-        return draft.report_unused(&[SERVER.stall_ms.path, SERVER.recovery_ms.path], "remove [traffic]");
-    }
-    let recovery_ms = sample(draft, &SERVER.recovery_ms);
-    draft.own.change(|fields: &mut PlanFields| fields.recovery_ms = recovery_ms);
-    let replicas: SortedSet<NodeId> = draft.links.iter().flat_map(|link| [link.a, link.b]).collect();
-    // A receiver may refuse the packets of a sender whose clock is wrong.
-    let route_to = |&to: &NodeId| {
-        let mut senders = draft.neighbours(to).into_iter();
-        Some((senders.find(|sender| draft.skewed_sender != Some(*sender))?, to))
-    };
-    let routes: Vec<(NodeId, NodeId)> = replicas.iter().filter_map(route_to).collect();
-    let add_probe = |draft: &mut Draft, at_us, (from, to)| {
-        if recovery_ms > 0 {
-            add_action(draft, at_us, from, &Attack::Probe { to });
-        }
-    };
-    for route in &routes {
-        add_probe(draft, draft.chaos_us, *route);
-    }
-    let ends_us = draft.actions.iter().map(|action| {
-        action.at_us.saturating_add(action.act.number("count").saturating_mul(action.act.number("every_us")))
-    });
-    let at_us = ends_us.max().unwrap_or(0).max(draft.chaos_us) + 1;
-    let has_races = can_be_positive(&draft.scenario, &SERVER.races) && has_group_scope(draft);
-    if has_races {
-        holds::generate(draft, at_us + 2, &routes, ExternalProgram::http().and_then(RequestFile::timeout));
-    }
-    let stall_ms: u64 = sample(draft, &SERVER.stall_ms);
-    let Some(&(from, to)) = draft.dice(SERVER.stall_ms.path, 1).pick(&routes).filter(|_| stall_ms > 0) else {
-        return;
-    };
-    // A slow replica may have a backlog during every other race, but a probe finds it idle.
-    if has_races {
-        for &(sender, receiver) in routes.iter().filter(|route| **route != (from, to)) {
-            add_action(draft, at_us, sender, &Attack::Race { to: receiver, target: sender, after_calls: 0 });
-        }
-    }
-    // Any two consecutive seeds try both manners.
-    let manner = if draft.seed.is_multiple_of(2) { StallManner::Silence } else { StallManner::Outage };
-    // Each pair of seeds stalls the next server.
-    let server_index = (draft.seed / 2 % server_count() as u64) as usize;
-    let target = if has_group_scope(draft) { from } else { to };
-    add_action(
-        draft,
-        at_us,
-        from,
-        &Attack::Stall { to, target, manner, limit_us: stall_ms * 1_000, server_index },
-    );
-    add_probe(draft, at_us + 1, (from, to));
-    draft.end_us = draft.end_us.max(at_us + 2);
 }
 
 /// Disconnects the target's receiver or all replicas from the server, and offers them copies of packets

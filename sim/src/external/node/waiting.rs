@@ -90,7 +90,7 @@ impl ProgramNode {
             Input::Work(work) => self.start_work(work).await,
             Input::Delivery(delivery) => {
                 self.run_timers().await?;
-                if matches!(delivery, ToReplica::Reply { .. }) {
+                if matches!(&delivery, ToReplica::Reply { bytes, .. } if !bytes.is_empty()) {
                     self.pause_if_held().await?;
                 }
                 let replica = self.replica.as_mut().expect("only a replica gets deliveries");

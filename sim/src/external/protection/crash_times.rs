@@ -6,8 +6,7 @@
 //! anything, or during the boot that follows another crash.
 
 use crate::plan::{Draft, FaultKind, When};
-use crate::program::attacks::Attack;
-use crate::program::{Act, add_action};
+use crate::program::Act;
 use crate::units::NodeId;
 use std::ops::RangeInclusive;
 
@@ -35,15 +34,6 @@ pub fn spread(draft: &mut Draft) {
         let fault = &mut draft.faults[fault_index];
         fault.at = When::Time { us: start_us };
         fault.until_us = Some(deadline_us);
-    }
-}
-
-/// Lets the crashes be repeated if the program turns out to be too slow for their times.
-pub fn add_late_crashes(draft: &mut Draft) {
-    let has_crash = draft.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Crash { .. }));
-    // Steady traffic leaves no node idle.
-    if has_crash && draft.steady.is_none() {
-        add_action(draft, draft.chaos_us + 1, NodeId(0), &Attack::LateCrashes);
     }
 }
 

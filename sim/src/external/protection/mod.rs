@@ -26,7 +26,7 @@ use crate::metrics::Instrument;
 use crate::plan::keys::program::{EXEC, ExecKeys, ServerKeys};
 use crate::plan::script::EntryKind;
 use crate::plan::{Draft, Fault, FaultDescription, FaultKind, NodePlan, PlanError, Scenario, When};
-use crate::program::attacks::Attack;
+use crate::program::attacks::{Attack, after_faults};
 use crate::program::plan_fields::PlanFields;
 use crate::program::prelude::*;
 use crate::program::{Abilities, default_invariants, protected};
@@ -129,8 +129,9 @@ impl Protection for Supervised {
         service::delay_retries(draft);
         service::keep_losses_visible(draft);
         crash_times::spread(draft);
-        crash_times::add_late_crashes(draft);
-        generate::add_drills(draft);
+        after_faults::add_late_crashes(draft);
+        let timeout = ExternalProgram::http().and_then(RequestFile::timeout);
+        after_faults::add_drills(draft, settings::server_count(), timeout);
         for fault in work_faults {
             draft.fault(When::Time { us: 0 }, None, FaultKind::Own(Entry::of(&fault)));
         }

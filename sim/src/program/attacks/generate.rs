@@ -35,7 +35,7 @@ const LONG_RUN_SEED_OFFSET: u64 = 1;
 const NUMBER_GAPS_SEED_OFFSET: u64 = 2;
 
 /// The value of a key in this seed. Repeated calls give the same value.
-fn sample_key(draft: &Draft, key: &Key) -> u64 {
+pub(super) fn sample_key(draft: &Draft, key: &Key) -> u64 {
     draft.roll(key, &mut draft.dice(key.path, 0))
 }
 

@@ -78,8 +78,8 @@ impl Hold {
     }
 }
 
-/// Adds holds on one of `routes`. `timeout` is how long a sender waits for an answer, if that is known.
-pub(crate) fn generate(
+/// Adds holds on one of `routes`.
+pub(super) fn generate(
     draft: &mut Draft,
     at_us: u64,
     routes: &[(NodeId, NodeId)],

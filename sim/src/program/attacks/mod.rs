@@ -1,13 +1,15 @@
 //! The attacks on a `Program`, other than the replays at fixed times that the section `[load]` generates.
 //!
 //! Most of them wait for an event, such as a node accepting a message, so their timing adapts to a disk of
-//! any speed. Their action in the plan only starts that wait, which is called *arming* the attack. `generate`
-//! and `guarantee` add the actions to a plan, and each other module carries out one attack.
+//! any speed. Their action in the plan only starts that wait, which is called *arming* the attack. `generate`,
+//! `guarantee` and `after_faults` add the actions to a plan, and the other modules carry out the attacks.
 
+#[cfg(feature = "external")]
+pub(crate) mod after_faults;
 pub(crate) mod forgeries;
 pub(super) mod gaps;
 pub(crate) mod generate;
-pub(crate) mod guarantee;
+pub(super) mod guarantee;
 pub(super) mod history;
 pub(crate) mod holds;
 pub(crate) mod races;
