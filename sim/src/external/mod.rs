@@ -44,7 +44,6 @@ mod system;
 mod work;
 
 pub use crate::compat::unmatched_answers::unmatched_answers;
-pub use boot::outside_server::outside_server_warning;
 pub use command::{ExternalProgram, SetupError};
 pub use diagnosis::invariants::NOT_TESTED_WITHOUT_TRACE;
 #[doc(hidden)]
@@ -52,6 +51,7 @@ pub use diagnosis::service_invariants::with_short_wait;
 pub use diagnosis::{Diagnosis, Investigation, OperationLog, SmallCases, diagnose};
 #[doc(hidden)]
 pub use files::trace::allowed_write_warning;
+pub use files::trace::outside_server_warning;
 #[doc(hidden)]
 pub use node::http::judge::has_never_matched;
 pub use process::stderr::split_abort_reason;

@@ -44,7 +44,8 @@ fn assert_defect(project: &Project, mode: &str, seeds: &str, expected: &str) -> 
 fn each_defect_is_found_and_described_in_the_terms_of_the_protocol() {
     let project = project();
     for (mode, seeds, expected) in [
-        ("unsigned", "--seeds 1", "was of a replay with `unsigned` changed"),
+        ("unsigned", "--seeds 1", "was of the original, which another copy had overtaken"),
+        ("unsigned", "--seeds 1 --set load.altered_per_mille=0", "was of a replay with `unsigned` changed"),
         ("unscoped", "--seeds 2", "program/accepted"),
         ("trusts", "--seeds 1", "program/authentic"),
         ("renumbers", "--seeds 1", "acted on message m"),

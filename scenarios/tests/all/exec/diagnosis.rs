@@ -117,7 +117,7 @@ fn a_seed_runs_once_before_it_is_shrunk_or_passes() {
 fn a_failure_that_never_repeats_has_a_cause_and_a_diagram() {
     let project = project().with_file("runs", "");
     let line = "exec --seed 0 --no-shrink --set crashes.power_per_mille=0 --allow runs -- sh diagnosed.sh first-run ./runs";
-    let text = project.assert_run(line, exit::FAILED, "the second acceptance was of a replay");
+    let text = project.assert_run(line, exit::FAILED, "the second acceptance was of the original");
     assert!(text.contains("!!! program/acted-once"), "{text}");
 }
 

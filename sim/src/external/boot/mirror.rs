@@ -5,7 +5,6 @@
 //! it.
 
 use super::event::{ProgramEvent, Step};
-use super::outside_server;
 use super::sessions::{self, Session, with_world};
 use crate::external::files::directory::{Directory, FileId};
 use crate::external::files::losses::{RequestWork, relative_path};
@@ -99,8 +98,7 @@ impl Mirror {
     /// Applies a batch to the simulated disk. If `is_answered`, an answer follows the batch, and the
     /// request's work is reported.
     pub async fn apply(&mut self, batch: &Batch, is_answered: bool) -> Result<(), String> {
-        if let Some(socket) = &batch.outside_server {
-            outside_server::record(socket);
+        if batch.outside_server.is_some() {
             self.peer.observe(&TopicReport::Unavailable(Topic::OutsideServer));
         }
         // The program may have done some operations in the background before it read the request. If the

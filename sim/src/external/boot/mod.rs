@@ -9,7 +9,6 @@ mod census;
 pub(super) mod credentials;
 pub(super) mod event;
 pub(super) mod mirror;
-pub(super) mod outside_server;
 pub(super) mod sessions;
 
 use crate::external::command::ExternalProgram;

@@ -232,7 +232,7 @@ fn describe_expired_lock(record: &Record, message: MessageId) -> Option<String> 
             continue;
         };
         let apart_us = (second.at.as_us() - first.at.as_us()) / 1_000 * 1_000;
-        let is_holding = |holder: &usize| record.requests[*holder].end.is_none_or(|(at, _)| at > second.at);
+        let is_holding = |holder: &usize| record.requests[*holder].may_run_at(second.at);
         let is_server_crash =
             |crash: &Crash| Some(crash.node) == record.server && (first.at..second.at).contains(&crash.at);
         if apart_us >= SHORTEST_LOCK_US

@@ -4,7 +4,7 @@
 use crate::external::boot::event::{Chunk, ProgramEvent, Step, Timeout};
 use crate::external::files::losses::RequestWork;
 use crate::external::files::operation::Operation;
-use crate::external::node::http::file_with_effects;
+use crate::external::node::http::{TIMED_OUT, file_with_effects};
 use crate::ledger::observer::Line;
 use crate::plan::Death;
 use crate::program::attacks::forgeries::{Forgery, ForgeryStage};
@@ -92,6 +92,11 @@ pub struct Request {
 }
 
 impl Request {
+    /// Whether its handler can be running at this time. It goes on after its sender's timeout.
+    pub fn may_run_at(&self, at: SimTime) -> bool {
+        self.asked_at <= at && (self.answer() == Some(TIMED_OUT) || self.end.is_none_or(|(end, _)| at <= end))
+    }
+
     pub const fn answer(&self) -> Option<&'static str> {
         if let Some((_, Ending::Answered(answer))) = self.end { Some(answer) } else { None }
     }

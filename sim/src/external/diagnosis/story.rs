@@ -59,9 +59,10 @@ impl<'r> Story<'r> {
         };
         for (call, candidates) in record.calls_for(message) {
             let is_for_message = call.chunk.messages.contains(&message) || candidates == call.during;
+            let running = story.requests.iter().filter(|handling| handling.may_have_made(call));
             let calls = match candidates[..] {
                 [] => &mut story.background,
-                [owner] if is_for_message && !story.follows_timeout(call) => {
+                [owner] if is_for_message && running.count() == 1 => {
                     &mut story.requests[indices.partition_point(|index| *index < owner)].calls
                 }
                 _ if is_for_message || call.names(message) || call.is_reply_lost => &mut story.unowned,
@@ -78,12 +79,6 @@ impl<'r> Story<'r> {
         let is_repeated = |test: &fn(&Call) -> bool| story.calls().filter(|call| test(call)).count() > 1;
         story.is_effect = tests.into_iter().find(is_repeated).unwrap_or(story.is_effect);
         Some(story)
-    }
-
-    /// Whether the handler of a request that has timed out can have made the call.
-    fn follows_timeout(&self, call: &Call) -> bool {
-        let timed_out = self.requests.iter().filter(|handling| handling.status() == Some(TIMED_OUT));
-        timed_out.map(Handling::decision).any(|end| end.node == call.node && end.at < call.at)
     }
 
     /// The faults that struck background work which may have been for this message.
@@ -115,9 +110,7 @@ impl<'r> Story<'r> {
 
     /// The calls that a request has made or can have made.
     pub fn possible_calls<'s>(&'s self, handling: &'s Handling) -> impl Iterator<Item = &'s Call> {
-        let Decision { node, asked_at, at } = handling.decision();
-        let is_during = move |call: &&Call| call.node == node && (asked_at..=at).contains(&call.at);
-        handling.calls.iter().chain(self.unowned.iter().filter(is_during))
+        handling.calls.iter().chain(self.unowned.iter().filter(|call| handling.may_have_made(call)))
     }
 
     /// The requests that can have made its effects. Those are all, unless their calls or their writes tell.
@@ -227,6 +220,10 @@ impl<'r> Story<'r> {
 }
 
 impl Handling {
+    fn may_have_made(&self, call: &Call) -> bool {
+        call.node == self.request.node && self.request.may_run_at(call.at)
+    }
+
     pub const fn is_interrupted(&self) -> bool {
         self.request.failed_server.is_some() || matches!(self.request.end, Some((_, Ending::Crashed(_))))
     }
@@ -326,7 +323,7 @@ mod tests {
     /// that message. `7<ok` is the reply to the connection's only call.
     fn record(steps: &str) -> Record {
         let mut record = Record::default();
-        for step in steps.split(' ') {
+        for (step, at) in steps.split(' ').zip(0..) {
             let (head, text) = step.split_once(['?', '>', '<']).unwrap();
             let messages = text.split_once(':').map(|(_, ordinal)| message(ordinal.parse().unwrap()));
             let chunk = || Chunk {
@@ -355,7 +352,7 @@ mod tests {
             } else {
                 (REPLICA, Step::Replied { from: SERVER, server_index: 0, chunk: chunk() })
             };
-            record.record_step(node, step, SimTime(0));
+            record.record_step(node, step, SimTime(at));
         }
         record
     }

@@ -23,7 +23,7 @@ mod tests;
 mod writes;
 
 pub(in crate::external) use outside::AllowedPaths;
-pub use outside::allowed_write_warning;
+pub use outside::{allowed_write_warning, outside_server_warning};
 pub(in crate::external) use recorder::{Batch, Recorder};
 
 use calls::{Class, Model};

@@ -60,12 +60,24 @@ impl AllowedPaths {
 /// The first path that any run has changed with the permission of `--allow`.
 static ALLOWED_WRITE: OnceLock<String> = OnceLock::new();
 
+/// The first such socket that leads to a server which Groundhog did not start.
+pub(super) static ALLOWED_SOCKET: OnceLock<String> = OnceLock::new();
+
 /// A warning, if the program has written to a path that was [allowed](crate::external::ExternalProgram::allowed).
 pub fn allowed_write_warning() -> Option<String> {
     let path = ALLOWED_WRITE.get()?;
     Some(format!(
         "the program writes to {path}, which survives every simulated crash and is shared by all nodes and seeds. If it \
          holds the program's state, the verdict means nothing: keep it in the working directory instead"
+    ))
+}
+
+/// A warning, if the program has used a socket that was [allowed](crate::external::ExternalProgram::allowed).
+pub fn outside_server_warning() -> Option<String> {
+    let socket = ALLOWED_SOCKET.get()?;
+    Some(format!(
+        "the program uses the server at {socket}, which survives every simulated crash and keeps the data of earlier runs. If it \
+         stores the program's state, the verdict means nothing: start it with --server instead"
     ))
 }
 

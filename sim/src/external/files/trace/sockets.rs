@@ -7,6 +7,7 @@
 
 use super::Recorder;
 use super::address::{Address, destinations, parse_port};
+use super::outside::ALLOWED_SOCKET;
 use super::parse::{Call, Value};
 use super::tasks::Task;
 use crate::sorted::{SortedMap, SortedSet};
@@ -155,6 +156,7 @@ impl Recorder {
             _ if self.sockets.own_addresses.contains(address) => {}
             // A socket that the user has allowed can lead to a server with state, so record its use.
             Address::Path(path) if self.allowed.is_listed(path) => {
+                ALLOWED_SOCKET.get_or_init(|| address.to_string());
                 self.batch.outside_server = Some(address.to_string())
             }
             // The paths that are allowed by default hold no state.
