@@ -475,10 +475,12 @@ pub fn describe_repetition(record: &Record, first_index: usize, second_index: us
     let requests =
         message.requests.iter().map(|index| &record.requests[*index]).filter(|request| request.node == node);
     if let Some(field) = requests.clone().find_map(|request| request.altered) {
-        // The output of a service does not show which of several requests has acted.
+        // The log of a service does not show which of several requests has acted.
         let mut candidates =
             requests.filter(|request| request.end.is_none_or(|(at, _)| at == second.decision.at));
-        let is_certain = second.request.is_some() && candidates.all(|request| request.altered.is_some());
+        let is_certain = second.request.map(|index| &record.requests[index]).is_some_and(|own| {
+            own.altered.is_some() && (!own.has_logged || candidates.all(|request| request.altered.is_some()))
+        });
         packet += &if is_certain {
             format!(" with {field} changed")
         } else {
