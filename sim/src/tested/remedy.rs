@@ -66,6 +66,7 @@ fn enabling_settings(topic: Topic) -> Vec<(&'static str, &'static str)> {
         | Topic::SharedKeys
         | Topic::SharedObjects
         | Topic::BlockingForgeries
+        | Topic::BlockingCopies
         | Topic::Loss
         | Topic::LaterReplays
         | Topic::LongerHolds
@@ -115,6 +116,7 @@ pub(super) const fn for_unavailable_topic(topic: Topic, is_external: bool) -> &'
         (Topic::Retries, false) => "declare Abilities::retries",
         (Topic::NumberGaps, false) => "declare Abilities::number_bits",
         (Topic::BlockingForgeries, _) => "do not excuse them with expected_refusals or guarantee.new_packets",
+        (Topic::BlockingCopies, _) => "list only reasons that apply to originals in expected_refusals",
         (Topic::Overlaps, _) => r#"declare "concurrent":true"#,
         (Topic::LongOutages | Topic::ClientTimeouts, _) => {
             "it was still waiting when the stall reached its limit, so give it a timeout or raise server.stall_ms"

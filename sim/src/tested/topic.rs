@@ -56,6 +56,7 @@ topics! {
     Signatures = "signatures", "signatures and forged packets";
     Forgeries = "forgeries", "forged packets";
     BlockingForgeries = "blocking-forgeries", "whether a forgery blocks genuine packets, because refusals after forgeries were excused";
+    BlockingCopies = "blocking-copies", "whether a refused copy blocks its original, because copies were refused for a declared reason";
     AlteredReplays = "altered-replays", "altered replays";
     DiskErrors = "disk-errors", "disk errors";
     DroppedPages = "dropped-pages", "the pages that a failed fsync drops";
@@ -85,6 +86,7 @@ impl Topic {
         !matches!(
             self,
             Self::BlockingForgeries
+                | Self::BlockingCopies
                 | Self::Loss
                 | Self::LaterReplays
                 | Self::LongerHolds

@@ -58,11 +58,14 @@ fn each_defect_is_found_and_described_in_the_terms_of_the_protocol() {
         assert_defect(&project, mode, seeds, expected);
     }
     // The fixes pass the seeds that expose `wraps` and `spent`.
-    for (mode, seeds) in [("withholds", "--seeds 3"), ("spent-declared", "--seeds 1")] {
+    for (mode, seeds, expected) in [
+        ("withholds", "--seeds 3", "PASSED"),
+        ("spent-declared", "--seeds 1", "whether a refused copy blocks its original"),
+    ] {
         project.assert_run(
             &format!("{IN_MEMORY} {seeds} -- python3 window.py {mode}"),
             exit::SUCCESS,
-            "PASSED",
+            expected,
         );
     }
 }

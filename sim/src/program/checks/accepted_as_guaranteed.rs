@@ -124,7 +124,6 @@ impl AcceptedAsGuaranteed {
             _ if found.is_expected(node, why) || self.server_requests.excuses(node, message) => {
                 found.skipped()
             }
-            _ if has_copy_met_disk_error(refusal, found) => found.skipped(),
             // It is judged once this request and its rivals have ended.
             _ => self.postponed.push(refusal),
         }
@@ -194,16 +193,4 @@ impl AcceptedAsGuaranteed {
             _ => {}
         }
     }
-}
-
-/// Whether the node failed to store an early copy of the message, and said so with a declared reason. It cannot
-/// know whether that record exists. [`ServerRequests`] sees such errors only in external programs.
-fn has_copy_met_disk_error(Refusal { node, message, .. }: Refusal, found: &Found<'_>) -> bool {
-    let Some(copy) = found.refused_copy(message) else { return false };
-    found.is_expected(node, copy.why)
-        && found
-            .view
-            .effects(node, Life(0))
-            .iter()
-            .any(|effect| (copy.original_sent_at..=copy.at).contains(&effect.at))
 }
