@@ -1,140 +1,149 @@
-//! Puts into words what each kind of fault or attack did.
+//! Shows what each kind of fault or attack cost.
 //!
-//! The terminal, the top of the HTML report and the chart of faults all take their words from here, so they
+//! The terminal, the top of the HTML report and the chart of faults all take their numbers from here, so they
 //! cannot disagree.
 
 use crate::format::{count, counted};
-use crate::overview::format_period;
-use crate::totals::{Totals, tested};
+use crate::overview::{counts_by_frequency, format_period};
+use crate::sections::Section;
+use crate::totals::{ATTACKERS, CUSTODY_STALLS, Totals};
 use groundhog_sim::figures::{Cell, LimitUse, Shape};
-use groundhog_sim::metrics::{CUSTODY_STALL, EFFECT_PREFIX, FLOOD, FaultEffect, LARGEST_FLOOD};
+use groundhog_sim::metrics::{CUSTODY_STALL, FLOOD, FaultEffect, LARGEST_FLOOD, OTHER_CAUSES};
+use std::cmp::Reverse;
 
-/// The metric that counts the streams of floods and hostile peers.
-pub(crate) const ATTACKERS: &str = "attackers";
+/// The name of a count in the metric, and its value.
+type CostColumn = (&'static str, fn(&FaultEffect) -> u64);
 
-/// The metric that lists the periods in which a node's custody was full.
-pub(crate) const CUSTODY_STALLS: &str = "custody-stalls";
+pub(crate) const COST_COLUMNS: [CostColumn; 6] = [
+    ("refused", |effect| effect.refused),
+    ("lost", |effect| effect.lost),
+    ("unsent", |effect| effect.unsent),
+    ("waiting", |effect| effect.waiting),
+    ("duplicated", |effect| effect.duplicated),
+    ("delayed", |effect| effect.delayed),
+];
 
-/// The label of the messages that no fault accounts for.
-const OTHER_CAUSES: &str = "other causes";
+/// A cell without a number.
+const BLANK: &str = "-";
 
-/// What one kind of fault did. Any of the texts can be empty.
-#[derive(Default)]
+/// What one kind of fault did.
 pub(crate) struct Effect {
-    /// The id of the kind.
     pub kind: &'static str,
-    /// How often it struck.
-    pub occurrences: String,
-    /// What it did to the messages.
-    pub cost: String,
-    pub recovery: String,
-    /// What else a reader needs to know about it.
-    pub remarks: Vec<String>,
-    pub has_cost: bool,
+    measured: FaultEffect,
+}
+
+pub(crate) fn label(kind: &str) -> String {
+    kind.replace('-', " ")
 }
 
 impl Effect {
-    pub fn label(&self) -> String {
-        self.kind.replace('-', " ")
+    pub fn has_cost(&self) -> bool {
+        COST_COLUMNS.iter().any(|(_, value)| value(&self.measured) > 0)
     }
 
-    /// All texts in one line, without the label.
-    pub fn sentence(&self) -> String {
-        let parts = [&self.occurrences, &self.cost, &self.recovery].into_iter().chain(&self.remarks);
-        Vec::from_iter(parts.map(String::as_str).filter(|part| !part.is_empty())).join("; ")
+    /// If it has no cost: the line that lists it, and the number of messages that the line is about.
+    fn line(&self) -> (&'static str, u64) {
+        let FaultEffect { struck, packets, met, untraced, untraced_late, .. } = self.measured;
+        if untraced + untraced_late > 0 {
+            (COST_UNKNOWN, untraced + untraced_late)
+        } else if struck + packets > 0 {
+            (NO_COST, met)
+        } else {
+            (NEVER_STRUCK, 0)
+        }
+    }
+
+    /// Its costs in a few words.
+    pub fn caption(&self) -> String {
+        let costs = COST_COLUMNS
+            .iter()
+            .map(|(name, value)| (name, value(&self.measured)))
+            .filter(|(_, messages)| *messages > 0);
+        let costs = Vec::from_iter(costs.map(|(name, messages)| format!("{} {name}", count(messages))));
+        if costs.is_empty() { self.line().0.to_owned() } else { costs.join(", ") }
+    }
+
+    fn recovery(&self) -> String {
+        match self.measured {
+            FaultEffect { unrecovered: 1.., .. } => "not yet".to_owned(),
+            FaultEffect { recovery_ns: 0, .. } => "at once".to_owned(),
+            FaultEffect { recovery_ns, .. } => format_period(recovery_ns),
+        }
     }
 }
 
-/// An entry for each kind of fault in the plans. One more follows if they do not account for every message that
-/// was not delivered.
+const NO_COST: &str = "no cost";
+const COST_UNKNOWN: &str = "cost unknown";
+const NEVER_STRUCK: &str = "never struck";
+
+/// An entry for each kind of fault in the plans, the worst first. Delays only break ties.
 pub(crate) fn effects(totals: &Totals) -> Vec<Effect> {
     let measured = totals.figures.iter().filter_map(|(id, total)| FaultEffect::read(id, &total.figure));
-    let mut measured = Vec::from_iter(measured);
-    measured.sort_by_key(|(kind, _)| *kind);
-    let mut effects = Vec::from_iter(measured.iter().map(|(kind, effect)| describe(totals, kind, *effect)));
-    let traced: u64 = measured.iter().map(|(_, effect)| effect.undelivered()).sum();
-    let others = totals.intended.saturating_sub(totals.dispatched).saturating_sub(traced);
-    if others > 0 && !effects.is_empty() {
-        let cost = format!("{} not delivered", counted(others, "message"));
-        effects.push(Effect { kind: OTHER_CAUSES, cost, has_cost: true, ..Effect::default() });
-    }
+    let mut effects = Vec::from_iter(measured.map(|(kind, measured)| Effect { kind, measured }));
+    effects.sort_by_key(|Effect { kind, measured }| {
+        (Reverse((measured.undelivered() + measured.duplicated, measured.delayed)), *kind)
+    });
     effects
 }
 
-fn describe(totals: &Totals, kind: &'static str, measured: FaultEffect) -> Effect {
-    let has_cost = measured.delayed + measured.undelivered() > 0;
-    let mut effect = Effect { kind, has_cost, occurrences: occurrences(&measured), ..Effect::default() };
-    // Preparing a custody stall can cost messages even if the stall never comes.
-    if measured.struck + measured.packets > 0 || has_cost {
-        effect.cost = cost(&measured, tested(totals).is_external());
-        effect.recovery = recovery(&measured, has_cost);
-    }
-    match kind {
-        FLOOD => effect.remarks.extend(flood_remark(totals)),
-        CUSTODY_STALL => {
-            effect.remarks.extend(custody_remark(totals).into_iter().chain(custody_crashes(totals)))
+/// A row for each kind that had a cost. Columns without a number are left out.
+pub(crate) fn cost_table(effects: &[Effect], is_detailed: bool) -> Section {
+    let costly = Vec::from_iter(effects.iter().filter(|effect| effect.has_cost()));
+    let mut headings = vec!["fault"];
+    let mut rows = Vec::from_iter(costly.iter().map(|effect| vec![label(effect.kind)]));
+    let mut add_column = |(heading, value): CostColumn, format: fn(u64) -> String| {
+        let values = costly.iter().map(|effect| value(&effect.measured));
+        if values.clone().any(|value| value > 0) {
+            headings.push(heading);
+            for (row, value) in rows.iter_mut().zip(values) {
+                row.push(if value == 0 { BLANK.to_owned() } else { format(value) });
+            }
         }
-        _ => {}
+    };
+    add_column(("struck", |effect| effect.struck + effect.packets), count);
+    COST_COLUMNS.into_iter().for_each(|column| add_column(column, count));
+    if is_detailed {
+        add_column(("overtaken", |effect| effect.overtaken), count);
     }
-    if measured.overrun_ns > 0 {
-        let overrun = format_period(measured.overrun_ns);
-        effect.remarks.push(format!("went on for {overrun} after the fault period had ended"));
-    }
-    effect
+    add_column(("slowest", |effect| effect.longest_latency_ns), format_period);
+    headings.push("recovery");
+    rows.iter_mut().zip(&costly).for_each(|(row, effect)| row.push(effect.recovery()));
+    Section::plain(headings, rows)
 }
 
-fn occurrences(measured: &FaultEffect) -> String {
-    if measured.packets > 0 {
-        return counted(measured.packets, "packet");
-    }
-    if measured.struck == 0 {
-        return "never struck".to_owned();
-    }
-    let struck = format!("{} struck", count(measured.struck));
-    if (1..measured.struck).contains(&measured.idle) {
-        format!("{struck}, {} touched nothing", count(measured.idle))
-    } else {
-        struck
-    }
-}
-
-fn cost(measured: &FaultEffect, is_external: bool) -> String {
-    // The count of sent messages includes these, unless they were meant for an external program.
-    let unsent = if is_external { "never sent" } else { "lost at a stopped sender" };
-    let slowest = format!("delayed (slowest {})", format_period(measured.longest_latency_ns));
-    let costs = [
-        (measured.refused, "refused"),
-        (measured.lost, "lost"),
-        (measured.unsent, unsent),
-        (measured.waiting, "still waiting"),
-        (measured.delayed, slowest.as_str()),
-        (measured.overtaken, "overtaken"),
-    ];
-    let mut costs = costs.into_iter().filter(|(messages, _)| *messages > 0);
-    match costs.next() {
-        Some((messages, outcome)) => {
-            let first = format!("{} {outcome}", counted(messages, "message"));
-            costs.fold(first, |text, (messages, outcome)| format!("{text}, {} {outcome}", count(messages)))
+/// The labelled lines below the table: the other kinds, the other undelivered messages, and remarks.
+pub(crate) fn lines(totals: &Totals, effects: &[Effect]) -> Vec<(String, String)> {
+    let mut lines = Vec::new();
+    for (title, opening) in
+        [(NO_COST, "messages met: "), (COST_UNKNOWN, "messages in doubt: "), (NEVER_STRUCK, "")]
+    {
+        let listed = effects.iter().filter(|effect| !effect.has_cost() && effect.line().0 == title);
+        let describe = |effect: &Effect| match effect.line() {
+            (NEVER_STRUCK, _) => label(effect.kind),
+            (_, messages) => format!("{} {}", label(effect.kind), count(messages)),
+        };
+        let kinds = Vec::from_iter(listed.map(describe));
+        if !kinds.is_empty() {
+            lines.push((title.to_owned(), format!("{opening}{}", kinds.join(", "))));
         }
-        None if measured.met > 0 => format!("met {} at no cost", counted(measured.met, "message")),
-        // An attacker's packet is no message of the workload, and need not meet one to test a protection.
-        None if measured.packets > 0 => "cost no message".to_owned(),
-        None => "touched no message".to_owned(),
     }
-}
-
-fn recovery(measured: &FaultEffect, has_cost: bool) -> String {
-    match *measured {
-        FaultEffect { unrecovered: 0, recovery_ns: 0, .. } if has_cost => "recovered at once".to_owned(),
-        FaultEffect { unrecovered: 0, recovery_ns: 0, .. } => String::new(),
-        FaultEffect { unrecovered: 0, recovery_ns, .. } => {
-            format!("recovered within {}", format_period(recovery_ns))
-        }
-        FaultEffect { unrecovered, struck, .. } if unrecovered >= struck => {
-            "not recovered at the end".to_owned()
-        }
-        FaultEffect { unrecovered, .. } => format!("{} not recovered at the end", count(unrecovered)),
+    if !effects.is_empty() {
+        lines.extend(counts_by_frequency(totals, OTHER_CAUSES).map(|reasons| (label(OTHER_CAUSES), reasons)));
     }
+    for Effect { kind, measured } in effects {
+        let mut remarks = Vec::from_iter(match *kind {
+            FLOOD => flood_remark(totals),
+            CUSTODY_STALL => custody_remark(totals),
+            _ => None,
+        });
+        if measured.overrun_ns > 0 {
+            let overrun = format_period(measured.overrun_ns);
+            remarks.push(format!("went on for {overrun} after the fault period had ended"));
+        }
+        lines.push((label(kind), remarks.join("; ")));
+    }
+    lines.retain(|(_, text)| !text.is_empty());
+    lines
 }
 
 /// The sum of one column of a table.
@@ -176,21 +185,8 @@ fn flood_remark(totals: &Totals) -> Option<String> {
     Some(format!("reached no limit: one connection had up to {streams} ({advice})"))
 }
 
-/// The length of the longest stall, or the reason why there was none.
 fn custody_remark(totals: &Totals) -> Option<String> {
-    let figure = &totals.figures.get(CUSTODY_STALLS)?.figure;
-    let Shape::Spans(spans) = &figure.shape else { return None };
-    match spans.iter().map(|span| span.length_ns()).max() {
-        Some(longest_ns) => Some(format!("custody was full for up to {}", format_period(longest_ns))),
-        None => Some(figure.note.to_owned()).filter(|note| !note.is_empty()),
-    }
-}
-
-/// A planned stall has crashes of its own, which the line of the other crashes leaves out.
-fn custody_crashes(totals: &Totals) -> Option<String> {
-    let all: u64 = ["process-crash", "power-failure"].iter().filter_map(|kind| totals.faults.get(kind)).sum();
-    let others = column_sum(totals, &format!("{EFFECT_PREFIX}crash"), "struck").unwrap_or(0);
-    let own = all.saturating_sub(others);
-    let noun = if own == 1 { "crash" } else { "crashes" };
-    (own > 0).then(|| format!("includes {} {noun} meant to cause it", count(own)))
+    let Shape::Spans(spans) = &totals.figures.get(CUSTODY_STALLS)?.figure.shape else { return None };
+    let longest_ns = spans.iter().map(|span| span.length_ns()).max()?;
+    Some(format!("custody was full for up to {}", format_period(longest_ns)))
 }

@@ -6,10 +6,12 @@
 use crate::format::{count, counted, duration};
 use crate::report::ScenarioFacts;
 use crate::sizing::Unit;
-use crate::totals::{Totals, tested};
+use crate::totals::{CUSTODY_STALLS, Totals, tested};
 use groundhog_sim::figures::{Cell, Figure, LimitUse, Shape};
 use groundhog_sim::ledger::loss::LossCause;
-use groundhog_sim::metrics::{BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT};
+use groundhog_sim::metrics::{
+    BACKLOG, OTHER_CAUSES, PEAK_BACKLOG, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT,
+};
 use groundhog_sim::protection;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -35,7 +37,8 @@ pub(crate) fn period_lines(totals: &Totals, omitted: Option<&str>) -> Vec<(Strin
         let Shape::Spans(spans) = &total.figure.shape else { continue };
         let Some(longest) = spans.iter().max_by_key(|span| span.length_ns()) else {
             // The note of a metric without periods says why there are none.
-            if !total.figure.note.is_empty() {
+            // That of custody stalls is listed among the adjustments.
+            if !total.figure.note.is_empty() && id != CUSTODY_STALLS {
                 lines.push((id.replace('-', " "), total.figure.note.to_owned()));
             }
             continue;
@@ -75,7 +78,8 @@ pub(crate) fn load_lines(totals: &Totals) -> Vec<(&'static str, String)> {
 pub(crate) fn load_lines_with_limits_from(totals: &Totals, min_percent: u8) -> Vec<(&'static str, String)> {
     let lines = [
         ("throughput", throughput(totals)),
-        ("refused", refusals(totals)),
+        ("refused", counts_by_frequency(totals, REFUSED_MESSAGES)),
+        ("delegations", expired_delegations(totals)),
         ("backlog", backlog(totals)),
         (RECONNECTION, reconnection(totals)),
         ("redeliveries", redeliveries(totals)),
@@ -188,9 +192,17 @@ fn throughput(totals: &Totals) -> Option<String> {
     Some(format!("{offered} offered, {delivered} delivered, in {window} {when}"))
 }
 
-/// The number of refused messages by reason, most frequent first.
-fn refusals(totals: &Totals) -> Option<String> {
-    let mut reasons: Vec<_> = metric_counts(totals, REFUSED_MESSAGES)?.iter().collect();
+/// Explains the delegations that expired without a fault.
+fn expired_delegations(totals: &Totals) -> Option<String> {
+    named_count(totals, OTHER_CAUSES, "delegation-expired")?;
+    let advice = "are a minute old when a run starts; to keep them valid, raise config.delegation_lifetime_ms \
+                  above that minute plus the length of the run";
+    Some(advice.to_owned())
+}
+
+/// The counts of messages by reason in the metric `id`, most frequent first.
+pub(crate) fn counts_by_frequency(totals: &Totals, id: &str) -> Option<String> {
+    let mut reasons: Vec<_> = metric_counts(totals, id)?.iter().collect();
     reasons.sort_by_key(|(_, messages)| Reverse(**messages));
     let reasons = reasons.iter().map(|(reason, messages)| format!("{reason} {}", count(**messages)));
     comma_separated(reasons.collect())

@@ -3,7 +3,7 @@
 //! A key is the metric's path in `summary.json`, joined with spaces, such as `latency control p99_ns`. Keys
 //! are part of the baseline format and never reworded. Text for people comes from [`MetricKey::label`].
 
-use crate::effects::ATTACKERS;
+use crate::totals::ATTACKERS;
 use groundhog_sim::latency::LADDER;
 use groundhog_sim::metrics::{BYTES, CRYPTOGRAPHY, DISK_OPERATIONS, EFFECT_PREFIX, REFUSED_MESSAGES};
 
@@ -49,7 +49,7 @@ impl<'a> MetricKey<'a> {
         match self.segments[..] {
             ["refusals" | REFUSED_MESSAGES, _] => true,
             [ATTACKERS, _, ref column @ ..] => column.contains(&"refused") && !self.is_nanoseconds(),
-            [id, "delayed" | "refused" | "lost"] => id.starts_with(EFFECT_PREFIX),
+            [id, "delayed" | "refused" | "lost" | "duplicated"] => id.starts_with(EFFECT_PREFIX),
             _ => false,
         }
     }

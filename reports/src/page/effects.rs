@@ -1,6 +1,7 @@
-//! The table at the top of a report, with a row for each kind of fault.
+//! The table at the top of a report, with a row for each kind of fault that had a cost.
 
-use crate::effects::effects;
+use super::elements::{facts, section};
+use crate::effects::{cost_table, effects, lines};
 use crate::format::duration;
 use crate::overview::capitalised;
 use crate::report::Run;
@@ -9,36 +10,29 @@ use groundhog_sim::figures::Span;
 use groundhog_sim::metrics::FaultEffect;
 use groundhog_sim::units::SimTime;
 use maud::{Markup, html};
-use std::collections::BTreeMap;
 
 /// `run` is set in the report of a single run, which also says when each kind struck.
 pub(super) fn table(totals: &Totals, run: Option<Run<'_>>) -> Markup {
     let effects = effects(totals);
-    let mut times = BTreeMap::new();
-    if let Some((_, outcome)) = run {
-        times.extend(FaultEffect::periods(outcome).map(|(kind, spans)| (kind, when(spans, outcome.covered))));
+    let mut table = cost_table(&effects, /* is_detailed */ true);
+    for row in &mut table.rows {
+        row[0].text = capitalised(&row[0].text);
     }
+    if let Some((_, outcome)) = run {
+        table.headings.push("when");
+        // The kinds with a cost come first.
+        for (row, effect) in table.rows.iter_mut().zip(&effects) {
+            let periods = FaultEffect::periods(outcome).find(|(kind, _)| *kind == effect.kind);
+            row.push(periods.map_or_else(String::new, |(_, spans)| when(spans, outcome.covered)).into());
+        }
+    }
+    let lines =
+        Vec::from_iter(lines(totals, &effects).into_iter().map(|(label, text)| (capitalised(&label), text)));
+    let lines = Vec::from_iter(lines.iter().map(|(label, text)| (label.as_str(), html! { (text) })));
     html! {
-        @if !effects.is_empty() {
-            table.effects {
-                thead { tr { th { "fault" } th { "when" } th { "what it did" } th { "recovery" } } }
-                tbody {
-                    @for effect in &effects {
-                        tr {
-                            td { (capitalised(&effect.label())) }
-                            td {
-                                (effect.occurrences)
-                                @if let Some(time) = times.get(effect.kind) { small { (time) } }
-                            }
-                            td {
-                                span.incomplete[effect.has_cost] { (effect.cost) }
-                                @if !effect.remarks.is_empty() { small { (effect.remarks.join("; ")) } }
-                            }
-                            td { (effect.recovery) }
-                        }
-                    }
-                }
-            }
+        div.effects {
+            @if !table.rows.is_empty() { (section(&table)) }
+            @if !lines.is_empty() { (facts(&lines)) }
         }
     }
 }
@@ -47,13 +41,7 @@ pub(super) fn table(totals: &Totals, run: Option<Run<'_>>) -> Markup {
 fn when(spans: &[Span], end_of_run: SimTime) -> String {
     let from = spans.iter().map(|span| span.from).min().unwrap_or_default();
     let until = spans.iter().map(|span| span.until).max().unwrap_or_default();
-    let start = if from.0 == 0 { "the start".to_owned() } else { duration(from.0) };
-    let end = if until >= end_of_run { "the end".to_owned() } else { duration(until.0) };
-    if from == until {
-        format!("at {start}")
-    } else if spans.iter().any(|span| (span.from, span.until) == (from, until)) {
-        format!("from {start} to {end}")
-    } else {
-        format!("between {start} and {end}")
-    }
+    let start = if from.0 == 0 { "start".to_owned() } else { duration(from.0) };
+    let end = if until >= end_of_run { "end".to_owned() } else { duration(until.0) };
+    if from == until { format!("at {start}") } else { format!("{start} to {end}") }
 }

@@ -146,7 +146,7 @@ pub(super) fn throughput_and_latency(totals: &Totals, run: Run<'_>, charts: &mut
     let note = "Each dot is a message, at the time of its delivery and with its latency from the offer. Of similar \
                 messages, only the slowest is drawn. A percentile is drawn only over a short interval that has ten \
                 deliveries above it. Messages that never arrived are counted when they were offered, and have no \
-                latency. A kind of fault that cost no message has grey bars.";
+                latency. A kind of fault to which no cost is traced has grey bars.";
     let time_charts = plot::messages_over_time(run, &effects(totals), &charts.requirements);
     ("Throughput and latency", over_time(run, &time_charts, note, charts))
 }

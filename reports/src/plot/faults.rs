@@ -4,7 +4,7 @@
 
 use super::theme::{FAULT, LABEL};
 use super::{Axis, Band, Plot, to_f64};
-use crate::effects::Effect;
+use crate::effects::{Effect, label};
 use crate::format::counted;
 use crate::overview::capitalised;
 use crate::sections::describe_span;
@@ -55,13 +55,19 @@ pub(super) struct Faults<'a> {
     column_ns: u64,
     /// The end of the time axis.
     until_ns: u64,
+    end_of_run_ns: u64,
 }
 
 impl<'a> Faults<'a> {
     pub fn new(outcome: &'a Outcome, until_ns: u64) -> Self {
         let visible = |spans: &'a [Span]| &spans[..spans.partition_point(|span| span.from.0 <= until_ns)];
         let kinds = FaultEffect::periods(outcome).map(|(kind, spans)| (kind, visible(spans))).collect();
-        Self { kinds, column_ns: until_ns.div_ceil(COLUMNS).max(1), until_ns }
+        Self {
+            kinds,
+            column_ns: until_ns.div_ceil(COLUMNS).max(1),
+            until_ns,
+            end_of_run_ns: outcome.covered.0,
+        }
     }
 
     /// Adds background bands that darken with the number of active short faults.
@@ -74,7 +80,9 @@ impl<'a> Faults<'a> {
             covered_ns < self.until_ns / SHORT_DIVISOR
         };
         let short_kinds = self.kinds.iter().map(|(_, spans)| *spans).filter(is_short);
-        let spans = Vec::from_iter(short_kinds.flatten().filter(|span| span.length_ns() > 0));
+        // A fault that never ends is not short, however little of it the chart shows.
+        let is_shaded = |span: &&Span| span.length_ns() > 0 && span.until.0 < self.end_of_run_ns;
+        let spans = Vec::from_iter(short_kinds.flatten().filter(is_shaded));
         // For each column, the indexes of the spans that are active in it.
         let mut active_by_column: Vec<Vec<usize>> = vec![Vec::new(); column_of(self.until_ns) + 1];
         for (index, span) in spans.iter().enumerate() {
@@ -116,9 +124,9 @@ impl<'a> Faults<'a> {
         let mut plot = empty_chart(Axis::rows(rows.len()));
         plot.height = ROW_HEIGHT * rows.len() as u32;
         for ((effect, spans), row) in rows.into_iter().zip(0..) {
-            plot.row_captions.push(format!("{}: {}", capitalised(&effect.label()), effect.cost));
+            plot.row_captions.push(format!("{}: {}", capitalised(&label(effect.kind)), effect.caption()));
             let bars = merge_into_bars(spans, self.column_ns);
-            plot.bands.extend(bars.iter().map(|bar| bar.band_in_row(row, effect.has_cost)));
+            plot.bands.extend(bars.iter().map(|bar| bar.band_in_row(row, effect.has_cost())));
         }
         Some(plot)
     }

@@ -4,14 +4,13 @@
 
 use super::style::StyledCell;
 use super::{Section, cases, span_table};
-use crate::effects::{ATTACKERS, CUSTODY_STALLS};
 use crate::format::{count, duration};
 use crate::overview;
-use crate::totals::{DeviationUse, FigureTotal, Totals};
+use crate::totals::{ATTACKERS, CUSTODY_STALLS, DeviationUse, FigureTotal, Totals};
 use groundhog_sim::figures::{ByName, Cell, LimitUse, Shape};
 use groundhog_sim::latency::{LADDER, Latency, percentile};
 use groundhog_sim::metrics::{
-    BACKLOG_TROUGHS, FAULT_SIZES, FOOTPRINT, FaultEffect, LARGEST_FLOOD, MET_TRAFFIC, RECOVERY,
+    BACKLOG_TROUGHS, FAULT_SIZES, FOOTPRINT, FaultEffect, LARGEST_FLOOD, MET_TRAFFIC, OTHER_CAUSES, RECOVERY,
     RISING_GAUGES, STEADY_LATENCY, WARMUP, WARMUP_REFUSALS,
 };
 use hdrhistogram::Histogram;
@@ -111,6 +110,7 @@ fn metric_section(id: &'static str, total: &FigureTotal) -> Option<Section> {
     let figure = &total.figure;
     let is_shown_elsewhere = cases::covers_metric(id)
         || overview::covers_metric(id, figure)
+        || id == OTHER_CAUSES
         || FaultEffect::read(id, figure).is_some();
     if is_shown_elsewhere || INTERNAL_METRICS.contains(&id) {
         return None;

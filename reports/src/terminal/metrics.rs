@@ -2,12 +2,12 @@
 //! tables.
 
 use super::writer::SummaryWriter;
-use crate::effects::{CUSTODY_STALLS, effects};
+use crate::effects::{self, cost_table, effects};
 use crate::format::{count, counted, duration};
 use crate::overview;
 use crate::sections::adjusted::adjustment_lines;
 use crate::sections::{Section, cases, sections};
-use crate::totals::Totals;
+use crate::totals::{CUSTODY_STALLS, Totals};
 use groundhog_sim::metrics::{CUSTODY_STALL, STEADY_LATENCY};
 use groundhog_sim::plan::Crypto;
 use std::cmp::Reverse;
@@ -69,8 +69,13 @@ impl SummaryWriter {
     /// What each kind of fault did. `--verbose` adds the bare counts and the details of custody stalls.
     fn fault_lines(&mut self, totals: &Totals) {
         let effects = effects(totals);
-        for effect in &effects {
-            self.item(&effect.label(), &effect.sentence());
+        let table = cost_table(&effects, self.options.verbose);
+        if !table.rows.is_empty() {
+            self.table(&table);
+            self.text.push('\n');
+        }
+        for (label, text) in effects::lines(totals, &effects) {
+            self.item(&label, &text);
         }
         if self.options.verbose || effects.is_empty() {
             self.counts("faults", &totals.faults);
@@ -94,6 +99,10 @@ impl SummaryWriter {
             let is_common_latency = table.id == "latency";
             (!is_steady_latency, is_verbose_only, is_common_latency)
         });
+        for table in tables.iter_mut().filter(|table| table.id == "latency" && !self.options.verbose) {
+            // Keep only the part of the note that is about this run.
+            table.note = overview::excluded_messages_note(totals, table.id).unwrap_or_default();
+        }
         for section in inline.iter().chain(&tables) {
             if self.options.verbose || (section.is_shown_by_default && !section.rows.is_empty()) {
                 self.section(section);
@@ -125,9 +134,13 @@ pub(crate) fn describe_messages(totals: &Totals) -> String {
     let delivered = count(totals.dispatched);
     let mut text = format!("{sent} sent, {delivered} delivered");
     if undelivered > 0 {
-        text.push_str(&format!(", {} not delivered, each for a known cause", count(undelivered)));
-        if undelivered >= totals.intended / MANY_DIVISOR {
-            text.push_str(&format!(" (most: {})", main_causes(totals)));
+        text.push_str(&format!(", {} not delivered", count(undelivered)));
+        // If there are faults, their table has the causes.
+        if effects(totals).is_empty() {
+            text.push_str(", each for a known cause");
+            if undelivered >= totals.intended / MANY_DIVISOR {
+                text.push_str(&format!(" (most: {})", main_causes(totals)));
+            }
         }
     }
     if totals.unexplained > 0 {

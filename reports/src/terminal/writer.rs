@@ -61,11 +61,15 @@ impl SummaryWriter {
         } else {
             self.text.push('\n');
             self.paragraph(section.title);
-            self.text.push_str(&table(&section.headings, &section.text_rows(), self.width));
+            self.table(section);
             if !section.note.is_empty() {
                 self.paragraph(&section.note);
             }
         }
+    }
+
+    pub fn table(&mut self, section: &Section) {
+        self.text.push_str(&table(&section.headings, &section.text_rows(), self.width));
     }
 
     /// One row of a table of verdicts.

@@ -19,6 +19,12 @@ use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize, Serializer};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The metric that counts the streams of floods and hostile peers.
+pub(crate) const ATTACKERS: &str = "attackers";
+
+/// The metric that lists the periods in which a node's custody was full.
+pub(crate) const CUSTODY_STALLS: &str = "custody-stalls";
+
 /// The maximum number of seeds whose fingerprints are kept.
 pub(crate) const MAX_FINGERPRINTS: usize = 100;
 

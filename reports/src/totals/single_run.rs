@@ -1,6 +1,8 @@
 //! Converts the outcome of one run to [`Totals`], which can then be merged with those of other seeds.
 
-use super::{Cause, CutTotal, DeviationUse, FigureTotal, InvariantViolations, Totals, cut_id};
+use super::{
+    CUSTODY_STALLS, Cause, CutTotal, DeviationUse, FigureTotal, InvariantViolations, Totals, cut_id,
+};
 use crate::format::hex;
 use groundhog_sim::figures::{Figure, Shape};
 use groundhog_sim::metrics::{DISK_OPERATIONS, TIMELINE};
@@ -87,7 +89,7 @@ impl FigureTotal {
     }
 }
 
-/// The plan's adjustments, and one more if planned faults never struck although the run completed.
+/// The plan's adjustments, and more if planned faults or custody stalls never struck although the run completed.
 fn run_adjustments(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
     let mut adjustments = plan.adjustments();
     let mut effective_faults: BTreeSet<_> = outcome.fault_spans.iter().map(|span| span.fault).collect();
@@ -106,6 +108,17 @@ fn run_adjustments(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
         let mut adjustment = Adjustment::new("faults", requested, Some(applied), &remedy);
         // Faults that coincide are part of the question. Under steady traffic, a metric records what they missed.
         adjustment.harmless = applied > 0 || traffic::receiver(plan).is_some();
+        adjustments.push(adjustment);
+    }
+    // The metric has a note only if the plan asks for a stall.
+    if let Some(Figure { shape: Shape::Spans(stalls), note, .. }) = outcome.figures.get(CUSTODY_STALLS)
+        && ran_to_end
+        && stalls.is_empty()
+        && !note.is_empty()
+    {
+        let mut adjustment = Adjustment::new("custody stalls", 1, Some(0), note);
+        // A search for the size of custody must be able to pass.
+        adjustment.harmless = true;
         adjustments.push(adjustment);
     }
     adjustments

@@ -1,6 +1,6 @@
 //! The charts over time in the HTML report of each protection, and the timeline of a failure.
 
-use crate::common::{exit, groundhog_in, single_spaced, stderr, stdout};
+use crate::common::{exit, groundhog_in, stderr, stdout};
 use std::fs;
 
 #[test]
@@ -38,15 +38,30 @@ fn every_report_starts_with_throughput_and_latency_and_has_a_row_for_each_kind_o
 #[test]
 fn each_fault_of_the_starter_has_the_same_cost_in_the_terminal_the_table_and_the_chart() {
     let folder = tempfile::tempdir().unwrap();
-    let terminal = single_spaced(&stdout(&groundhog_in(folder.path(), &["run", "starter", "--out", "run"])));
+    let terminal = stdout(&groundhog_in(folder.path(), &["run", "starter", "--out", "run"]));
     let read = |name: &str| fs::read_to_string(folder.path().join("run").join(name)).expect(name);
     let (html, chart) = (read("report.html"), read("charts/faults.svg"));
     let (header, _) = html.split_once("<nav").unwrap();
     let (_, log) = html.rsplit_once("Fault log").unwrap();
+    assert!(header.contains("mail in custody: 64 of 64"), "the limit that refused is named");
+    assert!(!read("charts/backlog.svg").contains("custody stall"), "an endless stall is no short fault");
     for kind in ["Clock offset", "Crash", "Custody stall", "Flood", "Stalled channel"] {
         let caption = chart.lines().find_map(|line| line.strip_prefix(kind)?.strip_prefix(": ")).expect(kind);
-        let cost = caption.trim_end_matches('\u{2026}');
-        assert!(header.contains(cost) && terminal.contains(cost), "{kind}: {cost}\n{terminal}");
+        if let Some((messages, _)) = caption.split_once(' ').filter(|_| caption.starts_with(char::is_numeric))
+        {
+            let row = header.split("<tr>").find(|row| row.contains(&format!(">{kind}</td>"))).expect(kind);
+            assert!(row.contains(&format!(">{messages}</td>")), "{row}");
+            let row = terminal
+                .lines()
+                .find(|line| line.starts_with(&format!("  {} ", kind.to_lowercase())))
+                .expect(kind);
+            assert!(row.contains(&format!(" {messages} ")), "{row}");
+        } else {
+            assert!(
+                header.to_lowercase().contains(caption) && terminal.contains(caption),
+                "{kind}: {caption}"
+            );
+        }
         assert!(log.contains(&kind.to_lowercase()), "{kind}");
     }
 }

@@ -57,7 +57,7 @@ fn with_and_without(protection: &str, key: &Key) -> [Value; 2] {
 }
 
 /// One column of the effect of each kind of fault, by the id of its metric.
-fn effect_column(summary: &Value, column: &str) -> BTreeMap<String, u64> {
+pub fn effect_column(summary: &Value, column: &str) -> BTreeMap<String, u64> {
     let effects =
         summary["figures"].as_object().unwrap().iter().filter(|(id, _)| id.starts_with("effect-of-"));
     let cell = |table: &Value| {
@@ -75,20 +75,21 @@ fn effect_total(summary: &Value, columns: &[&str]) -> u64 {
 fn untrue_effect(with: &Value, without: &Value) -> Option<&'static str> {
     const UNDELIVERED: [&str; 4] = ["refused", "lost", "unsent", "waiting"];
     let undelivered = |run: &Value| run["intended"].as_u64().unwrap() - run["dispatched"].as_u64().unwrap();
-    // Under overload, messages are late without a fault, and can meet one by chance.
-    let delayed = |run| if undelivered(without) == 0 { effect_total(run, &["delayed"]) } else { 0 };
-    let cost = |run| effect_total(run, &UNDELIVERED) + delayed(run);
+    let cost = |run| effect_total(run, &UNDELIVERED) + effect_total(run, &["delayed"]);
     let is_same_traffic =
         with["losses"] == without["losses"] && with["figures"]["latency"] == without["figures"]["latency"];
     let is_same_load = with["intended"] == without["intended"];
-    let has_more_faults = effect_total(with, &["struck"]) > effect_total(without, &["struck"]);
-    let is_idle = has_more_faults && effect_total(with, &["met", "packets"]) == 0;
+    let is_idle = with["faults"] != without["faults"] && effect_total(with, &["met", "packets"]) == 0;
+    let accounted = effect_total(with, &UNDELIVERED) + effect_total(with, &["untraced"]);
     if effect_total(with, &UNDELIVERED) > undelivered(with) {
         Some("more messages are traced than are missing")
     } else if is_same_traffic && cost(with) > cost(without) {
         Some("a cost is reported, but no delivery or latency changed")
-    } else if has_more_faults && undelivered(without) == 0 && undelivered(with) > 0 && cost(with) == 0 {
-        Some("messages are missing, but no cost is reported")
+    } else if with["faults"] != without["faults"]
+        && is_same_load
+        && undelivered(with) > undelivered(without) + accounted
+    {
+        Some("more messages are missing than are reported")
     } else if is_same_load && !is_same_traffic && is_idle {
         Some("the traffic changed, but no message is reported to have met a fault")
     } else {
@@ -116,13 +117,22 @@ fn every_fault_key_has_an_effect_once_its_hints_are_followed_and_that_effect_is_
 }
 
 #[test]
-fn lanes_of_the_starter_overtake_each_other_only_because_of_its_stalls() {
+fn the_slowest_direct_message_of_the_starter_is_traced_to_a_stall() {
     for seed in ["0", "2", "7"] {
         let run =
             |stalls| stdout_json(&groundhog(&["run", "starter", "--json", "--seed", seed, "--set", stalls]));
         let [with, without] = ["network.stalled_channels=10", "network.stalled_channels=0"].map(run);
-        assert!(effect_column(&with, "overtaken")["effect-of-stalled-channel"] > 0, "seed {seed}");
-        assert!(!effect_column(&without, "overtaken").contains_key("effect-of-stalled-channel"));
+        let slowest_ns = |run: &Value| {
+            let max_ns = |class| {
+                run["figures"]["latency"]["latency"][class]["from_intended"]["max_ns"].as_u64().unwrap()
+            };
+            ["control", "storage", "e2e", "application"].map(max_ns).into_iter().max().unwrap()
+        };
+        assert!(slowest_ns(&with) > 10 * slowest_ns(&without), "seed {seed}");
+        // The histograms have three significant digits.
+        let reported_ns =
+            with["figures"]["effect-of-stalled-channel"]["table"]["rows"]["0"][11]["ns"].as_u64().unwrap();
+        assert!(reported_ns.abs_diff(slowest_ns(&with)) < reported_ns / 500, "seed {seed}");
         assert_eq!(untrue_effect(&with, &without), None, "seed {seed}");
     }
 }
@@ -162,7 +172,14 @@ fn a_fault_that_has_less_effect_than_expected_is_reported() {
         let text = single_spaced(&stdout(&groundhog(&["run", "starter", "--set", setting])));
         assert!(text.contains(hint) && !text.contains("try more seeds"), "{text}");
     }
-    let with_crashing_victim = stdout(&groundhog(&["run", "starter", "--set", "crashes.in_commit=80"]));
+    let with_crashing_victim = stdout(&groundhog(&[
+        "run",
+        "starter",
+        "--set",
+        "crashes.in_commit=80",
+        "--set",
+        "crashes.down_us=1s",
+    ]));
     assert!(single_spaced(&with_crashing_victim).contains("400 keys are enough"), "{with_crashing_victim}");
     let without_flood = stdout(&groundhog(&["run", "hostile-peers", "--set", "crypto=keyed-hash"]));
     assert!(without_flood.starts_with("PASSED") && !without_flood.contains("no limit"), "{without_flood}");
@@ -174,14 +191,15 @@ fn a_copy_of_the_starter_has_all_five_faults_and_needs_none_of_them() {
     let starter = stdout(&groundhog(&["explain", "starter", "--file"]));
     let run = |scenario: &str| {
         std::fs::write(folder.path().join("mine.toml"), scenario).unwrap();
-        let output = groundhog_in(folder.path(), &["run", "mine.toml"]);
+        let output = groundhog_in(folder.path(), &["run", "mine.toml", "-v"]);
         assert_eq!(output.status.code(), Some(exit::SUCCESS), "{}", stdout(&output));
         single_spaced(&stdout(&output))
     };
     let effects = [
         ("[clocks]", "clock offset"),
         ("[network]", "stalled channel"),
-        ("[crashes]", " crash "),
+        // A custody stall has crashes too, but no power failure.
+        ("[crashes]", "power-failure"),
         ("[adversaries]", "attackers opened"),
         ("[mail]", "custody was full"),
     ];

@@ -16,6 +16,7 @@ mod crashes;
 mod determinism;
 mod exec;
 mod failure_output;
+mod fault_costs;
 mod fault_keys;
 mod fault_pairs;
 mod glossary;

@@ -10,6 +10,8 @@
 pub mod actor;
 #[doc(hidden)]
 pub mod alias;
+#[cfg_attr(not(feature = "streams"), expect(dead_code, reason = "only streams reads all of the record"))]
+pub(crate) mod causes;
 #[doc(hidden)]
 pub mod compare;
 pub(crate) mod deliveries;

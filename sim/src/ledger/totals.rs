@@ -2,10 +2,9 @@
 
 use super::deliveries::{DeliveryStatus, tally};
 use super::event::Event;
-use super::spans::FaultSpans;
 use crate::figures::{Figure, Shape};
 use crate::outcome::Outcome;
-use crate::plan::{DiskOperation, Plan};
+use crate::plan::DiskOperation;
 use crate::units::SimTime;
 use groundhog_engine::identity::tally::{TALLY, Tally};
 use std::collections::BTreeMap;
@@ -38,11 +37,9 @@ pub(crate) fn cryptography_figure(tally: Tally) -> Option<(&'static str, Figure)
     (tally != Tally::default()).then_some((CRYPTOGRAPHY, figure))
 }
 
-/// Counts the messages, crashes, disk operations and bytes of one run, and collects the spans of its faults.
+/// Counts the messages, crashes, disk operations and bytes of one run.
 #[derive(Default)]
 pub(crate) struct RunTotals {
-    /// The interval during which each fault was active.
-    spans: FaultSpans,
     /// The number of messages that the workload offered.
     intended: u64,
     /// The number of crashes by kind.
@@ -58,7 +55,7 @@ pub(crate) struct RunTotals {
 
 impl RunTotals {
     #[inline]
-    pub fn event(&mut self, at: SimTime, event: &Event<'_>, plan: &Plan) {
+    pub fn event(&mut self, event: &Event<'_>) {
         match event {
             Event::Intended { .. } => self.intended += 1,
             Event::Died { death, .. } => *self.crashes.entry(death.id()).or_default() += 1,
@@ -72,8 +69,7 @@ impl RunTotals {
                 self.bytes_written += u64::from(*bytes);
             }
             Event::FrameSent { bytes, .. } => self.bytes_sent += u64::from(*bytes),
-            // None of the events above begins or ends a span.
-            _ => self.spans.event(at, event, plan),
+            _ => {}
         }
     }
 
@@ -89,7 +85,6 @@ impl RunTotals {
         Outcome {
             // The simulated time that the run covered.
             covered: at,
-            fault_spans: self.spans.finish(at),
             intended: self.intended,
             dispatched,
             losses,

@@ -14,8 +14,8 @@ use super::{
 };
 use crate::figures::{Figure, Shape};
 use crate::latency::Latency;
-use crate::plan::Plan;
-use crate::units::{MessageId, NodeId, SimTime};
+use crate::ledger::causes::{Causes, Route};
+use crate::units::{MessageId, SimTime};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -30,7 +30,6 @@ pub(crate) struct Settled {
 /// A message that was offered and has not been delivered yet.
 struct Undelivered {
     journey: Journey,
-    first_sent_at: Option<SimTime>,
     /// Whether a copy was refused or lost, so that the message has already left the backlog.
     has_failed: bool,
     /// The reason of the latest refusal.
@@ -77,7 +76,7 @@ pub(super) struct Messages {
 }
 
 impl Messages {
-    pub fn new(plan: &Plan, window: Option<Range<SimTime>>, slices: Slices) -> Self {
+    pub fn new(causes: Causes, window: Option<Range<SimTime>>, slices: Slices) -> Self {
         Self {
             window,
             activity: None,
@@ -92,7 +91,7 @@ impl Messages {
             backlog_at_end: 0,
             peak_backlog: 0,
             series: MessageSeries::new(slices),
-            effects: FaultEffects::new(plan, slices),
+            effects: FaultEffects::new(causes),
             settled: Vec::new(),
         }
     }
@@ -119,32 +118,20 @@ impl Messages {
         }
     }
 
-    pub fn offer(&mut self, now: SimTime, message: MessageId, sender: NodeId, receiver: NodeId) {
-        let journey = Journey::new(now, sender, receiver);
-        self.undelivered
-            .insert(message, Undelivered { journey, first_sent_at: None, has_failed: false, refusal: None });
+    pub fn offer(&mut self, now: SimTime, message: MessageId, route: Route) {
+        let journey = Journey::new(route);
+        self.undelivered.insert(message, Undelivered { journey, has_failed: false, refusal: None });
         self.series.offer(now);
         self.offered += u64::from(self.is_measured(now));
         self.offered_in_warmup += u64::from(self.is_warmup(now));
         self.set_backlog(now, self.backlog + 1);
     }
 
-    /// Records that a frame of the message was sent.
-    pub fn send(&mut self, now: SimTime, message: MessageId, from: NodeId, to: NodeId, channel: u8) {
-        if let Some(state) = self.undelivered.get_mut(&message) {
-            state.first_sent_at.get_or_insert(now);
-            state.journey.add_hop(from, to, channel);
-        }
+    /// The journey of a message, unless it has been delivered.
+    pub fn journey(&mut self, message: MessageId) -> Option<(&mut Journey, &Causes)> {
+        Some((&mut self.undelivered.get_mut(&message)?.journey, &self.effects.causes))
     }
 
-    #[cfg(feature = "streams")]
-    pub fn hold(&mut self, message: MessageId) {
-        if let Some(state) = self.undelivered.get_mut(&message) {
-            state.journey.become_mail();
-        }
-    }
-
-    #[cfg(feature = "streams")]
     pub fn is_undelivered(&self, message: MessageId) -> bool {
         self.undelivered.contains_key(&message)
     }
@@ -152,7 +139,7 @@ impl Messages {
     /// Records that a copy was refused or lost.
     pub fn fail(&mut self, now: SimTime, message: MessageId, failure: Failure) {
         let Some(state) = self.undelivered.get_mut(&message) else { return };
-        self.effects.fail(now, &mut state.journey, failure);
+        self.effects.fail(&mut state.journey, failure);
         if let Failure::Refused(reason) = failure {
             state.refusal = Some(reason);
         }
@@ -173,15 +160,16 @@ impl Messages {
         if was_in_backlog {
             self.settled.push(Settled { message, is_delivered: true });
         }
-        let latency_ns = now.0 - state.journey.offered_at().0;
+        let latency_ns = now.0 - state.journey.route.offered_at.0;
         self.series.deliver(now, latency_ns, class);
-        self.effects.deliver(now, &state.journey);
+        self.effects.deliver(&state.journey);
         self.completed += u64::from(self.is_measured(now));
-        if self.is_measured(state.journey.offered_at()) {
+        if self.is_measured(state.journey.route.offered_at) {
             self.delivered += 1;
             if self.window.is_some() {
                 // Record the latency both from the offer and from the first frame that was sent.
-                let sent_at = state.first_sent_at.unwrap_or(state.journey.offered_at());
+                let route = &state.journey.route;
+                let sent_at = route.hops.first().map_or(route.offered_at, |hop| hop.sent_at);
                 self.latency.record(latency_ns, now.0 - sent_at.0);
             }
         }
@@ -192,7 +180,7 @@ impl Messages {
     /// time of a message's offer.
     fn refusals_by_reason(&self, is_counted: impl Fn(SimTime) -> bool) -> BTreeMap<&'static str, u64> {
         let mut refusals = BTreeMap::new();
-        let counted = self.undelivered.values().filter(|state| is_counted(state.journey.offered_at()));
+        let counted = self.undelivered.values().filter(|state| is_counted(state.journey.route.offered_at));
         for reason in counted.filter_map(|state| state.refusal) {
             *refusals.entry(reason).or_default() += 1;
         }
@@ -227,7 +215,7 @@ impl Messages {
         ];
         if self.offered_in_warmup > 0 {
             let undelivered =
-                self.undelivered.values().filter(|state| self.is_warmup(state.journey.offered_at()));
+                self.undelivered.values().filter(|state| self.is_warmup(state.journey.route.offered_at));
             let counts = [("offered", self.offered_in_warmup), ("undelivered", undelivered.count() as u64)];
             figures.push((WARMUP, Figure::new("Warm-up", "messages", Shape::Counts(counts.into()))));
             let refusals = Shape::Counts(self.refusals_by_reason(|at| self.is_warmup(at)));
@@ -239,8 +227,8 @@ impl Messages {
             figures.push((STEADY_LATENCY, Figure::new("Latency after the warm-up", "messages", latency)));
         }
         for state in self.undelivered.values() {
-            self.series.never_delivered(state.journey.offered_at(), state.cause());
-            self.effects.never_delivered(end, &state.journey, state.cause());
+            self.series.never_delivered(state.journey.route.offered_at, state.cause());
+            self.effects.never_delivered(&state.journey);
         }
         self.series.change_backlog(end, self.backlog, self.backlog);
         figures.extend(std::mem::take(&mut self.series).figures());

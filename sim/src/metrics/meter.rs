@@ -3,19 +3,21 @@
 //! The [`Meter`] accounts for the events that mean the same in every protection, and then passes each event
 //! to the protection's [`Instrument`]. At the end of the run, it adds the metrics to the outcome.
 
-use super::effects::{Attack, Failure, Site};
+use super::effects::Failure;
 use super::gauge::{self, Gauge};
 use super::messages::{Messages, Settled};
 use super::slices::Slices;
 use super::{FOOTPRINT, Instrument, Metrics};
 use crate::figures::{ByName, Figure, Shape};
+use crate::ledger::causes::{Causes, Route};
 use crate::ledger::event::Event;
-use crate::ledger::loss::LossCause;
+use crate::ledger::spans::FaultSpans;
 use crate::outcome::Outcome;
 use crate::plan::Plan;
 use crate::sorted::SortedSet;
 use crate::units::{FaultId, NodeId, SimTime};
 use std::ops::Range;
+use std::sync::Arc;
 
 /// Only a disk with a capacity has this gauge.
 const DISK_SPACE: Gauge = Gauge::new("disk-space", "disk space", "bytes");
@@ -28,12 +30,16 @@ pub(crate) struct Meter {
 
 impl Meter {
     /// `window` is the measurement window, if the plan has steady traffic.
-    pub fn new(mut instrument: Box<dyn Instrument>, plan: &Plan, window: Option<Range<SimTime>>) -> Self {
+    pub fn new(
+        mut instrument: Box<dyn Instrument>,
+        plan: &Arc<Plan>,
+        window: Option<Range<SimTime>>,
+    ) -> Self {
         let slices = Slices::for_plan(plan);
         let mut metrics = Metrics {
             now: SimTime(0),
             slices,
-            messages: Messages::new(plan, window, slices),
+            messages: Messages::new(Causes::new(plan, slices.width_ns()), window, slices),
             gauges: ByName::default(),
             settings: ByName::default(),
             memory_per_record: None,
@@ -59,19 +65,15 @@ impl Meter {
         self.metrics.messages.backlog
     }
 
-    /// Records a gauge's value at this instant only.
-    pub fn sample(&mut self, now: SimTime, gauge: Gauge, value: u64) {
+    /// The metrics, for a report between two events.
+    pub const fn metrics_at(&mut self, now: SimTime) -> &mut Metrics {
         self.metrics.now = now;
-        self.metrics.sample(gauge, value);
+        self.metrics.causes().now = now;
+        &mut self.metrics
     }
 
-    pub fn attack(&mut self, now: SimTime, attack: Attack, site: Site) {
-        self.metrics.messages.effects.attack(now, attack, site);
-    }
-
-    /// Records that a disk fault has hit its first operation.
-    pub fn disk_fault_struck(&mut self, now: SimTime, fault: FaultId) {
-        self.metrics.messages.effects.disk_fault_struck(now, fault);
+    pub const fn spans(&self) -> &FaultSpans {
+        &self.metrics.messages.effects.causes.spans
     }
 
     /// Records the space that a node's files occupy.
@@ -104,7 +106,7 @@ impl Meter {
             figures.insert(FOOTPRINT, footprint(memory_per_record));
         }
         self.instrument.finish(figures);
-        for (id, figure) in messages.effects.figures(outcome.covered, idle_faults) {
+        for (id, figure) in messages.effects.figures(idle_faults) {
             figures.entry(id).or_insert(figure);
         }
         // These are the limits that differ from production.
@@ -114,19 +116,28 @@ impl Meter {
 
 /// Records what an event means for the metrics of any protection.
 fn record_common_event(metrics: &mut Metrics, now: SimTime, event: &Event<'_>) {
-    metrics.messages.effects.event(now, event);
+    metrics.causes().event(now, event);
     match *event {
-        Event::Intended { message, node, to, .. } => metrics.messages.offer(now, message, node, to),
+        Event::Intended { message, node, to, lane } => {
+            metrics.messages.offer(now, message, Route::new(now, node, to, lane))
+        }
         Event::FrameSent { message: Some(message), from, to, channel, .. } => {
-            metrics.messages.send(now, message, from, to, channel);
+            if let Some((journey, _)) = metrics.messages.journey(message) {
+                journey.route.send(now, from, to, channel);
+            }
+        }
+        Event::FrameDelivered { message: Some(message), to, .. } => {
+            if let Some((journey, _)) = metrics.messages.journey(message) {
+                journey.route.arrive(now, to);
+            }
         }
         Event::NotSent { message, cause, .. } | Event::FrameLost { message: Some(message), cause, .. } => {
-            // A full lane is a capacity limit, so it counts as a refusal.
-            if cause == LossCause::LANE_FULL {
-                metrics.refused(message, cause.id());
-            } else {
-                metrics.messages.fail(now, message, Failure::Lost(Some(cause)));
-            }
+            // A loss on the way to a relay has been traced already.
+            let (node, _) = event.place();
+            metrics.trace(message, |causes, route| {
+                causes.loss(route, cause, node.unwrap_or(route.sender), route.receiver)
+            });
+            metrics.messages.fail(now, message, Failure::of_loss(cause));
         }
         Event::Died { node, .. } => {
             // A crash resets the node's reading of every gauge.

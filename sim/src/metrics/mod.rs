@@ -21,6 +21,7 @@ pub(crate) mod slices;
 #[cfg(any(feature = "streams", feature = "receipts"))]
 pub(crate) mod token_bucket;
 
+pub(crate) use crate::ledger::spans::{Attack, Site};
 #[doc(hidden)]
 pub use crate::ledger::totals::CRYPTOGRAPHY;
 pub use crate::ledger::totals::{BYTES, DISK_OPERATIONS};
@@ -28,18 +29,17 @@ pub(crate) use capacity::CapacityMeter;
 #[doc(hidden)]
 pub use capacity::{BACKLOG_TROUGHS, FAULT_SIZES, FaultSize, MET_TRAFFIC, QUARTERS, RISING_GAUGES};
 pub use capacity::{RECOVERY, UTILISATION};
-pub(crate) use effects::{Attack, Site};
 #[doc(hidden)]
-pub use effects::{EFFECT_PREFIX, FaultEffect};
-#[cfg(any(feature = "streams", feature = "guard", feature = "registry"))]
-pub(crate) use effects::{Family, FaultEffects};
+pub use effects::{EFFECT_PREFIX, FaultEffect, OTHER_CAUSES};
 pub use gauge::Gauge;
 pub(crate) use messages::Settled;
 pub(crate) use meter::Meter;
 pub use slices::MAX_SLICES;
 
 use crate::figures::{ByName, Cell, Figure, LimitUse, Shape};
+use crate::ledger::causes::{Causes, Route};
 use crate::ledger::event::Event;
+use crate::ledger::spans::PeriodId;
 use crate::plan::Key;
 use crate::units::{MessageId, NodeId, SimTime};
 use effects::Failure;
@@ -151,35 +151,60 @@ impl Metrics {
 
     /// Records that a message was lost without being refused. A later delivery overrides it.
     pub fn lost(&mut self, message: MessageId) {
-        self.messages.fail(self.now, message, Failure::Lost(None));
+        self.lost_because(message, "lost");
     }
 
-    /// Like [`lost`](Self::lost), for a message that its receiver's verdict did not dispatch.
-    #[cfg(feature = "streams")]
-    pub(crate) fn discarded(&mut self, message: MessageId) {
-        self.messages.fail(self.now, message, Failure::Discarded);
+    pub(crate) fn lost_because(&mut self, message: MessageId, reason: &'static str) {
+        self.messages.fail(self.now, message, Failure::Lost(reason));
     }
 
-    /// Records that carriers hold a message until its receiver fetches it.
-    #[cfg(feature = "streams")]
-    pub(crate) fn held(&mut self, message: MessageId) {
-        self.messages.hold(message);
+    pub(crate) const fn causes(&mut self) -> &mut Causes {
+        &mut self.messages.effects.causes
     }
 
-    /// Records that a fault has removed a message from every carrier. That matters only if it is undelivered.
-    #[cfg(feature = "streams")]
-    pub(crate) fn lost_at_carriers(&mut self, message: MessageId, receiver: NodeId) {
-        if self.messages.is_undelivered(message) {
-            let loss = Attack::action("lost-mail", Family::Custody);
-            self.messages.effects.attack(self.now, loss, Site::Inbox(receiver));
-            self.messages.fail(self.now, message, Failure::LostAtCarriers);
+    /// Names the fault behind the next refusal or loss of a message, unless one has been named already.
+    pub(crate) fn trace(
+        &mut self,
+        message: MessageId,
+        find: impl FnOnce(&Causes, &Route) -> Option<PeriodId>,
+    ) {
+        if let Some((journey, causes)) = self.messages.journey(message)
+            && journey.traced.is_none()
+        {
+            journey.traced = find(causes, &journey.route);
         }
     }
 
-    /// Lets a protection add what it knows about faults and their effects.
-    #[cfg(any(feature = "streams", feature = "guard", feature = "registry"))]
-    pub(crate) const fn effects(&mut self) -> &mut FaultEffects {
-        &mut self.messages.effects
+    /// Declares a reason for which a copy is refused in the normal course of a delivery.
+    pub(crate) fn declare_routine(&mut self, reason: &'static str) {
+        self.messages.effects.routine_reasons.push(reason);
+    }
+
+    /// Records that a message goes to carriers, because its receiver is absent.
+    #[cfg(feature = "streams")]
+    pub(crate) fn became_mail(&mut self, message: MessageId) {
+        if let Some((journey, causes)) = self.messages.journey(message) {
+            journey.route.is_mail = true;
+            journey.diverted_by = journey.diverted_by.or_else(|| causes.absence(journey.route.receiver));
+        }
+    }
+
+    /// The fault that has made an undelivered message fail.
+    #[cfg(feature = "receipts")]
+    pub(crate) fn failed_by(&mut self, message: MessageId) -> Option<PeriodId> {
+        let (journey, _) = self.messages.journey(message)?;
+        journey.failed_by()
+    }
+
+    pub(crate) fn is_undelivered(&self, message: MessageId) -> bool {
+        self.messages.is_undelivered(message)
+    }
+
+    /// Records that a delivered message is acted on again, if `find` names a fault for that.
+    pub(crate) fn duplicated(&mut self, find: impl FnOnce(&Causes) -> Option<PeriodId>) {
+        if let Some(fault) = find(self.causes()) {
+            self.messages.effects.duplicate(fault);
+        }
     }
 
     /// Declares a gauge and the limit that applies to each node.

@@ -118,7 +118,7 @@ impl Monitor for ProgramMonitor {
 
     fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, violations: &mut Vec<Violation>) {
         self.backlog.track(event);
-        self.totals.event(at, event, &self.plan);
+        self.totals.event(event);
         if let Some(tested_topics) = &mut self.tested_topics {
             tested_topics.event(event);
         }

@@ -1,9 +1,13 @@
 //! Connects a program to the simulator's throughput, backlog and refusal metrics.
 
+use super::Packet;
 use super::prelude::*;
 use crate::figures::ByName;
 use crate::ledger::loss::LossCause;
+use crate::ledger::spans::{Attack, Site};
 use crate::metrics::{Instrument, Metrics};
+use crate::plan::LinkFault;
+use crate::world::World;
 use crate::world::network::REPLAYED;
 
 /// Reports a program's decisions as deliveries and refusals, and runs the program's `custom` instrument, if
@@ -14,6 +18,8 @@ pub(super) struct ProgramInstrument {
 
 impl Instrument for ProgramInstrument {
     fn begin(&mut self, metrics: &mut Metrics) {
+        metrics.declare_routine(super::CHALLENGE);
+        metrics.declare_routine(super::WITHHELD);
         if let Some(custom) = &mut self.custom {
             custom.begin(metrics);
         }
@@ -42,4 +48,31 @@ impl Instrument for ProgramInstrument {
             custom.finish(figures);
         }
     }
+}
+
+/// Counts a packet that `node` is about to act on as a cost, if its message has been delivered before.
+pub(super) fn count_duplicate(world: &mut World, node: NodeId, packet: &Packet) {
+    let Some(metrics) = world.metrics() else { return };
+    let intended_at = packet.sent.message.intended;
+    let is_first = metrics.is_undelivered(packet.id());
+    let causes = metrics.causes();
+    // Only a restart after the first delivery can have made the node forget that.
+    let restart = causes.stop_since(node, intended_at);
+    if is_first {
+        if restart.is_some() {
+            causes.node_mut(node).delivered_since_stop.insert(packet.id());
+        }
+        return;
+    }
+    metrics.duplicated(|causes| {
+        if packet.copy == REPLAYED {
+            causes.spans.latest(Site::Node(node), Attack::REPLAY.kind)
+        } else if restart.is_some() && !causes.node(node).delivered_since_stop.contains(&packet.id()) {
+            restart
+        } else if packet.duplicate {
+            causes.link_fault((packet.from, node), 0, |fault| matches!(fault, LinkFault::Duplicate { .. }))
+        } else {
+            None
+        }
+    });
 }

@@ -10,8 +10,10 @@ use super::work::{ControlMessage, Message, Packet, Work};
 use crate::accounts::{account, key_pair};
 use crate::ledger::actor::Task;
 use crate::ledger::alias::{Alias, AliasKind};
+use crate::ledger::causes::{Causes, Route};
 use crate::ledger::event::{Event, Observation};
 use crate::ledger::loss::LossCause;
+use crate::ledger::spans::PeriodId;
 use crate::random::{Purpose, RandomSource};
 use crate::units::{Life, MessageId, NodeId};
 use crate::world::disk::Disk;
@@ -282,6 +284,15 @@ impl Peer {
         self.node.alive(|world| world.alias(|node_of| Alias::new(self.id(), message, name(node_of), kind)));
     }
 
+    /// Names the fault behind the next refusal or loss of a message.
+    #[cfg_attr(
+        not(any(feature = "guard", feature = "registry", feature = "receipts")),
+        expect(dead_code, reason = "only the built-in programs trace their refusals")
+    )]
+    pub(crate) fn trace(&self, message: MessageId, find: impl FnOnce(&Causes, &Route) -> Option<PeriodId>) {
+        self.node.alive(|world| world.trace(Some(message), find));
+    }
+
     /// Simulates a handler that never returns. The engine's task that called the handler can then never end,
     /// so it is not counted as leaked.
     #[cfg(feature = "receipts")]
@@ -301,6 +312,7 @@ impl Peer {
         if !packet.is_authentic() {
             return self.record_forgery(world, packet, ForgeryStage::Accepted);
         }
+        super::metrics::count_duplicate(world, self.id(), packet);
         world.record_event(&packet.acted_by(self.id(), self.life()));
     }
 

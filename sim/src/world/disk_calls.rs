@@ -22,7 +22,7 @@ use crate::ledger::event::Event;
 use crate::ledger::narrator::Annotation;
 use crate::plan::{DiskFault, DiskOperation, Phase};
 use crate::random::{Identity, RandomSource};
-use crate::units::{FaultId, Life, NodeId};
+use crate::units::{FaultId, Life, NodeId, SimTime};
 use groundhog_engine::host::disk::DiskErrorKind;
 
 /// A disk operation in flight.
@@ -44,6 +44,10 @@ pub struct DiskCallMeta {
     /// The disk fault that has struck it. One that decides its result takes precedence over one that delays
     /// it.
     pub(super) struck_by: Option<FaultId>,
+    /// The fault that has slowed it, and when it was submitted.
+    pub(super) slowed: Option<(FaultId, SimTime)>,
+    /// The stuck disk that has failed it on its release, whatever else has struck it.
+    pub(super) failed_by: Option<FaultId>,
     /// Whether its error is a [second one](super::second_errors).
     pub(super) has_second_error: bool,
     /// A crash of the plan that strikes at this operation.
@@ -63,6 +67,8 @@ impl DiskCallMeta {
             queued: false,
             effect: DiskEffect { fault: None, slow_factor: 1, held_by_fault: None, is_delayed: false },
             struck_by: None,
+            slowed: None,
+            failed_by: None,
             has_second_error: false,
             planned_crash: None,
         }
@@ -245,6 +251,7 @@ impl World {
             call.effect.held_by_fault = None;
             if fails {
                 call.effect.fault = Some(call.plain_error().into());
+                call.failed_by = Some(self.plan.faults[fault_index].id);
             }
             if self.node(node).clock.is_paused() {
                 // A paused machine gets the result when it resumes.

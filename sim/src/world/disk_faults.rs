@@ -7,6 +7,7 @@ use super::World;
 use super::disk::OpFault;
 use super::disk_calls::DiskCallMeta;
 use super::survival::survives;
+use crate::ledger::causes::Queue;
 use crate::plan::{DiskFault, FaultKind};
 use crate::random::Purpose;
 use crate::units::{Life, NodeId};
@@ -82,11 +83,11 @@ impl World {
     /// Notes that the fault at `index` has failed calls, and ends it if that uses up its count.
     pub(crate) fn record_failed_calls(&mut self, node: NodeId, index: usize, failures: u64) {
         let id = self.plan.faults[index].id;
-        if self.faults.without_effect.remove(&id)
-            && let Some(meter) = &mut self.meter
-        {
-            meter.disk_fault_struck(self.timeline.now(), id);
-        }
+        self.faults.without_effect.remove(&id);
+        self.record_cause(id, |causes, by| {
+            causes.spans.strike(causes.now, by);
+            causes.node_mut(node).failed_call = Some(by);
+        });
         let mut faults = self.faults.disks[node.index()].iter_mut();
         let Some(active) = faults.find(|active| active.index == index) else { return };
         active.skip = 0;
@@ -104,6 +105,7 @@ impl World {
     pub(super) fn apply_disk_faults(&mut self, call: &mut DiskCallMeta) {
         let DiskCallMeta { node, life, dsync, .. } = *call;
         let mut writes_back = false;
+        let mut struck = Vec::new();
         let mut used_up = Vec::new();
         for active in &mut self.faults.disks[node.index()] {
             let FaultKind::Disk { fault, operations, .. } = &self.plan.faults[active.index].kind else {
@@ -129,6 +131,7 @@ impl World {
             call.effect.is_delayed |= matches!(fault, DiskFault::Slow { .. } | DiskFault::Stuck { .. });
             match *fault {
                 DiskFault::Slow { factor } => {
+                    call.slowed = Some((id, self.timeline.now()));
                     call.effect.slow_factor = call.effect.slow_factor.saturating_mul(factor.into());
                 }
                 DiskFault::Stuck { .. } => {
@@ -140,16 +143,22 @@ impl World {
                 kind => call.effect.fault = Some(aim_at_random(kind, call, self.plan.seed)),
             }
             // The fault has now had an effect, so the run's outcome must include its time span.
-            if self.faults.without_effect.remove(&id)
-                && let Some(meter) = &mut self.meter
-            {
-                meter.disk_fault_struck(self.timeline.now(), id);
-            }
+            self.faults.without_effect.remove(&id);
+            struck.push(id);
             active.count_affected_operation();
             // A stuck disk holds its operations until the fault's end time, even after its count is used up.
             if active.is_used_up() && !matches!(fault, DiskFault::Stuck { .. }) {
                 used_up.push(active.index);
             }
+        }
+        for id in struck {
+            self.record_cause(id, |causes, by| causes.spans.strike(causes.now, by));
+        }
+        if let Some(index) = call.effect.held_by_fault {
+            call.slowed = None;
+            self.record_cause(self.plan.faults[index].id, |causes, by| {
+                causes.hold_to_end(Queue::Work(node), by)
+            });
         }
         if writes_back {
             self.write_back_early(node, life);

@@ -4,7 +4,7 @@
 use super::World;
 use super::view::DiskView;
 use crate::ledger::event::{Event, Observation};
-use crate::metrics::{Attack, Gauge, Site};
+use crate::metrics::{Gauge, Meter};
 use crate::units::NodeId;
 use std::any::Any;
 
@@ -32,7 +32,12 @@ impl World {
     fn update_metrics(&mut self, event: &Event<'_>) {
         let wall_now = |node: NodeId| self.nodes[node.index()].clock.wall_now(self.timeline.now());
         let clock_difference_ms = |node, peer| wall_now(node).0.abs_diff(wall_now(peer).0);
-        self.capacity.event(self.timeline.now(), event, clock_difference_ms);
+        self.capacity.event(
+            self.timeline.now(),
+            event,
+            self.meter.as_ref().map(Meter::spans),
+            clock_difference_ms,
+        );
         if let Some(meter) = &mut self.meter {
             // A message is settled once it has been delivered or lost. A closed-loop sender then sends
             // another in its place.
@@ -45,15 +50,8 @@ impl World {
 
     /// Records the current value of a gauge that no event reports. This does not change the fingerprint.
     pub fn sample(&mut self, gauge: Gauge, _node: NodeId, value: u64) {
-        if let Some(meter) = &mut self.meter {
-            meter.sample(self.timeline.now(), gauge, value);
-        }
-    }
-
-    /// Counts an attack in the metrics. This does not change the fingerprint.
-    pub(crate) fn count_attack(&mut self, attack: Attack, site: Site) {
-        if let Some(meter) = &mut self.meter {
-            meter.attack(self.timeline.now(), attack, site);
+        if let Some(metrics) = self.metrics() {
+            metrics.sample(gauge, value);
         }
     }
 

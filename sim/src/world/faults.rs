@@ -78,6 +78,7 @@ impl World {
             }
             FaultKind::Link { .. } => self.begin_link_fault(fault),
             FaultKind::Clock { node, fault: clock_fault } => {
+                self.record_clock_fault(*node, fault.id, *clock_fault);
                 self.change_clock(*node, |clock, now| clock.begin_fault(now, fault.id, *clock_fault))
             }
             FaultKind::SlowProcessor { node, factor } => {

@@ -19,6 +19,9 @@ impl World {
         // End-of-run checks would misjudge a run that stopped with work in progress.
         let is_complete = cut.is_none() && !self.is_abandoned;
         let mut outcome = Outcome { cut, ..self.ledger.finish(self.timeline.now(), &view, is_complete) };
+        if let Some(causes) = self.causes() {
+            outcome.fault_spans = causes.spans.of_planned_faults(causes.now);
+        }
         // Omit the faults that began but never had an effect.
         outcome.fault_spans.retain(|span| !self.faults.without_effect.contains(&span.fault));
         if is_complete && self.checks_readiness {

@@ -162,6 +162,7 @@ impl World {
         // A boot can lose data, because it may evict the cached pages whose flush failed.
         self.with_effects(node, self.origin_without_fault(node), Disk::prepare_boot);
         self.record(&Event::Booted { node, life, wall });
+        self.record_boot_errors(node, clock_change.correct_at);
         self.clock_changed(node, clock_change);
         // `Protection::live` is the node's main task.
         machine.start(Task::Open, self.protection().live(Node::new(machine.clone())));
@@ -199,6 +200,7 @@ impl World {
     /// scheduled boot.
     pub fn restore_disk(&mut self, node: NodeId, mut copy: Disk, down_us: u64) {
         self.count_attack(Attack::RESTORED_BACKUP, Site::Node(node));
+        self.record_stopping(node, Attack::RESTORED_BACKUP);
         if self.is_up(node) {
             self.crash_and_reboot(node, Death::Process, down_us);
         }

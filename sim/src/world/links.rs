@@ -13,6 +13,7 @@ use super::World;
 use super::completions::SlotKey;
 use super::network::{Connection, Delivery, Frame, FrameHandle, Outgoing, Scheduled, Sent, UnnoticedClose};
 use super::timeline::QueueEntry;
+use crate::ledger::causes::Queue;
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
 use crate::plan::{Fault, FaultKind, LinkFault};
@@ -116,9 +117,11 @@ impl World {
         let Outgoing { from, to, lane, channel, message, copy, .. } = outgoing;
         let bytes = u32::try_from(outgoing.bytes.len()).expect("a frame is below 4 GiB");
         self.track_frame(&outgoing.bytes);
+        let is_impaired = self.network.is_impaired(from, to);
+        let is_lost_anyway = is_impaired && self.network.loses_anyway(&outgoing);
         let (frame, sent) = self.network.send(self.timeline.now(), outgoing);
         self.record(&Event::FrameSent { frame, message, copy, from, to, lane, channel, bytes });
-        if self.network.is_impaired(from, to) {
+        if is_impaired {
             // Record how long the fault holds up this link, so that invariants can allow for it.
             let until = match &sent {
                 Sent::InFlight { scheduled, .. } => scheduled.deliver_at,
@@ -127,7 +130,11 @@ impl World {
             self.link_delays.extend(from, to, until);
         }
         match sent {
-            Sent::InFlight { scheduled, .. } => {
+            Sent::InFlight { scheduled, latency_ns } => {
+                if is_impaired {
+                    let extra = self.now().plus_ns(latency_ns)..scheduled.deliver_at;
+                    self.record_slow_frame((from, to), (lane, channel), extra);
+                }
                 // The world uses this time to tell whether any frame may still be in flight.
                 self.last_arrival_due = self.last_arrival_due.max(scheduled.deliver_at);
                 self.timeline
@@ -135,6 +142,14 @@ impl World {
                 None
             }
             Sent::Lost { cause, given_up_at } => {
+                self.trace(message, |causes, route| {
+                    if cause == LossCause::LINK_LOSS && !is_lost_anyway {
+                        causes
+                            .link_fault((from, to), channel, |fault| matches!(fault, LinkFault::Loss { .. }))
+                    } else {
+                        causes.loss(route, cause, from, to)
+                    }
+                });
                 self.record(&Event::FrameLost { frame, message, cause });
                 Some(given_up_at)
             }
@@ -153,9 +168,10 @@ impl World {
                 self.record(&Event::FrameDelivered { frame: frame.number, message, to, duplicate });
                 self.protection().arrives(self, frame, duplicate);
             }
-            // `Held`: the channel is stalled, and the network reschedules the frame when that fault ends.
-            // `Gone`: the connection closed, the frame was rescheduled, or it was a duplicate that was lost.
-            Delivery::Held | Delivery::Gone => {}
+            // The network reschedules the frame when the stall ends.
+            Delivery::Held => self.record_stalled_frame(handle),
+            // The connection closed, the frame was rescheduled, or it was a duplicate that was lost.
+            Delivery::Gone => {}
             // An earlier frame of its ordered channel must be delivered first.
             Delivery::Postponed(at) => {
                 let to = self.network.receiver(handle).expect("a postponed frame is in flight");
@@ -169,15 +185,24 @@ impl World {
     }
 
     fn record_loss(&mut self, frame: &Frame, cause: LossCause) {
+        self.trace(frame.sent.message, |causes, route| {
+            causes.loss(route, cause, frame.sent.from, frame.sent.to)
+        });
         self.record(&Event::FrameLost { frame: frame.number, message: frame.sent.message, cause });
     }
 
     /// Passes a frame from the transport to its receiver, or holds it back while the receiver is stalled.
     pub fn hand_on(&mut self, frame: Frame, duplicate: bool) {
         if self.network.is_receiver_stalled(&frame) {
-            let direction = Direction { from: frame.sent.from, to: frame.sent.to };
+            let Outgoing { from, to, lane, channel, .. } = frame.sent;
+            self.record_stall(
+                (from, to),
+                channel,
+                LinkFault::StallReceiver { channel },
+                Queue::Receiver { from, to, lane },
+            );
             self.held_frames
-                .entry((direction, frame.sent.channel))
+                .entry((Direction { from, to }, channel))
                 .or_default()
                 .push(HeldFrame { frame, duplicate });
         } else {

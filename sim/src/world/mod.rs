@@ -9,6 +9,7 @@
 //! *True time* is the simulation's own time, which no clock fault affects.
 
 mod access;
+mod causes;
 pub mod clock;
 pub(crate) mod completions;
 mod crash_triggers;

@@ -167,9 +167,10 @@ impl Processor {
         earlier_completions
     }
 
-    /// Whether a fault slows down work that starts now.
-    pub(super) fn is_slowed(&self) -> bool {
-        self.slowdown_factor() > 1
+    /// The fault that most slows down work that starts now.
+    pub(super) fn slowed_by(&self) -> Option<FaultId> {
+        let worst = self.slowdowns.iter().max_by_key(|slowdown| slowdown.factor)?;
+        (worst.factor > 1).then_some(worst.fault)
     }
 
     /// The product of the factors of all active slowdowns.

@@ -32,7 +32,7 @@ impl World {
         self.connect_ready();
         for node in cannot_open {
             if self.is_up(node) {
-                self.crash_and_reboot(node, Death::Process, NO_DOWNTIME_US);
+                self.restart_after_disk_fault(node);
             }
         }
         for node in (0..).map(NodeId).take(self.nodes.len()) {
@@ -42,6 +42,13 @@ impl World {
         self.protection().reachability_changed(self);
         self.quiesced = true;
         self.record(&Event::Quiesced);
+    }
+
+    fn restart_after_disk_fault(&mut self, node: NodeId) {
+        if let Some(state) = self.causes().map(|causes| causes.node_mut(node)) {
+            state.stopping = state.failed_call.or(state.read_only);
+        }
+        self.crash_and_reboot(node, Death::Process, NO_DOWNTIME_US);
     }
 
     fn end_active_faults(&mut self) {
@@ -85,7 +92,7 @@ impl World {
         self.disks[node.index()].heal();
         // Only a boot remounts a read-only file system as writable.
         if self.disks[node.index()].is_read_only() && self.nodes[node.index()].status != Status::Down {
-            self.crash_and_reboot(node, Death::Process, NO_DOWNTIME_US);
+            self.restart_after_disk_fault(node);
         }
         if self.nodes[node.index()].status == Status::Down {
             self.boot_at(self.now(), node);

@@ -10,6 +10,7 @@ use super::World;
 use super::completions::SlotKey;
 use super::processor::PlacedWork;
 use super::timeline::QueueEntry;
+use crate::ledger::causes::Queue;
 use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::units::{MonotonicNs, WallMs};
 use std::time::Duration;
@@ -93,9 +94,11 @@ impl World {
         let slowed_ns = cost_ns.saturating_mul(state.processor.slowdown_factor());
         let starts_at = SimTime(ends_at.0.saturating_sub(slowed_ns));
         self.capacity.use_core(node, starts_at..ends_at);
-        if state.processor.is_slowed() {
+        if let Some(fault) = state.processor.slowed_by() {
             // Record that a fault delays this node until `ends_at`, so that invariants can allow for it.
             state.fault_record.delays.extend(ends_at);
+            let slowed = starts_at..ends_at.min(SimTime::from_us(self.plan.quiesce_us));
+            self.record_cause(fault, |causes, by| causes.hold(Queue::Work(node), slowed, by));
         }
         self.timeline.schedule(ends_at, QueueEntry::Timer(key));
         Some(key)

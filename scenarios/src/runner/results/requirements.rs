@@ -61,7 +61,16 @@ impl Results<'_> {
                 } else {
                     ""
                 };
-                let value = check.describe_observed(metrics);
+                let mut value = check.describe_observed(metrics);
+                if let Some(doubt) = check.untraced_doubt(metrics) {
+                    value += " or more";
+                    let warning = format!(
+                        "warning: {} may not hold in {}: {doubt}",
+                        requirement.text,
+                        one_line(scenario)
+                    );
+                    text::err(text::wrapped(&warning, text::width(), 0) + "\n");
+                }
                 let mut result = RequirementResult::new(
                     scenario,
                     &requirement.text,

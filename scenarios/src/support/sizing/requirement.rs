@@ -5,6 +5,7 @@
 
 use super::column::{Aggregate, Column, Selector, Unit};
 use super::metrics::Metrics;
+use groundhog_sim::metrics::EFFECT_PREFIX;
 use groundhog_sim::metrics::UTILISATION;
 use groundhog_sim::quantity::{self, Number, QuantityError};
 use std::cmp::Ordering::{self, Equal, Greater, Less};
@@ -140,6 +141,28 @@ impl Check {
     /// Whether the requirement is met. It is not if there was nothing to measure.
     pub fn holds(&self, metrics: &Metrics) -> bool {
         self.column.value(metrics).is_some_and(|value| self.requirement.accepts(value))
+    }
+
+    /// If it limits a cost of a fault: the clause that says how the messages without a known cause could violate it.
+    pub fn untraced_doubt(&self, metrics: &Metrics) -> Option<String> {
+        let (id, cost) = self.column.name.split_once('.').filter(|(id, _)| id.starts_with(EFFECT_PREFIX))?;
+        let (column, outcome) = match cost.trim_end_matches("[0]") {
+            "refused" | "lost" | "unsent" | "waiting" | "recovery" => ("untraced", "never arrived"),
+            "delayed" | "overtaken" | "latency" => ("untraced-late", "arrived late"),
+            _ => return None,
+        };
+        let is_time = self.column.unit == Unit::Nanoseconds;
+        let unit = if is_time { Unit::Number } else { self.column.unit };
+        let untraced = Column { name: format!("{id}.{column}"), unit, ..self.column.clone() };
+        let extra = untraced.value(metrics).filter(|extra| *extra > 0.0)?;
+        let worst = if is_time { f64::INFINITY } else { self.column.value(metrics)? + extra };
+        (self.holds(metrics) && !self.requirement.accepts(worst)).then(|| {
+            let Column { name, .. } = &untraced;
+            format!(
+                "messages that met the fault {outcome} for no recorded cause ({name} is {})",
+                untraced.format(metrics)
+            )
+        })
     }
 
     /// The measured value as a clause, such as `p99 is 120 ms`.

@@ -8,11 +8,10 @@
 //! - A burst, a flood or a replay counts once for each of its messages or frames.
 //! - A clock error counts once for each steady message whose sender and receiver disagree about the time.
 
-use super::fault_exposure::FaultExposure;
 use crate::figures::{Figure, Shape};
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
-use crate::metrics::Site;
+use crate::ledger::spans::{CommonFault, FaultSpans, Site, counted_kind};
 use crate::plan::Plan;
 use crate::plan::traffic::schedule_of;
 use crate::sorted::SortedSet;
@@ -21,7 +20,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-// Names of counts in the metric. `FaultExposure` names the counts of the plan's faults.
+// Names of counts in the metric. The plan's faults are counted under their kinds.
 const BURST: &str = "burst";
 const FLOOD: &str = "flood";
 const REPLAY: &str = "replay";
@@ -40,7 +39,7 @@ pub(super) struct Exposure {
     flooders: SortedSet<NodeId>,
     /// The kinds of clock error, [`SKEW`] or [`WRONG_AT_BOOT`], that each node has from the start.
     clock_errors: SortedSet<(NodeId, &'static str)>,
-    faults: FaultExposure,
+    met_faults: SortedSet<FaultId>,
     /// Counts of everything but the plan's faults, by kind.
     counts: BTreeMap<&'static str, u64>,
 }
@@ -53,7 +52,7 @@ impl Exposure {
             steady_actions: SortedSet::new(),
             flooders: SortedSet::new(),
             clock_errors: SortedSet::new(),
-            faults: FaultExposure::new(plan),
+            met_faults: SortedSet::new(),
             counts: BTreeMap::new(),
         };
         exposure.register_actions(plan);
@@ -100,12 +99,24 @@ impl Exposure {
 
     /// Reads one event. `clocks_differ` returns whether the wall clocks of two nodes show different times
     /// now.
-    pub fn event(&mut self, now: SimTime, event: &Event<'_>, clocks_differ: &dyn Fn(NodeId, NodeId) -> bool) {
+    pub fn event(
+        &mut self,
+        now: SimTime,
+        event: &Event<'_>,
+        spans: &FaultSpans,
+        clocks_differ: &dyn Fn(NodeId, NodeId) -> bool,
+    ) {
         let is_measured = self.window.contains(&now);
         match *event {
-            Event::FaultBegan { fault } => self.faults.begin(fault),
-            Event::FaultEnded { fault } => self.faults.end(fault, self.receiver, is_measured),
-            Event::Ready { node, .. } => self.faults.end_crashes(node),
+            // A disk fault may have hit the work for messages that arrived before it began.
+            Event::FaultEnded { fault } if is_measured => {
+                if let Some(period) = spans.of_fault(fault).map(|id| spans.get(id))
+                    && period.site == Site::Node(self.receiver)
+                    && period.effect() == Some(CommonFault::Disk)
+                {
+                    self.met_faults.insert(fault);
+                }
+            }
             // The workload offers a message.
             Event::Intended { message, node: sender, to, .. } if is_measured && to == self.receiver => {
                 if self.steady_actions.contains(&message.action) {
@@ -114,7 +125,7 @@ impl Exposure {
                     self.count_if_planned(BURST);
                 }
                 for site in [Site::Node(sender), Site::Node(to), Site::link(sender, to)] {
-                    self.faults.record_traffic(site, sender, /* channel */ None);
+                    self.record_traffic(spans, now, site, sender, /* channel */ None);
                 }
             }
             Event::FrameSent { message, copy, from, to, channel, .. } => {
@@ -129,17 +140,36 @@ impl Exposure {
                 if is_measured && copy == REPLAYED {
                     self.count_if_planned(REPLAY);
                 } else if is_measured && is_traffic {
-                    self.faults.record_traffic(Site::link(from, to), from, Some(channel));
-                    self.faults.record_traffic(Site::Node(from), from, None);
-                    self.faults.record_traffic(Site::Node(to), from, None);
+                    self.record_traffic(spans, now, Site::link(from, to), from, Some(channel));
+                    self.record_traffic(spans, now, Site::Node(from), from, None);
+                    self.record_traffic(spans, now, Site::Node(to), from, None);
                 }
             }
             // A crash also meets the messages that were already in flight.
             Event::FrameLost { message: Some(_), cause: LossCause::RECEIVER_CRASH, .. } if is_measured => {
-                self.faults.record_traffic(Site::Node(self.receiver), self.receiver, None);
+                self.record_traffic(spans, now, Site::Node(self.receiver), self.receiver, None);
             }
             _ => {}
         }
+    }
+
+    /// Records that measured traffic from `sender` uses `site`. `channel` is set only for a frame on a link.
+    fn record_traffic(
+        &mut self,
+        spans: &FaultSpans,
+        now: SimTime,
+        site: Site,
+        sender: NodeId,
+        channel: Option<u8>,
+    ) {
+        // A fault that has ended earlier in this instant is no longer in effect.
+        spans.visit(site, now.plus_ns(1), |_, period| {
+            if let Some(planned) = &period.planned
+                && period.applies_to(sender, channel)
+            {
+                self.met_faults.insert(planned.id);
+            }
+        });
     }
 
     /// Increments the count of `kind`, unless the plan has nothing of that kind.
@@ -163,8 +193,12 @@ impl Exposure {
 
     /// Builds the metric. A disk fault in `idle_faults` hit no operation, so it does not count even if its
     /// node had traffic.
-    pub fn figure(mut self, idle_faults: &SortedSet<FaultId>) -> Figure {
-        self.faults.add_counts(idle_faults, &mut self.counts);
+    pub fn figure(mut self, plan: &Plan, idle_faults: &SortedSet<FaultId>) -> Figure {
+        for fault in &plan.faults {
+            let has_met_traffic = self.met_faults.contains(&fault.id) && !idle_faults.contains(&fault.id);
+            *self.counts.entry(counted_kind(&plan.describe_fault(fault))).or_default() +=
+                u64::from(has_met_traffic);
+        }
         Figure::new("Faults and bursts that met the traffic", "times", Shape::Counts(self.counts))
     }
 }

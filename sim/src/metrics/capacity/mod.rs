@@ -6,7 +6,6 @@
 //! warm-up.
 
 mod exposure;
-mod fault_exposure;
 mod fault_size;
 mod restarts;
 mod rising;
@@ -18,6 +17,7 @@ pub use fault_size::{FAULT_SIZES, FaultSize};
 
 use super::slices::Slices;
 use crate::ledger::event::Event;
+use crate::ledger::spans::FaultSpans;
 use crate::outcome::Outcome;
 use crate::plan::Plan;
 use crate::sorted::SortedSet;
@@ -93,12 +93,13 @@ impl CapacityMeter {
         &mut self,
         now: SimTime,
         event: &Event<'_>,
+        spans: Option<&FaultSpans>,
         clock_difference_ms: impl Fn(NodeId, NodeId) -> u64,
     ) {
         self.restarts.event(now, event);
-        let Some(steady) = &mut self.steady else { return };
-        steady.exposure.event(now, event, &|node, peer| clock_difference_ms(node, peer) > 0);
-        steady.sizes.event(now, event, &clock_difference_ms);
+        let (Some(steady), Some(spans)) = (&mut self.steady, spans) else { return };
+        steady.exposure.event(now, event, spans, &|node, peer| clock_difference_ms(node, peer) > 0);
+        steady.sizes.event(now, event, spans, &clock_difference_ms);
         if let Event::FrameSent { from, to, bytes, .. } = *event {
             steady.utilisation.use_link(now, from, to, bytes);
         }
@@ -143,7 +144,7 @@ impl CapacityMeter {
             new_figures.extend(rising.map(|figure| (RISING_GAUGES, figure)));
             new_figures.extend(steady.utilisation.figures(plan));
             new_figures.push((BACKLOG_TROUGHS, steady.troughs.figure()));
-            new_figures.push((MET_TRAFFIC, steady.exposure.figure(idle_faults)));
+            new_figures.push((MET_TRAFFIC, steady.exposure.figure(plan, idle_faults)));
             new_figures.extend(steady.sizes.figure(&outcome.fault_spans).map(|figure| (FAULT_SIZES, figure)));
         }
         for (id, figure) in new_figures {

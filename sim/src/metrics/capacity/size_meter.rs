@@ -3,6 +3,7 @@
 use super::fault_size::{Quantity, Sizes};
 use crate::figures::Figure;
 use crate::ledger::event::Event;
+use crate::ledger::spans::{CommonFault, FaultSpans};
 use crate::outcome::FaultSpan;
 use crate::plan::traffic::schedule_of;
 use crate::plan::{Action, ClockFault, DiskFault, FaultKind, LinkFault, Plan};
@@ -39,11 +40,7 @@ pub(super) struct SizeMeter {
     has_clock_errors: bool,
     /// The minimum latency of each link. Empty if the plan has no delay.
     latencies_us: SortedMap<Direction, u64>,
-    /// The active delays, in microseconds.
-    delays: SortedMap<Direction, Vec<(FaultId, u64)>>,
     delayed_frames: SortedMap<FrameNumber, DelayedFrame>,
-    /// When each node that is down crashed, and its planned downtime in microseconds.
-    down_since: SortedMap<NodeId, (SimTime, u64)>,
     sizes: Sizes,
 }
 
@@ -65,9 +62,7 @@ impl SizeMeter {
             has_clock_errors: has_fault(|kind| matches!(kind, FaultKind::Clock { .. }))
                 || plan.nodes.iter().any(|node| node.clock != Default::default()),
             latencies_us,
-            delays: SortedMap::new(),
             delayed_frames: SortedMap::new(),
-            down_since: SortedMap::new(),
             sizes: Sizes::default(),
         };
         meter.register_actions(plan);
@@ -119,6 +114,7 @@ impl SizeMeter {
         &mut self,
         now: SimTime,
         event: &Event<'_>,
+        spans: &FaultSpans,
         clock_difference_ms: &dyn Fn(NodeId, NodeId) -> u64,
     ) {
         let is_measured = self.window.contains(&now);
@@ -134,8 +130,12 @@ impl SizeMeter {
                         .observe(Quantity::BurstLength, us_between(*burst.first_at.get_or_insert(now), now));
                 }
             }
-            Event::FrameSent { frame, copy, from, to, .. } if is_measured && copy != REPLAYED => {
-                self.send_frame(now, frame, (from, to));
+            Event::FrameSent { frame, copy, from, to, channel, .. } if is_measured && copy != REPLAYED => {
+                let delay_us = |(_, fault)| if let LinkFault::Delay { us } = fault { Some(us) } else { None };
+                if let Some(delay_us) = spans.link_faults(from, to, Some(channel)).filter_map(delay_us).max()
+                {
+                    self.delay_frame(now, frame, (from, to), delay_us);
+                }
             }
             Event::FrameDelivered { frame, .. } => {
                 if let Some(DelayedFrame { due, delay_us }) = self.delayed_frames.remove(&frame) {
@@ -144,56 +144,29 @@ impl SizeMeter {
                 }
             }
             Event::FrameLost { frame, .. } => _ = self.delayed_frames.remove(&frame),
-            Event::FaultBegan { fault } => self.begin_fault(fault, is_measured),
-            Event::FaultEnded { fault } => {
-                for direction in self.delayed_directions(fault).0 {
-                    self.delays.entry(direction).or_default().retain(|(id, _)| *id != fault);
+            Event::FaultBegan { fault } if is_measured => {
+                if let FaultKind::Clock { fault: ClockFault::Step { by_ms }, .. } = self.faults[&fault] {
+                    self.sizes.plan(Quantity::ClockStep, by_ms.unsigned_abs() * US_PER_MS);
                 }
             }
             Event::ClockSet { from, to, .. } if is_measured => {
                 self.sizes.observe(Quantity::ClockStep, from.0.abs_diff(to.0) * US_PER_MS);
             }
-            Event::Died { node, fault, .. } if now < self.window.end => {
-                let planned_us = match fault.and_then(|id| self.faults.get(&id)) {
-                    Some(FaultKind::Crash { down_us, .. }) => *down_us,
-                    _ => 0,
-                };
-                self.down_since.insert(node, (now, planned_us));
-            }
-            Event::Booted { node, .. } => {
-                if let Some((since, planned_us)) = self.down_since.remove(&node)
-                    && now >= self.window.start
+            Event::Booted { node, .. } if now >= self.window.start => {
+                if let Some(downtime) = spans.downtime(node).map(|id| spans.get(id))
+                    && downtime.from < self.window.end
                 {
-                    self.sizes.plan(Quantity::Downtime, planned_us);
-                    self.sizes.observe(Quantity::Downtime, us_between(since, now));
+                    if let Some(CommonFault::Crash { down_us }) = downtime.effect() {
+                        self.sizes.plan(Quantity::Downtime, down_us);
+                    }
+                    self.sizes.observe(Quantity::Downtime, us_between(downtime.from, now));
                 }
             }
             _ => {}
         }
     }
 
-    fn begin_fault(&mut self, id: FaultId, is_measured: bool) {
-        let (directions, delay_us) = self.delayed_directions(id);
-        for direction in directions {
-            self.delays.entry(direction).or_default().push((id, delay_us));
-        }
-        if is_measured && let FaultKind::Clock { fault: ClockFault::Step { by_ms }, .. } = self.faults[&id] {
-            self.sizes.plan(Quantity::ClockStep, by_ms.unsigned_abs() * US_PER_MS);
-        }
-    }
-
-    /// The directions that a fault delays, if any, and its delay in microseconds.
-    fn delayed_directions(&self, id: FaultId) -> (Vec<Direction>, u64) {
-        let FaultKind::Link { from, to, one_way, fault: LinkFault::Delay { us }, .. } = self.faults[&id]
-        else {
-            return (Vec::new(), 0);
-        };
-        (if one_way { vec![(from, to)] } else { vec![(from, to), (to, from)] }, us)
-    }
-
-    fn send_frame(&mut self, now: SimTime, frame: FrameNumber, direction: Direction) {
-        let active = self.delays.get(&direction).into_iter().flatten();
-        let Some(delay_us) = active.map(|(_, delay_us)| *delay_us).max() else { return };
+    fn delay_frame(&mut self, now: SimTime, frame: FrameNumber, direction: Direction, delay_us: u64) {
         // The links of a ring are not in the plan, so their latency counts as delay.
         let latency_us = self.latencies_us.get(&direction).copied().unwrap_or(0);
         let due = now.plus_ns(SimTime::from_us(latency_us).0);

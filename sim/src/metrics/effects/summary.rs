@@ -1,20 +1,24 @@
 //! Stores the effect of each kind of fault as a metric, so that the results of several seeds can be merged.
 //! Only this module knows the layout of those metrics.
 
-use super::causes::Family;
-use super::periods::{Period, Periods};
+use super::FaultEffects;
 use crate::figures::{Cell, Figure, Shape, Span};
+use crate::ledger::spans::{Lifetime, Period, counted_kind};
 use crate::metrics::TIMELINE;
 use crate::outcome::Outcome;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{FaultId, SimTime};
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::{Mutex, PoisonError};
 
 /// The id of a metric that [`FaultEffect::read`] reads is this, followed by the kind of fault.
 pub const EFFECT_PREFIX: &str = "effect-of-";
 
-/// Likewise for the metric that lists when the faults of that kind were in effect.
+/// Counts of the undelivered messages that are traced to no fault, by the reason of their first failure.
+pub const OTHER_CAUSES: &str = "other-causes";
+
+/// Like [`EFFECT_PREFIX`], for the metric that lists when the faults of that kind were in effect.
 const PERIODS_PREFIX: &str = "groundhog-periods-of-";
 
 /// What one kind of fault or attack did in one or more runs. Of several runs, it has the sum of each count and
@@ -50,11 +54,18 @@ pub struct FaultEffect {
     pub recovery_ns: u64,
     /// How long an attack continued after the faults had ended.
     pub overrun_ns: u64,
+    /// The times that a message was acted on again.
+    pub duplicated: u64,
+    /// The messages that met one of the faults and never arrived, and that are traced to no fault.
+    pub untraced: u64,
+    /// Likewise for the messages that arrived late.
+    pub untraced_late: u64,
 }
 
-const COUNT_COLUMNS: usize = 11;
+/// The columns that hold times. The others hold counts.
+const TIME_COLUMNS: Range<usize> = 11..14;
 
-/// The counts, and then the times, in the order of [`FaultEffect::fields`].
+/// In the order of [`FaultEffect::fields`]. Results of earlier releases lack the last ones.
 const COLUMNS: &[&str] = &[
     "struck",
     "idle",
@@ -70,6 +81,9 @@ const COLUMNS: &[&str] = &[
     "latency",
     "recovery",
     "overrun",
+    "duplicated",
+    "untraced",
+    "untraced-late",
 ];
 
 impl FaultEffect {
@@ -89,13 +103,19 @@ impl FaultEffect {
             &mut self.longest_latency_ns,
             &mut self.recovery_ns,
             &mut self.overrun_ns,
+            &mut self.duplicated,
+            &mut self.untraced,
+            &mut self.untraced_late,
         ]
     }
 
     /// The kind of fault and its effect, if the metric with this id holds one.
     pub fn read(id: &'static str, figure: &Figure) -> Option<(&'static str, Self)> {
         let kind = id.strip_prefix(EFFECT_PREFIX)?;
-        let Shape::Table { columns: COLUMNS, rows } = &figure.shape else { return None };
+        let Shape::Table { columns, rows } = &figure.shape else { return None };
+        if !COLUMNS.starts_with(columns) {
+            return None;
+        }
         let mut effect = Self::default();
         for (field, cell) in effect.fields().into_iter().zip(rows.get(&0)?) {
             *field = cell.number();
@@ -118,29 +138,31 @@ impl FaultEffect {
 
     fn figure(mut self) -> Figure {
         let cell = |(column, value): (usize, &mut u64)| {
-            if column < COUNT_COLUMNS { Cell::Count(*value) } else { Cell::Longest { ns: *value } }
+            if TIME_COLUMNS.contains(&column) { Cell::Longest { ns: *value } } else { Cell::Count(*value) }
         };
         let rows = [(0, self.fields().into_iter().enumerate().map(cell).collect())].into();
         Figure::new("What a kind of fault did", "", Shape::Table { columns: COLUMNS, rows })
     }
 
-    fn add_period(&mut self, period: &Period, faults_end: SimTime) {
-        let Period { cause, ended_at, closed_at, last_cost_at, .. } = period;
-        if cause.is_counted {
+    /// `last_cost_at` is `None` if no message has met the fault.
+    fn add_period(&mut self, period: &Period, last_cost_at: Option<SimTime>, faults_end: SimTime) {
+        self.packets += period.packets;
+        if period.packets == 0 && period.parent.is_none() {
             self.struck += 1;
-            self.idle += u64::from(!period.has_met_message);
+            self.idle += u64::from(last_cost_at.is_none());
         }
-        match (*ended_at, *closed_at) {
+        match (period.ended_at, period.closed_at) {
             (Some(ended_at), Some(closed_at)) => {
-                self.recovery_ns = self.recovery_ns.max(closed_at.max(*last_cost_at).0 - ended_at.0);
-                if cause.family == Family::Flood {
+                let recovered_at = closed_at.max(last_cost_at.unwrap_or_default());
+                self.recovery_ns = self.recovery_ns.max(recovered_at.0 - ended_at.0);
+                if period.lifetime == Lifetime::Flood {
                     self.overrun_ns = self.overrun_ns.max(ended_at.0.saturating_sub(faults_end.0));
                 }
             }
             // The node has booted, but is not ready.
             (Some(_), None) => self.unrecovered += 1,
             // A node that has left for good, or a run that was stopped, is no failure to recover.
-            (None, _) => self.unrecovered += u64::from(cause.family == Family::Custody),
+            (None, _) => self.unrecovered += u64::from(period.lifetime == Lifetime::UntilRecovery),
         }
     }
 }
@@ -158,32 +180,42 @@ fn metric_id(prefix: &str, kind: &str) -> &'static str {
     id
 }
 
-/// Completes `effects`, which hold the costs of each kind, and builds the metrics.
-pub(super) fn figures(
-    mut effects: SortedMap<&'static str, FaultEffect>,
-    periods: Periods,
-    end: SimTime,
-    idle_faults: &SortedSet<FaultId>,
-) -> Vec<(&'static str, Figure)> {
-    let mut spans: SortedMap<&'static str, Vec<Span>> = SortedMap::new();
-    for period in periods.all {
-        if period.cause.fault.is_some_and(|fault| idle_faults.contains(&fault)) {
-            continue;
+impl FaultEffects {
+    /// The metrics of a run that has ended. `idle_faults` began but had no effect.
+    pub fn figures(self, idle_faults: &SortedSet<FaultId>) -> Vec<(&'static str, Figure)> {
+        let Self { causes, mut costs, last_cost_at, other_causes, .. } = self;
+        // A kind that never struck is reported too.
+        for fault in causes.plan.faults.iter().filter(|fault| causes.spans.of_fault(fault.id).is_none()) {
+            costs.entry(counted_kind(&causes.plan.describe_fault(fault))).or_default();
         }
-        let kind = period.cause.kind;
-        effects.entry(kind).or_default().add_period(&period, periods.quiesce);
-        let until = period.ended_at.unwrap_or(end);
-        spans.entry(kind).or_default().push(Span {
-            label: period.cause.into_label(),
-            from: period.from,
-            until,
-        });
+        let mut spans: SortedMap<&'static str, Vec<Span>> = SortedMap::new();
+        for (id, period) in causes.spans.iter() {
+            let effect = costs.entry(period.kind).or_default();
+            if period.planned.as_ref().is_some_and(|planned| idle_faults.contains(&planned.id)) {
+                continue;
+            }
+            effect.add_period(
+                period,
+                last_cost_at.get(&id).copied(),
+                SimTime::from_us(causes.plan.quiesce_us),
+            );
+            let from = period.struck_at.unwrap_or(period.from);
+            let until = period.ended_at.unwrap_or(causes.now).max(from);
+            spans.entry(period.kind).or_default().push(Span { label: period.label(), from, until });
+        }
+        let other_causes =
+            Figure::new("Not delivered, and traced to no fault", "messages", Shape::Counts(other_causes));
+        let mut figures = vec![(OTHER_CAUSES, other_causes)];
+        for (kind, mut spans) in spans {
+            spans.sort_by_key(|span| span.from);
+            figures.push((
+                metric_id(PERIODS_PREFIX, kind),
+                Figure::new("Faults", TIMELINE, Shape::Spans(spans)),
+            ));
+        }
+        figures.extend(
+            costs.into_iter().map(|(kind, effect)| (metric_id(EFFECT_PREFIX, kind), effect.figure())),
+        );
+        figures
     }
-    let mut figures = Vec::new();
-    for (kind, spans) in spans {
-        figures.push((metric_id(PERIODS_PREFIX, kind), Figure::new("Faults", TIMELINE, Shape::Spans(spans))));
-    }
-    figures
-        .extend(effects.into_iter().map(|(kind, effect)| (metric_id(EFFECT_PREFIX, kind), effect.figure())));
-    figures
 }

@@ -5,7 +5,7 @@ use super::Config;
 use super::limits::GuardLimits;
 use crate::figures::ByName;
 use crate::metrics::leases::{LEASE, Leases};
-use crate::metrics::{Family, Gauge, Instrument, Metrics};
+use crate::metrics::{Gauge, Instrument, Metrics};
 use crate::plan::keys::guard::GUARD;
 use crate::program::prelude::*;
 use crate::sorted::{SortedMap, SortedSet};
@@ -79,10 +79,6 @@ impl Instrument for GuardInstrument {
         let engine = self.limits.engine_limits();
         metrics.declare(PEERS, engine.max_peers as u64);
         metrics.declare(LEASE, self.limits.lease_length.get());
-        let effects = metrics.effects();
-        effects.trace_refusals(Family::Clock, &["stale", "future"]);
-        effects.trace_refusals(Family::Down, &["floor"]);
-        effects.trace_refusals(Family::Storage, &["quarantined", "unsupported", "unreadable", "not-durable"]);
         // The store has one record for each peer.
         metrics.measure_store(MEMORY_PER_PEER_BYTES);
         metrics.limit(&GUARD.max_peers, engine.max_peers as u64);

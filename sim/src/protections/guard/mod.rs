@@ -6,6 +6,7 @@
 //! protection.
 
 mod calls;
+mod causes;
 mod cycles;
 mod format;
 mod generated_stores;

@@ -3,6 +3,7 @@
 //! engine.
 
 use super::calls::{ObservedGuard, Provenance};
+use super::causes::{of_issue_error, of_refusal};
 use super::format::LEGACY_VERSION;
 use super::tampering::Tampering;
 use super::{Config, Observed, inherited, opening, probes};
@@ -10,6 +11,7 @@ use crate::ledger::alias::AliasKind;
 use crate::plan::traffic;
 use crate::program::{Message, Packet, Peer, Work};
 use crate::units::Life;
+use crate::units::REPLAYED;
 use bytes::Bytes;
 use groundhog_engine::bugs::Bug;
 use groundhog_engine::guard::envelope::Envelope;
@@ -122,7 +124,13 @@ impl Node {
     /// Numbers and signs a message, and sends the configured number of copies. If no sequence is available,
     /// it reports the message as withheld instead.
     async fn send(self: Arc<Self>, mut message: Message) {
-        let Ok(sequence) = self.next_sequence().await else { return self.peer.withhold(&message) };
+        let sequence = match self.next_sequence().await {
+            Ok(sequence) => sequence,
+            Err(error) => {
+                self.peer.trace(message.id, |causes, route| of_issue_error(causes, route.sender, &error));
+                return self.peer.withhold(&message);
+            }
+        };
         let host = self.peer.host();
         host.charge(host::Work { signatures: 1, ..host::Work::default() }).await;
         let timestamp = host.wall_now();
@@ -196,6 +204,10 @@ impl Node {
                 // This is misbehaviour for which the guard penalises the peer, not a violated invariant.
                 if let Some(violation) = refused.violation {
                     self.peer.blame(&packet, violation.id());
+                }
+                if copy != REPLAYED {
+                    self.peer
+                        .trace(message, |causes, route| of_refusal(causes, route, &refused, &self.settings));
                 }
                 self.peer.refuse(packet, refused.reason.id());
             }

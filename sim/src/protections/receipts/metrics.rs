@@ -7,12 +7,15 @@ use super::Config;
 use super::invariants::note;
 use super::keys::RECEIPTS;
 use crate::figures::ByName;
+use crate::ledger::loss::LossCause;
+use crate::ledger::spans::PeriodId;
 use crate::metrics::token_bucket::TokenBucket;
 use crate::metrics::{Gauge, Instrument, Metrics};
 use crate::program::prelude::*;
 use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::receipts::events::ReceiptEvent;
 use groundhog_engine::receipts::{Attempt, Handled};
+use rustc_hash::FxHashMap;
 
 const WAITS: Gauge = Gauge::new("waits", "waits for receipts", "sends");
 const SEEN_TABLE: Gauge = Gauge::new("seen-table", "seen table", "attempts");
@@ -27,6 +30,8 @@ struct DeviceUsage {
     deferred: SortedSet<Attempt>,
     /// Mirrors its rate limit on introductions.
     introductions: TokenBucket,
+    /// The sends that still wait because a fault has lost their message.
+    prolonged_waits: SortedMap<MessageId, PeriodId>,
 }
 
 /// Collects the metrics of one run.
@@ -34,13 +39,15 @@ pub(super) struct ReceiptsInstrument {
     config: Config,
     devices: SortedMap<NodeId, DeviceUsage>,
     sends_by_result: BTreeMap<&'static str, u64>,
+    /// The sender of each message whose send has not ended.
+    senders: FxHashMap<MessageId, NodeId>,
 }
 
 impl ReceiptsInstrument {
     pub fn new(config: Config) -> Self {
         let sends_by_result =
             ["acknowledged", "timed-out", "retried", "unproven"].map(|result| (result, 0)).into();
-        Self { config, devices: SortedMap::new(), sends_by_result }
+        Self { config, devices: SortedMap::new(), sends_by_result, senders: FxHashMap::default() }
     }
 
     fn count_send(&mut self, report: &ReceiptEvent) {
@@ -53,6 +60,34 @@ impl ReceiptsInstrument {
             _ => return,
         };
         *self.sends_by_result.entry(result).or_default() += 1;
+    }
+
+    /// Follows which faults fill the tables of waits, and traces the refusals of a full one.
+    fn trace_waits(&mut self, event: &Event<'_>, metrics: &mut Metrics) {
+        match *event {
+            Event::Intended { message, node, .. } => _ = self.senders.insert(message, node),
+            Event::NotSent { message, cause: LossCause::NOT_READY, .. } => _ = self.senders.remove(&message),
+            Event::NotSent { message, .. } | Event::FrameLost { message: Some(message), .. } => {
+                if let Some(sender) = self.senders.get(&message)
+                    && let Some(fault) = metrics.failed_by(message)
+                {
+                    self.devices.entry(*sender).or_default().prolonged_waits.insert(message, fault);
+                }
+            }
+            Event::Died { node, .. } => self.senders.retain(|_, sender| *sender != node),
+            _ => {}
+        }
+        // A sender notes the result of each send.
+        if let Some(NodeEvent::Noted { message, node, what, .. }) = event.seen()
+            && self.senders.get(&message) == Some(&node)
+        {
+            self.senders.remove(&message);
+            let waits = &mut self.devices.entry(node).or_default().prolonged_waits;
+            waits.remove(&message);
+            if what == note::WAITS_FULL && 2 * waits.len() >= self.config.waits {
+                metrics.trace(message, |_, _| waits.values().next().copied());
+            }
+        }
     }
 
     fn update_gauges(&mut self, node: NodeId, report: &ReceiptEvent, metrics: &mut Metrics) {
@@ -124,6 +159,7 @@ impl Instrument for ReceiptsInstrument {
     }
 
     fn event(&mut self, event: &Event<'_>, metrics: &mut Metrics) {
+        self.trace_waits(event, metrics);
         if let Some((node, report)) = event.reported() {
             self.count_send(report);
             self.update_gauges(node, report, metrics);

@@ -5,7 +5,7 @@ use super::Config;
 use super::keys::REGISTRY;
 use crate::figures::{ByName, Figure, Shape};
 use crate::ledger::event::Event;
-use crate::metrics::{FOOTPRINT, Family, Gauge, Instrument, Metrics, row_of_maxima};
+use crate::metrics::{FOOTPRINT, Gauge, Instrument, Metrics, row_of_maxima};
 use groundhog_engine::registry::events::RegistryEvent;
 use groundhog_engine::registry::{DEFAULT_MAX_ENTRIES, DEFAULT_MAX_LIFETIME_S, max_memory_bytes};
 
@@ -22,7 +22,8 @@ impl Instrument for RegistryInstrument {
     fn begin(&mut self, metrics: &mut Metrics) {
         let entries = self.config.entry_limit() as u64;
         metrics.declare(HELD_IDS, entries);
-        metrics.effects().trace_refusals(Family::Clock, &["expired", "too-far"]);
+        // A forged copy can precede a message.
+        metrics.declare_routine("invalid");
         metrics.limit_against(&REGISTRY.max_entries, entries, DEFAULT_MAX_ENTRIES as u64);
         metrics.limit_against(
             &REGISTRY.max_lifetime_s,

@@ -61,8 +61,9 @@ impl StreamsMonitor {
         }
     }
 
-    /// Also reports the findings of the reference models that use `audit`.
-    pub(super) fn with_audit(self, audit: &Arc<Audit>) -> Self {
+    /// For a run in a world. Also reports the findings of the reference models that use `audit`.
+    pub(super) fn with_audit(mut self, audit: &Arc<Audit>) -> Self {
+        self.collector.is_in_world = true;
         Self { audit: Arc::clone(audit), ..self }
     }
 }

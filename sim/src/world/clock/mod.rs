@@ -206,6 +206,14 @@ impl Clock {
         change
     }
 
+    /// The active faults that a boot has applied, each with the milliseconds by which it set the clock back.
+    pub(in crate::world) fn behind_since_boot(&self) -> impl Iterator<Item = (FaultId, u64)> {
+        self.faults.iter().filter_map(|active| match active.fault {
+            ClockFault::BehindAtBoot { by_ms } if active.applied => Some((active.id, by_ms)),
+            _ => None,
+        })
+    }
+
     /// Sets the wall clock back for each `BehindAtBoot` fault that no earlier boot has applied.
     fn apply_behind_at_boot_faults(&mut self) {
         let mut behind_units = 0;

@@ -101,7 +101,11 @@ impl Network {
 
     /// The receiver of a frame in flight, or `None` if the handle is stale.
     pub fn receiver(&self, handle: FrameHandle) -> Option<NodeId> {
-        self.frames.find(handle).map(|slot| self.frames.at(slot).frame.sent.to)
+        self.outgoing(handle).map(|sent| sent.to)
+    }
+
+    pub(in crate::world) fn outgoing(&self, handle: FrameHandle) -> Option<&Outgoing> {
+        self.frames.find(handle).map(|slot| &self.frames.at(slot).frame.sent)
     }
 
     /// Whether there is a link between two nodes.

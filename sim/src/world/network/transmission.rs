@@ -84,6 +84,16 @@ impl Network {
         }
     }
 
+    /// Whether a frame's link would lose it even without a fault.
+    pub(in crate::world) fn loses_anyway(&self, outgoing: &Outgoing) -> bool {
+        self.connected_link(outgoing.from, outgoing.to, outgoing.generation).is_some_and(|index| {
+            let link = &self.links[index as usize];
+            let side = link.side(outgoing.from, outgoing.generation);
+            let identity = link.identity(self.random.identity(outgoing.identity), side);
+            identity.draw(Purpose::Loss).chance_per_mille(link.plan.loss_per_mille)
+        })
+    }
+
     /// Transmits a frame, and stores it until its delivery is due.
     #[inline]
     fn put_in_flight(&mut self, now: SimTime, number: FrameNumber, outgoing: Outgoing) -> Result<Sent, Loss> {

@@ -128,6 +128,7 @@ impl World {
         disk.set_effect_origin(origin);
         let result = change(disk);
         for effect in disk.take_effects() {
+            self.record_damage(node, &effect);
             self.nodes[node.index()].fault_record.add(effect, origin.life);
         }
         result

@@ -21,7 +21,7 @@ impl Analysis<'_> {
             ("missed-traffic", self.missed_traffic_warning()),
             ("not-monotonic", self.monotonicity_warning(finding)),
             ("few-samples", self.few_samples_warning(finding).or_else(|| self.single_seed_warning())),
-            ("never-counted", self.never_counted_warning()),
+            ("never-counted", self.never_counted_warning().or_else(|| self.untraced_warning(finding))),
         ];
         warnings.into_iter().filter_map(|(kind, message)| Some(Warning { kind, message: message? })).collect()
     }
@@ -155,5 +155,11 @@ impl Analysis<'_> {
         let mut names = self.checks.iter().map(|check| &check.column.name);
         let name = names.find(|name| self.trials.iter().all(|trial| trial.metrics.get(name).is_none()))?;
         Some(format!("No trial counted {name}, so it was taken as 0."))
+    }
+
+    fn untraced_warning(&self, finding: &Finding) -> Option<String> {
+        let doubt = |trial: &Trial| self.checks.iter().find_map(|check| check.untraced_doubt(&trial.metrics));
+        let trial = self.representative(finding, |trial| doubt(trial).is_some())?;
+        Some(format!("At {}, the cost may be higher: {}.", self.readable(trial.value), doubt(trial)?))
     }
 }

@@ -12,7 +12,7 @@ declare! {
         stream_capacity = 16_384, 1..=16_384;
         /// Maximum size of the record store, in bytes.
         store_budget_bytes = 41_943_040, 1_024..=1_099_511_627_776;
-        /// Lifetime of a delegation in milliseconds.
+        /// Lifetime of a delegation in milliseconds. Each node's first one is already a minute old when the run starts.
         delegation_lifetime_ms = 2_592_000_000, 1..=31_536_000_000;
         /// Lifetime of a transaction in milliseconds.
         transaction_lifetime_ms = 600_000, 1..=6_000_000;

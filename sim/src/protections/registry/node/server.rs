@@ -6,6 +6,8 @@
 use super::observed::Observed;
 use super::submission::{IdWord, Submission};
 use crate::ledger::alias::AliasKind;
+use crate::ledger::causes::{Causes, Route};
+use crate::ledger::spans::PeriodId;
 use crate::program::{Packet, Peer};
 use crate::protections::registry::Config;
 use crate::protections::registry::calls::{self, RegistryId, Verdict, wall_s};
@@ -107,9 +109,35 @@ impl Application {
         };
         if let Some(packet) = take_packet() {
             self.record_check(&submission, message.id);
+            if packet.copy != units::REPLAYED {
+                self.peer.trace(workload_id, |causes, route| self.cause_of(answer, causes, route));
+            }
             self.peer.refuse(packet, answer);
         }
         self.send_answer(from, workload_id, &submission, answer);
+    }
+
+    /// The fault behind a refusal.
+    fn cause_of(&self, answer: &str, causes: &Causes, route: &Route) -> Option<PeriodId> {
+        const NS_PER_S: u64 = 1_000_000_000;
+        let valid_for_s = self.config.valid_for_s;
+        match answer {
+            "expired" => {
+                // A message is valid until the end of its last second.
+                let expiry_s = route.offered_at.0 / NS_PER_S + valid_for_s + 1;
+                causes.too_old(
+                    route,
+                    route.stamp(),
+                    units::SimTime(expiry_s.saturating_mul(NS_PER_S)),
+                    route.receiver,
+                )
+            }
+            "too-far" if valid_for_s <= self.config.lifetime_limit_s() => {
+                causes.too_new(route.stamp(), route.receiver)
+            }
+            "old-certificate" => causes.delay(route),
+            _ => None,
+        }
     }
 
     /// Records the answer to a submission for the invariants, and sends it to the client.

@@ -4,21 +4,21 @@
 //! The gauges of the receiver's table are in `usage.rs`.
 
 use super::NO_LATENCY;
+use super::causes::Tracer;
 use crate::figures::{ByName, Figure, Shape};
 use crate::latency::Latency;
 use crate::ledger::event::Event;
+use crate::ledger::loss::LossCause;
 use crate::metrics::leases::{LEASE, Leases};
 use crate::metrics::token_bucket::TokenBucket;
-use crate::metrics::{CUSTODY_STALL, Family, Gauge, Instrument, Metrics};
-use crate::plan::Plan;
+use crate::metrics::{Gauge, Instrument, Metrics};
 use crate::protections::streams::Config;
 use crate::protections::streams::event::Observed;
 use crate::protections::streams::event::link::LinkEvent;
-use crate::protections::streams::event::transaction::{Answer, MailGone, MailStep};
-use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
-use crate::protections::streams::workload::mail_episodes::crashes_of_stalls;
+use crate::protections::streams::event::transaction::{Answer, MailStep};
 use crate::sorted::SortedMap;
-use crate::units::{FaultId, NodeId};
+use crate::units::NodeId;
+use groundhog_engine::host::observe::CommitEvent;
 use groundhog_engine::streams::Tuning;
 use groundhog_engine::streams::events::{Decision, EngineEvent};
 use groundhog_engine::streams::key::{Class, StreamKey};
@@ -32,10 +32,6 @@ const QUOTA_BYTES: Gauge = Gauge::new("quota-bytes", "quota byte burst", "bytes"
 
 /// Held mail is reported as a class of its own, because its latency includes the time spent at carriers.
 const MAIL_CLASS: &str = "mail";
-
-/// The reasons for refusing a message that a wrong clock can cause.
-const CLOCK_REFUSALS: &[&str] =
-    &["from-the-future", "expired", "spent", "delegation-expired", "delegation-not-yet", "holder-delegation"];
 
 /// The most bytes of memory that one stream uses, as the engine's memory test enforces.
 const MEMORY_PER_STREAM: u64 = 2_048;
@@ -57,14 +53,13 @@ pub(crate) struct StreamsInstrument {
     /// The quota use of each stream at each node.
     quotas: SortedMap<NodeId, SortedMap<StreamKey, QuotaBuckets>>,
     mail_latency: Latency,
-    /// The crashes that only serve to fill a custody.
-    custody_crashes: Vec<FaultId>,
+    tracer: Tracer,
 }
 
 impl StreamsInstrument {
-    pub fn new(plan: &Plan, config: Config, tuning: Tuning) -> Self {
+    pub fn new(config: Config, tuning: Tuning) -> Self {
         Self {
-            custody_crashes: config.mail.map_or_else(Vec::new, |mail| crashes_of_stalls(plan, mail)),
+            tracer: Tracer::new(config.clone()),
             config,
             tuning,
             leases: Leases::new(),
@@ -76,10 +71,7 @@ impl StreamsInstrument {
 
     /// Counts deliveries, refusals, losses and connections, from events observed outside the engine.
     fn on_observed(&mut self, observed: &Observed, metrics: &mut Metrics) {
-        if let Some((node, is_stalled)) = super::mail::custody_change(observed) {
-            let now = metrics.now();
-            metrics.effects().set_custody_stalled(now, node, is_stalled);
-        }
+        self.tracer.observe(observed, metrics);
         match *observed {
             // This message is held mail, which is dispatched with `NO_LATENCY` in place of its send times.
             Observed::Dispatched { message: Some(message), intended_ns: NO_LATENCY, .. } => {
@@ -97,21 +89,21 @@ impl StreamsInstrument {
             | Observed::Unverified { message: Some(message), reason, .. } => metrics.refused(message, reason),
             // Any other answer that does not dispatch the message loses it.
             Observed::Answered { message: Some(message), answer, .. } if !answer.dispatches() => {
-                metrics.discarded(message)
+                let reason = match answer {
+                    Answer::Verdict(verdict) => verdict.id(),
+                    Answer::FailedBatch => LossCause::FAILED_BATCH.id(),
+                    _ => "unscheduled",
+                };
+                metrics.lost_because(message, reason);
             }
-            Observed::Mail { message: Some(message), step: MailStep::Held { .. }, .. } => {
-                metrics.held(message)
+            Observed::AdmissionAbandoned { message: Some(message), .. } => {
+                metrics.lost_because(message, LossCause::CALLER_GONE.id())
             }
-            Observed::Mail {
-                message: Some(message),
-                node,
-                step: MailStep::Gone { why: MailGone::LostEverywhere | MailGone::CarrierLost },
-                ..
-            } => metrics.lost_at_carriers(message, node),
-            Observed::AdmissionAbandoned { message: Some(message), .. }
-            | Observed::Link { event: LinkEvent::Dropped { message: Some(message) }, .. }
-            | Observed::Mail { message: Some(message), step: MailStep::Gone { .. }, .. } => {
-                metrics.lost(message)
+            Observed::Link { event: LinkEvent::Dropped { message: Some(message) }, .. } => {
+                metrics.lost_because(message, LossCause::DROP_AFTER_ADMISSION.id())
+            }
+            Observed::Mail { message: Some(message), step: MailStep::Gone { why }, .. } => {
+                metrics.lost_because(message, why.id())
             }
             Observed::ConnectionAdmitted { node, .. } => {
                 metrics.update(CONNECTION_SLOTS, node, |slots| slots + 1)
@@ -176,13 +168,6 @@ impl Instrument for StreamsInstrument {
             metrics.declare(QUOTA_BURST, quota.message_burst);
             metrics.declare(QUOTA_BYTES, quota.byte_burst);
         }
-        let effects = metrics.effects();
-        effects.trace_refusals(Family::Clock, CLOCK_REFUSALS);
-        effects
-            .trace_refusals(Family::Flood, &["stream-capacity-exceeded", "quota-table-capacity-exhausted"]);
-        effects.trace_refusals(Family::Storage, &["stream-unavailable", "sequence-exhausted", "persistence"]);
-        effects.trace_refusals(Family::Custody, &[CUSTODY_FULL]);
-        self.custody_crashes.iter().for_each(|crash| effects.count_under(*crash, CUSTODY_STALL));
         metrics.measure_store(MEMORY_PER_STREAM);
         super::buffer_gauges::declare(&self.config, metrics);
         super::limits::declare(&self.config, &self.tuning, metrics);
@@ -195,6 +180,8 @@ impl Instrument for StreamsInstrument {
             self.on_observed(observed, metrics);
         } else if let Some((node, report)) = event.reported() {
             self.on_reported(node, report, metrics);
+        } else if let Event::Commit { node, event: CommitEvent::BatchClosed { records, .. }, .. } = *event {
+            self.tracer.batch_closed(node, records);
         } else if let Event::Died { node, .. } = event {
             // Quotas are kept in memory, so a crash refills them.
             self.quotas.remove(node);

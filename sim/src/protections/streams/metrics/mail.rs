@@ -14,9 +14,10 @@ use crate::words::counted;
 use std::collections::BTreeMap;
 
 const DISPLACED_BY_TRAFFIC: &str =
-    "none, because custody refused no mail; steady traffic keeps it from filling, so set links.hubs=2";
+    "custody refused no mail; steady traffic keeps it from filling, so set links.hubs=2";
 
-const DISTURBED_BY_FAULTS: &str = "none, because custody refused no mail; other faults at the hub can keep it from filling, so try more seeds";
+const DISTURBED_BY_FAULTS: &str = "custody refused no mail; a slow disk or other faults at the hub can keep it from filling, so \
+    raise mail.drain_every_ms and mail.away_ms, or try more seeds";
 
 struct OngoingStall {
     from: SimTime,

@@ -2,6 +2,7 @@
 
 mod answers;
 pub(crate) mod buffer_gauges;
+mod causes;
 mod commits;
 mod floods;
 pub(super) mod instrument;
@@ -13,6 +14,7 @@ mod usage;
 
 use super::invariants::prelude::*;
 use crate::figures::{Figure, LimitUse, Shape};
+use crate::ledger::spans::FaultSpans;
 use crate::ledger::totals::RunTotals;
 use crate::metrics::slices::Slices;
 use crate::outcome::Outcome;
@@ -38,27 +40,38 @@ pub(super) fn monitors() -> Vec<Box<dyn Monitor>> {
 
 /// Feeds streams events to the totals that every outcome has.
 #[derive(Default)]
-pub struct Collector(RunTotals);
+pub struct Collector {
+    totals: RunTotals,
+    spans: FaultSpans,
+    /// A world adds the spans of the faults from its own record.
+    pub(super) is_in_world: bool,
+}
 
 impl Collector {
     /// Reads one event.
     #[inline]
     pub fn event(&mut self, event: &Event<'_>, now: &Now<'_>) {
-        let Self(totals) = self;
+        let Self { totals, spans, is_in_world } = self;
         match event {
             // `arrived` counts answered admissions and mail events. At 0, the run has tested nothing.
             Event::Seen(Observed::Answered { .. } | Observed::Mail { .. }) => totals.arrived += 1,
-            Event::World(event) => totals.event(now.at, event, &now.plan),
+            Event::World(event) => {
+                totals.event(event);
+                if !*is_in_world {
+                    spans.event(now.at, event, &now.plan);
+                }
+            }
             _ => {}
         }
     }
 
     /// The outcome, without the results of the monitors.
     pub fn finish(&mut self, now: &Now<'_>) -> Outcome {
-        let Self(totals) = self;
+        let Self { totals, spans, .. } = self;
         let delivery_statuses = now.fates.endings().map(|(_, status)| status);
         Outcome {
             slice_ns: Slices::for_plan(&now.plan).width_ns(),
+            fault_spans: spans.finish(now.at),
             ..totals.finish(now.at, delivery_statuses)
         }
     }

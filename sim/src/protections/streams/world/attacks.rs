@@ -1,11 +1,13 @@
 //! The attacks and disruptive actions that only streams has, as the metrics count them.
 
-use crate::metrics::{self, Attack, Family};
+use crate::ledger::spans::{Attack, Lifetime};
+use crate::metrics;
 
-pub(super) const FLOOD: Attack = Attack::packet(metrics::FLOOD, Family::Flood);
-pub(super) const MAIL_FLOOD: Attack = Attack::packet("mail-flood", Family::Flood);
-pub(super) const SIGNAL_FLOOD: Attack = Attack::packet("signal-flood", Family::Flood);
-pub(super) const HOSTILE_PEER: Attack = Attack::packet("hostile-peer", Family::Flood);
-pub(super) const RECONNECT: Attack = Attack::action("reconnect", Family::Cut);
-pub(super) const DEPARTURE: Attack = Attack::action("departure", Family::Down);
-pub(super) const SECOND_RUNTIME: Attack = Attack::action("second-runtime", Family::Storage);
+pub(crate) use crate::ledger::causes::RECONNECT;
+
+pub(crate) const FLOOD: Attack = Attack::new(metrics::FLOOD, Lifetime::Flood);
+pub(crate) const MAIL_FLOOD: Attack = Attack::new("mail-flood", Lifetime::Flood);
+pub(crate) const SIGNAL_FLOOD: Attack = Attack::new("signal-flood", Lifetime::Flood);
+pub(crate) const HOSTILE_PEER: Attack = Attack::new("hostile-peer", Lifetime::Flood);
+pub(crate) const DEPARTURE: Attack = Attack::new("departure", Lifetime::Instant);
+pub(crate) const SECOND_RUNTIME: Attack = Attack::new("second-runtime", Lifetime::Change);

@@ -8,6 +8,7 @@
 
 use super::prelude::*;
 use super::store_editor::StoreEditor;
+use crate::ledger::causes::Queue;
 use crate::plan::Death;
 use crate::protections::streams::workload::fault::{ParsedFault, StoreEdit};
 use crate::protections::streams::{RecordOf, StoreAct};
@@ -28,6 +29,8 @@ impl StreamsWorld<'_> {
             ParsedFault::Store { node, edit, stopped_us } => (*node, edit, *stopped_us),
             ParsedFault::StallHandler { node, class } => {
                 self.node_state(*node).handler_stalls[class.index()] += 1;
+                let handler = Queue::Handler(*node, (*class).into());
+                self.record_cause(fault.id, |causes, by| causes.hold_to_end(handler, by));
                 return true;
             }
         };
@@ -49,9 +52,10 @@ impl StreamsWorld<'_> {
     }
 
     /// A store's budget is fixed at boot, so restoring it restarts the node.
-    fn restore_budget(&mut self, node: NodeId) {
+    fn restore_budget(&mut self, node: NodeId, fault: FaultId) {
         self.node_state(node).lowered_budget_bytes = None;
         if self.is_up(node) && self.node_state(node).has_low_budget {
+            self.record_cause(fault, |causes, by| causes.node_mut(node).stopping = Some(by));
             self.crash_without_downtime(node);
         }
     }
@@ -64,7 +68,7 @@ impl StreamsWorld<'_> {
                 let accounts = plan.accounts();
                 for runtime in plan.nodes.iter().map(|planned| planned.id) {
                     if runtime == *node || accounts.of(runtime) == *node {
-                        self.restore_budget(runtime);
+                        self.restore_budget(runtime, plan.faults[index].id);
                     }
                 }
             }
@@ -100,6 +104,7 @@ impl StreamsWorld<'_> {
     /// Stops a second runtime permanently.
     pub(super) fn end_second_runtime(&mut self, node: NodeId) {
         self.node_state(node).should_run = false;
+        self.record_stopping(node, super::attacks::SECOND_RUNTIME);
         if self.is_up(node) {
             self.crash_without_downtime(node);
         }
@@ -144,6 +149,7 @@ impl StreamsWorld<'_> {
         }
         if let StoreEdit::Act(StoreAct::LowerBudget { to_bytes }) = edit {
             self.node_state(node).lowered_budget_bytes = Some(*to_bytes);
+            self.record_cause(fault, |causes, by| causes.add_damage(node, None, by));
         }
         self.tamper_with_disk(node, Some(fault), |disk| {
             StoreEditor { disk, root, budget_bytes }.perform(edit, &names);

@@ -11,7 +11,7 @@
 //! it.
 
 mod adversary;
-mod attacks;
+pub(super) mod attacks;
 mod faults;
 mod hostile;
 mod losses;

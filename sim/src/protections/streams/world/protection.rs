@@ -112,7 +112,7 @@ impl Protection for Streams {
     fn instrument(&self, plan: &GeneralPlan) -> Option<Box<dyn Instrument>> {
         let limits = plan.config.read().ok()?;
         let tuning = config::read_tuning(plan).ok()?;
-        Some(Box::new(StreamsInstrument::new(plan, limits, tuning)))
+        Some(Box::new(StreamsInstrument::new(limits, tuning)))
     }
 
     /// Whether streams itself parses this action's `options`. It does for a hostile burst.

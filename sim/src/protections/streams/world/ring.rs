@@ -194,6 +194,7 @@ impl StreamsWorld<'_> {
         }
         let life = self.life(node);
         self.count_attack(super::attacks::DEPARTURE, Site::Node(node));
+        self.record_stopping(node, super::attacks::DEPARTURE);
         self.record_observed(&Observed::Left { node, life, hand_off });
         if hand_off && self.is_ready(node) {
             self.announce_departure(node, life);

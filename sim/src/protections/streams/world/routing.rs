@@ -42,7 +42,7 @@ impl StreamsWorld<'_> {
             Route::Ring | Route::Search => self.push_over_ring(from, frames),
             // Out-of-band signalling opens its own connection, and is lost if it cannot.
             Route::OutOfBand if !self.try_connect(from, to) => {
-                self.record_not_sent(Some(message), copy, from, LossCause::NO_ROUTE);
+                self.record_not_sent(Some(message), copy, Direction { from, to }, LossCause::NO_ROUTE);
             }
             Route::Links | Route::OutOfBand => {
                 self.queue_and_send(Direction { from, to: via.unwrap_or(to) }, frames)
@@ -78,25 +78,31 @@ impl StreamsWorld<'_> {
                 frames.iter_mut().for_each(|queued| queued.tag.hops = hops + 1);
                 self.queue_and_send(Direction { from: node, to: next }, frames);
             }
-            Err(cause) => self.handle_unroutable(node, &frames[0], cause),
+            Err(cause) => {
+                self.handle_unroutable(Direction { from: node, to: name.destination }, &frames[0], cause)
+            }
         }
     }
 
     /// Gives a message without a route to a holder of mail, or else records it as not sent. A message that is
     /// chunked or has used up its hops never becomes mail.
-    pub(super) fn handle_unroutable(&mut self, node: NodeId, queued: &QueuedFrame, cause: LossCause) {
+    pub(super) fn handle_unroutable(&mut self, direction: Direction, queued: &QueuedFrame, cause: LossCause) {
+        let node = direction.from;
         let QueuedFrame { message, tag: FrameTag { name, chunk_index, .. }, .. } = *queued;
         let may_be_held = chunk_index.is_none() && cause != LossCause::HOP_BUDGET;
         let mail = match message {
             Some(message) if may_be_held && self.is_mail(message) => message,
-            _ => return self.record_not_sent(message, name.copy, node, cause),
+            _ => return self.record_not_sent(message, name.copy, direction, cause),
         };
+        if let Some(metrics) = self.metrics() {
+            metrics.became_mail(mail);
+        }
         if node == name.origin {
             // `send_frame` normally records the exposure, but mail does not pass through it.
             self.mark_exposed(mail);
         }
         if !self.give_to_holder(node, queued) {
-            self.record_not_sent(message, name.copy, node, LossCause::HOLD_REFUSED);
+            self.record_not_sent(message, name.copy, direction, LossCause::HOLD_REFUSED);
         }
     }
 }

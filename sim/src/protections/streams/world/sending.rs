@@ -105,7 +105,7 @@ impl StreamsWorld<'_> {
         // The chunks of a message are adjacent, so this leaves one entry per message.
         lost.dedup();
         for MessageCopy { message, copy } in &lost {
-            self.record_not_sent(*message, *copy, direction.from, cause);
+            self.record_not_sent(*message, *copy, direction, cause);
         }
         lost.len() as u32
     }
@@ -142,13 +142,13 @@ impl StreamsWorld<'_> {
     fn enqueue(&mut self, direction: Direction, frames: SmallVec<[QueuedFrame; 1]>) {
         let Some(sending) = self.streams_mut().sending.get_mut(&direction) else {
             let cause = self.network().disconnection_cause(direction.from, direction.to);
-            return self.handle_unroutable(direction.from, &frames[0], cause);
+            return self.handle_unroutable(direction, &frames[0], cause);
         };
         let QueuedFrame { message, tag: FrameTag { name, .. }, .. } = frames[0];
         let frame_count = frames.len();
         let is_lane_full = sending.outbound.push(name.class, frames).is_none();
         if is_lane_full {
-            return self.record_not_sent(message, name.copy, direction.from, LossCause::LANE_FULL);
+            return self.record_not_sent(message, name.copy, direction, LossCause::LANE_FULL);
         }
         sending.queued_messages[name.class.index()]
             .extend(std::iter::repeat_n(MessageCopy { message, copy: name.copy }, frame_count));
@@ -160,12 +160,16 @@ impl StreamsWorld<'_> {
         &mut self,
         message: Option<MessageId>,
         copy: u32,
-        node: NodeId,
+        Direction { from: node, to }: Direction,
         cause: LossCause,
     ) {
         if let Some(message) = message
             && copy == 0
         {
+            self.trace(Some(message), |causes, route| match cause {
+                LossCause::NO_ROUTE | LossCause::HOP_BUDGET => causes.no_route(node, to),
+                _ => causes.loss(route, cause, node, to),
+            });
             self.record(&Event::NotSent { message, node, cause });
         }
     }

@@ -8,6 +8,8 @@
 //! A signal follows the frame's `ReturnPath`. Signals for a closed connection are ignored.
 
 use super::prelude::*;
+use crate::ledger::causes::Queue;
+use crate::plan::LinkFault;
 use crate::world::network::{Signal, SignalArrival, SignalKind};
 use groundhog_engine::streams::lanes::TransferId;
 use groundhog_engine::streams::references::Answer as ReferenceAnswer;
@@ -54,6 +56,9 @@ impl StreamsWorld<'_> {
         let direction = Direction { from: origin_end, to: receiving_end };
         match self.network().signal_arrives(self.now(), &signal) {
             SignalArrival::Retry(at) => {
+                if let Notice::Handled(class) = notice {
+                    self.record_held_credit(direction, class, at);
+                }
                 self.schedule_event(at, Some(origin_end), ScheduledEvent::Signal(signal, notice))
             }
             SignalArrival::Gone => {}
@@ -68,6 +73,16 @@ impl StreamsWorld<'_> {
                 }
                 Notice::Answered(answers) => self.receive_answers(direction, generation, answers),
             },
+        }
+    }
+
+    /// Records that a fault in the opposite direction keeps a lane's credit from returning before `until`.
+    fn record_held_credit(&mut self, Direction { from, to }: Direction, class: Class, until: SimTime) {
+        let holds_signals = |fault| matches!(fault, LinkFault::Partition | LinkFault::Delay { .. });
+        if let Some(causes) = self.causes()
+            && let Some(by) = causes.link_fault((to, from), 0, holds_signals)
+        {
+            causes.hold(Queue::Lane { from, to, lane: class.into() }, causes.now..until, by);
         }
     }
 

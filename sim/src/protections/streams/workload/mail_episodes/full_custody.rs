@@ -4,11 +4,10 @@
 
 use super::{CUSTODY_ENTRIES, MESSAGE_INTERVAL_US, MailEpisode, OPEN_US, STOP_TAKING, fault_occurs};
 use crate::plan::keys::streams::MAIL;
-use crate::plan::{FaultKind, Plan, Scenario, When};
+use crate::plan::{Scenario, When};
 use crate::protections::streams::workload::draft::Draft;
-use crate::protections::streams::{Act, MailAct, MailPlan, OwnFault, StoreAct};
-use crate::sorted::SortedMap;
-use crate::units::{FaultId, NodeId};
+use crate::protections::streams::{MailAct, OwnFault, StoreAct};
+use crate::units::NodeId;
 
 /// The gap between two steps of an episode that must happen in order.
 const STEP_GAP_US: u64 = 1_000;
@@ -30,35 +29,6 @@ struct EpisodeSize {
 struct FirstAbsence {
     start_us: u64,
     origins: Vec<NodeId>,
-}
-
-/// The crashes that [`MailEpisode::add_custody_stall`] has added to a plan. They are recognised by their distance
-/// from the loss of the mail, because a plan does not record why it has a fault.
-pub(crate) fn crashes_of_stalls(plan: &Plan, mail: MailPlan) -> Vec<FaultId> {
-    let mut timed_crashes = SortedMap::new();
-    for fault in &plan.faults {
-        if let (FaultKind::Crash { node, down_us, .. }, When::Time { us }, None) =
-            (&fault.kind, fault.at, fault.until_us)
-        {
-            timed_crashes.insert((*node, us), (fault.id, *down_us));
-        }
-    }
-    let mut crashes = Vec::new();
-    for action in &plan.actions {
-        let Ok(Act::Mail(MailAct::Lose {})) = action.act.read_cached() else { continue };
-        let crash_at = |us: u64| timed_crashes.get(&(action.node, us)).copied();
-        let crash_us = action.at_us + STEP_GAP_US;
-        let second_absence_us = crash_us.saturating_add(mail.drain_every_us.saturating_mul(2));
-        if let (Some((crash, OPEN_US)), Some((second_absence, away_us))) =
-            (crash_at(crash_us), crash_at(second_absence_us))
-        {
-            let start_us =
-                crash_us.saturating_sub(away_us.saturating_add(mail.drain_every_us.saturating_mul(3)));
-            crashes.extend([crash, second_absence]);
-            crashes.extend(crash_at(start_us).map(|(first_absence, _)| first_absence));
-        }
-    }
-    crashes
 }
 
 /// Adds the custody stall with this `index` among those of a script. It adds nothing if no mail is held, or if

@@ -7,7 +7,7 @@
 mod absence;
 mod full_custody;
 
-pub(crate) use full_custody::{add_custody_stall_at, crashes_of_stalls, longest_stall_us};
+pub(crate) use full_custody::{add_custody_stall_at, longest_stall_us};
 
 use super::draft::Draft;
 use crate::plan::generator::adjust::LONGER_CHAOS;

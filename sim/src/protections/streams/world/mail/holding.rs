@@ -69,7 +69,12 @@ impl StreamsWorld<'_> {
         }
         self.record_mail(to, mail_id, step);
         if matches!(step, MailStep::HoldRefused { .. }) {
-            self.record_not_sent(message, inbound.copy, holder, LossCause::HOLD_REFUSED);
+            self.record_not_sent(
+                message,
+                inbound.copy,
+                Direction { from: holder, to },
+                LossCause::HOLD_REFUSED,
+            );
         }
         // The ledger must see the new mail before the evictions that it caused.
         self.record_mail_gone(to, pushed_out, MailGone::PushedOut);

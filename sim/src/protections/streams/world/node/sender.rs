@@ -14,8 +14,11 @@ use crate::protections::streams::workload::steady;
 use crate::protections::streams::world::prelude::*;
 use crate::protections::streams::world::workload::{SendJob, SignedMessage};
 use groundhog_engine::commit::CommitError;
+use groundhog_engine::store::name::record_name;
+use groundhog_engine::streams::key::Table;
 use groundhog_engine::streams::link_local::Epoch;
 use groundhog_engine::streams::message::MessageKind;
+use groundhog_engine::streams::record::storage_key;
 use groundhog_engine::streams::transaction::{Draft, Transaction as SignedTransaction, TransactionId};
 use groundhog_engine::streams::{Refusal, ReserveError, Reserving, StreamsConfig};
 use groundhog_engine::units::Sequence;
@@ -112,6 +115,12 @@ fn record_not_sent(process: &Process, job: &SendJob, cause: LossCause) {
 
 fn record_refusal(process: &Process, job: &SendJob, error: &ReserveError) {
     let Process { node, life, .. } = *process;
+    if let ReserveError::SequenceExhausted { stream, .. }
+    | ReserveError::Refused(Refusal::StreamUnavailable { stream, .. }) = error
+    {
+        let record = record_name(&storage_key(Table::Sender, stream));
+        process.if_alive(|world| world.trace(Some(job.message), |causes, _| causes.damage(node, record)));
+    }
     let refusal = Some(error.id());
     process.record(&Observed::ReserveAnswered { message: job.message, node, life, answer: None, refusal });
     let cause = match error {
@@ -201,6 +210,12 @@ fn message_data(process: &Process, message: MessageId) -> Vec<u8> {
         }
         _ => data,
     }
+}
+
+/// The message that [`transaction_id`] has given this id.
+pub(super) fn message_of(TransactionId(id): TransactionId) -> MessageId {
+    let (words, _) = id.as_chunks();
+    MessageId { action: ActionId(u32::from_le_bytes(words[0])), ordinal: u32::from_le_bytes(words[1]) }
 }
 
 /// A unique id: the message's action and ordinal, padded with zeros.

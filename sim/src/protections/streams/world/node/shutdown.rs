@@ -58,6 +58,8 @@ impl StreamsWorld<'_> {
             return false;
         }
         self.delay_until_crash(node);
+        let fault = self.plan.faults[index].id;
+        self.record_cause(fault, |causes, by| causes.node_mut(node).stopping = Some(by));
         let volatile = self.volatile(node);
         volatile.shutdown = Some(index);
         // The boot's main task waits on this queue.

@@ -2,13 +2,18 @@
 //! event, and handles the messages that the engine dispatches.
 
 use super::{SimLane, TrackedFrame};
+use crate::ledger::spans::{Attack, Site};
 use crate::protections::streams::event::transaction::{Answer, MailStep, Passage, Transaction};
 use crate::protections::streams::world::node::Process;
 use crate::protections::streams::world::node::events::{Admission, answer_of};
+use crate::protections::streams::world::node::sender::message_of;
 use crate::protections::streams::world::prelude::*;
 use crate::protections::streams::world::workload::is_every_nth;
 use crate::world::Wait;
+use groundhog_engine::store::name::record_name;
+use groundhog_engine::streams::key::Table;
 use groundhog_engine::streams::node::{Application, Step};
+use groundhog_engine::streams::record::storage_key;
 use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::streams::window::VerdictKind;
 use std::time::Duration;
@@ -20,9 +25,14 @@ impl Application<TrackedFrame> for SimLane<'_> {
         let Admission { message, transaction, .. } = frame.admission();
         let stream = transaction.stream;
         // The application has a bounded mailbox for each class, and drops a message that does not fit.
-        let has_room =
-            process.if_alive(|world| world.reserve_mailbox_space(node, stream.class)).unwrap_or(false);
-        if !has_room {
+        let has_room = process.if_alive(|world| {
+            let has_room = world.reserve_mailbox_space(node, stream.class);
+            if has_room {
+                self.count_duplicate(world, frame, verified);
+            }
+            has_room
+        });
+        if has_room != Some(true) {
             process.if_alive(|world| world.record_link(node, LinkEvent::Dropped { message }));
             return;
         }
@@ -104,6 +114,35 @@ impl Application<TrackedFrame> for SimLane<'_> {
 }
 
 impl SimLane<'_> {
+    /// Counts a frame that is about to be dispatched as a cost, if its message has been delivered before.
+    fn count_duplicate(&self, world: &mut StreamsWorld<'_>, frame: &TrackedFrame, verified: &Verified) {
+        let Inbound { message, tag, .. } = &*frame.inbound;
+        let node = self.process.node;
+        // A flood is signed by other accounts than that of its node, and a hostile peer records its frame's form.
+        let is_replay = message.is_none()
+            && tag.form.is_none()
+            && frame.admission().transaction.stream.origin == world.account_of(tag.name.origin);
+        let message = if is_replay { Some(message_of(verified.transaction().id)) } else { *message };
+        let (Some(message), Some(metrics)) = (message, world.metrics()) else { return };
+        // A namespace refuses the copies that reach it.
+        let in_namespace = || {
+            self.process
+                .namespace
+                .as_ref()
+                .is_some_and(|namespace| namespace.owns(verified.transaction().data()))
+        };
+        if metrics.is_undelivered(message) || in_namespace() {
+            return;
+        }
+        metrics.duplicated(|causes| {
+            if is_replay {
+                causes.spans.latest(Site::Node(node), Attack::REPLAY.kind)
+            } else {
+                causes.damage(node, record_name(&storage_key(Table::Receiver, verified.stream())))
+            }
+        });
+    }
+
     /// Builds the description of an admission for its events. `connected` is whether the frame's connection
     /// is open.
     ///

@@ -1,0 +1,81 @@
+//! Compares the reported costs of faults with what became of each message in the same plan without them.
+
+mod catalogue;
+mod output;
+mod small_plans;
+
+use groundhog_sim::ledger::event::Event;
+use groundhog_sim::ledger::observer::Line;
+use groundhog_sim::metrics::FaultEffect;
+use groundhog_sim::plan::Plan;
+use groundhog_sim::run::{RunOptions, run};
+use groundhog_sim::units::MessageId;
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Cost {
+    undelivered: u64,
+    delayed: u64,
+}
+
+struct ObservedRun {
+    /// From the run's events. `None` for a message that never arrived.
+    latencies_ns: BTreeMap<MessageId, Option<u64>>,
+    /// The delivered messages, in order of arrival.
+    arrivals: Vec<(MessageId, u64)>,
+    reported: BTreeMap<&'static str, FaultEffect>,
+}
+
+impl ObservedRun {
+    fn new(plan: &Value) -> Self {
+        let plan = Plan::from_json(&plan.to_string()).expect("the plan is valid");
+        let (sender, receiver) = std::sync::mpsc::channel();
+        let mut offers = BTreeMap::new();
+        let mut options = RunOptions::default();
+        options.ledger.sink = Some(Box::new(move |line: &Line<'_>| {
+            if let Event::Intended { message, .. } = *line.event {
+                offers.insert(message, line.at);
+                sender.send((message, None)).unwrap();
+            } else if let Some((message, offer)) =
+                line.event.dispatched().and_then(|id| offers.remove_entry(&id))
+            {
+                sender.send((message, Some(line.at.0 - offer.0))).unwrap();
+            }
+        }));
+        let outcome = run(&plan, options).expect("the plan runs");
+        let reported = outcome.figures.iter().filter_map(|(id, figure)| FaultEffect::read(id, figure));
+        let events = Vec::from_iter(receiver.try_iter());
+        let arrivals = events.iter().filter_map(|(message, ns)| Some((*message, (*ns)?))).collect();
+        Self { latencies_ns: events.into_iter().collect(), arrivals, reported: reported.collect() }
+    }
+
+    /// How many more messages are missing than in `healthy`, and how many took more than twice both their own
+    /// latency there and the p90 of the earlier messages that did not.
+    fn real_cost(&self, healthy: &Self) -> Cost {
+        let mut usual_ns: Vec<u64> = Vec::new();
+        let mut delayed = 0;
+        for &(message, ns) in &self.arrivals {
+            let own_ns = healthy.latencies_ns.get(&message).copied().flatten().unwrap_or(0);
+            if ns <= 2 * own_ns {
+                usual_ns.insert(usual_ns.partition_point(|other| *other < own_ns), own_ns);
+            } else if usual_ns.get(usual_ns.len() * 9 / 10).is_none_or(|p90_ns| ns > 2 * p90_ns) {
+                delayed += 1;
+            }
+        }
+        let missing = |run: &Self| run.latencies_ns.values().filter(|ns| ns.is_none()).count() as u64;
+        Cost { undelivered: missing(self).saturating_sub(missing(healthy)), delayed }
+    }
+
+    fn reported_cost(&self, kinds: &[&str]) -> Cost {
+        let effects = || kinds.iter().filter_map(|kind| self.reported.get(kind));
+        Cost {
+            undelivered: effects().map(FaultEffect::undelivered).sum(),
+            delayed: effects().map(|effect| effect.delayed).sum(),
+        }
+    }
+}
+
+fn list(value: &mut Value) -> &mut Vec<Value> {
+    value.as_array_mut().expect("a list")
+}

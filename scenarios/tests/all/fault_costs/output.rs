@@ -1,0 +1,59 @@
+//! How the command shows the costs of faults.
+
+use crate::common::{
+    assert_exit, command, exit, groundhog, groundhog_in, single_spaced, stderr, stdout, stdout_json,
+};
+use crate::fault_keys::effect_column;
+use std::fs;
+
+#[test]
+fn the_first_command_of_the_readme_fits_on_a_screen() {
+    let text = stdout(&command(&["run", "crash-mid-batch"]).env("COLUMNS", "80").output().unwrap());
+    assert!(text.lines().count() <= 32 && text.lines().all(|line| line.len() <= 80), "{text}");
+    let worst = text.lines().skip_while(|line| !line.starts_with("  fault ")).nth(1).unwrap();
+    assert!(worst.starts_with("  crash "), "{text}");
+}
+
+#[test]
+fn a_tolerated_duplicate_is_a_cost() {
+    let summary = stdout_json(&groundhog(&["run", "same-id-everywhere", "--json"]));
+    let duplicated = effect_column(&summary, "duplicated")["effect-of-replay"];
+    assert_eq!(summary["deviations"][0]["times"], duplicated);
+}
+
+#[test]
+fn a_cost_is_unknown_while_messages_fail_for_no_recorded_cause() {
+    let output = groundhog(&["run", "registry-full", "--require", "effect-of-crash.refused==0"]);
+    let text = single_spaced(&stdout(&output));
+    assert!(
+        text.contains("cost unknown messages in doubt: crash") && text.contains("other causes full"),
+        "{text}"
+    );
+    assert!(!text.contains("no cost") && stderr(&output).contains("may not hold"), "{text}");
+    let generous = groundhog(&["run", "registry-full", "--require", "effect-of-crash.refused<=1000"]);
+    assert_eq!(stderr(&generous), "");
+}
+
+#[test]
+fn the_starter_shows_each_of_its_faults_on_each_profile() {
+    for profile in ["laptop-ssd", "nfs"] {
+        let summary = stdout_json(&groundhog(&["run", "starter", "--json", "--profile", profile]));
+        for (kind, column) in [
+            ("clock-offset", "met"),
+            ("stalled-channel", "overtaken"),
+            ("crash", "lost"),
+            ("flood", "met"),
+            ("custody-stall", "waiting"),
+        ] {
+            assert!(effect_column(&summary, column)[&format!("effect-of-{kind}")] > 0, "{kind} on {profile}");
+        }
+    }
+    let hasty = groundhog(&["run", "starter", "--profile", "laptop-ssd", "--set", "mail.drain_every_ms=100"]);
+    assert!(single_spaced(&stdout(&hasty)).contains("adjusted custody stalls 1 -> 0"), "{}", stdout(&hasty));
+}
+
+#[test]
+fn a_short_delegation_is_explained() {
+    let output = groundhog(&["run", "steady-streams", "--set", "config.delegation_lifetime_ms=1m"]);
+    assert!(single_spaced(&stdout(&output)).contains("a minute old when a run starts"));
+}

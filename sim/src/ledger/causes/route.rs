@@ -1,0 +1,69 @@
+//! Where a message has been, and which faults it has met there.
+
+use crate::ledger::spans::{FaultSpans, PeriodId, Site};
+use crate::units::{Lane, NodeId, SimTime};
+use smallvec::SmallVec;
+
+/// A link that a message has used.
+#[derive(Clone, Copy)]
+pub(crate) struct Hop {
+    pub from: NodeId,
+    pub to: NodeId,
+    channel: u8,
+    /// When its first frame left.
+    pub sent_at: SimTime,
+    /// When its first frame arrived.
+    pub(super) arrived_at: Option<SimTime>,
+}
+
+pub(crate) struct Route {
+    pub offered_at: SimTime,
+    pub sender: NodeId,
+    pub receiver: NodeId,
+    pub lane: Lane,
+    pub hops: SmallVec<[Hop; 1]>,
+    /// Whether carriers hold it until its receiver fetches it.
+    pub is_mail: bool,
+}
+
+impl Route {
+    pub fn new(offered_at: SimTime, sender: NodeId, receiver: NodeId, lane: Lane) -> Self {
+        Self { offered_at, sender, receiver, lane, hops: SmallVec::new(), is_mail: false }
+    }
+
+    pub fn send(&mut self, now: SimTime, from: NodeId, to: NodeId, channel: u8) {
+        if !self.hops.iter().any(|hop| hop.from == from && hop.to == to) {
+            self.hops.push(Hop { from, to, channel, sent_at: now, arrived_at: None });
+        }
+    }
+
+    pub fn arrive(&mut self, now: SimTime, node: NodeId) {
+        if let Some(hop) = self.hops.iter_mut().rfind(|hop| hop.to == node) {
+            hop.arrived_at.get_or_insert(now);
+        }
+    }
+
+    /// Adds the faults that the message has met so far to `met`. Every message depends on the `server`.
+    pub fn add_met(&self, spans: &FaultSpans, server: Option<NodeId>, met: &mut SmallVec<[PeriodId; 4]>) {
+        let mut visit = |site, sender, channel| {
+            spans.visit(site, self.offered_at, |id, period| {
+                if period.struck_at.is_some() && period.applies_to(sender, channel) && !met.contains(&id) {
+                    met.push(id);
+                }
+            });
+        };
+        let relays = self.hops.iter().map(|hop| hop.to).filter(|node| *node != self.receiver);
+        for node in [self.sender, self.receiver].into_iter().chain(server).chain(relays) {
+            visit(Site::Node(node), self.sender, None);
+        }
+        if self.is_mail {
+            visit(Site::Inbox(self.receiver), self.sender, None);
+        }
+        if self.hops.is_empty() {
+            visit(Site::link(self.sender, self.receiver), self.sender, None);
+        }
+        for hop in &self.hops {
+            visit(Site::link(hop.from, hop.to), hop.from, Some(hop.channel));
+        }
+    }
+}

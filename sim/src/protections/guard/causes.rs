@@ -1,0 +1,55 @@
+//! Finds the fault behind each message that a guard refuses or cannot number.
+
+use super::Config;
+use crate::ledger::causes::{Causes, Queue, Route};
+use crate::ledger::spans::PeriodId;
+use crate::units::{Life, NodeId};
+use groundhog_engine::commit::CommitError;
+use groundhog_engine::guard::record::peer_key;
+use groundhog_engine::guard::{IssueError, Refusal, Refused};
+use groundhog_engine::store::name::record_name;
+
+pub(super) fn of_issue_error(causes: &Causes, node: NodeId, error: &IssueError) -> Option<PeriodId> {
+    match error {
+        IssueError::NotDurable(error) => of_commit_error(causes, node, error),
+        IssueError::Unreadable | IssueError::Exhausted { .. } => causes.node(node).latest_damage,
+    }
+}
+
+pub(super) fn of_refusal(
+    causes: &Causes,
+    route: &Route,
+    refused: &Refused,
+    settings: &Config,
+) -> Option<PeriodId> {
+    let Route { sender, receiver, offered_at, .. } = *route;
+    let damage = || causes.damage(receiver, record_name(&peer_key(&refused.peer)));
+    // A node changes its release only at a restart, and a legacy counter then starts again.
+    let legacy_restart = |node| causes.node(node).stop.filter(|_| settings.is_legacy(node, Life(0)));
+    match &refused.reason {
+        Refusal::NotDurable(error) => of_commit_error(causes, receiver, error),
+        Refusal::NotFresh(_) if refused.reason.id() == "future" => causes.too_new(route.stamp(), receiver),
+        Refusal::NotFresh(_) => {
+            let expiry = offered_at.plus_ns(settings.limits.max_age_ms.saturating_mul(1_000_000));
+            causes.too_old(route, route.stamp(), expiry, receiver)
+        }
+        Refusal::Quarantined { .. } | Refusal::Unsupported | Refusal::Unproven => {
+            damage().or_else(|| legacy_restart(sender).max(legacy_restart(receiver)))
+        }
+        // The floor has passed the message, or its number was used before.
+        Refusal::Seen(_) => causes
+            .stop_since(receiver, offered_at)
+            .or_else(|| legacy_restart(sender))
+            .or(causes.node(sender).latest_damage)
+            .or_else(|| causes.delay(route)),
+        _ => None,
+    }
+}
+
+fn of_commit_error(causes: &Causes, node: NodeId, error: &CommitError) -> Option<PeriodId> {
+    match error {
+        CommitError::Failed(_) => causes.node(node).failed_batch,
+        CommitError::Overloaded { .. } => causes.holder_of(Queue::Work(node)),
+        CommitError::Unscheduled => causes.absence(node),
+    }
+}

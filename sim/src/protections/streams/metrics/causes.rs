@@ -1,0 +1,227 @@
+//! Finds the fault behind each refusal or loss that is specific to streams.
+
+use crate::ledger::causes::{Causes, Queue, Route, Stamp};
+use crate::ledger::spans::{Attack, Lifetime, PeriodId, Site};
+use crate::metrics::{CUSTODY_STALL, Metrics};
+use crate::plan::Plan;
+use crate::protections::streams::event::Observed;
+use crate::protections::streams::event::link::LinkEvent;
+use crate::protections::streams::event::transaction::{Answer, MailGone, MailStep};
+use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
+use crate::protections::streams::world::SET_UP_BEFORE_MS;
+use crate::protections::streams::world::attacks::{MAIL_FLOOD, SECOND_RUNTIME};
+use crate::protections::streams::{Act, Config};
+use crate::sorted::SortedMap;
+use crate::units::{NodeId, SimTime};
+use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::store::name::record_name;
+use groundhog_engine::streams::key::{StreamKey, Table};
+use groundhog_engine::streams::record::storage_key;
+use groundhog_engine::streams::window::VerdictKind;
+use rustc_hash::{FxHashMap, FxHashSet};
+use std::cell::OnceCell;
+
+const LOST_MAIL: Attack = Attack::new("lost-mail", Lifetime::Instant);
+const FULL_CUSTODY: Attack = Attack::new(CUSTODY_STALL, Lifetime::UntilRecovery);
+const NS_PER_MS: u64 = 1_000_000;
+
+/// The streams that attackers hold in one node's table.
+#[derive(Default)]
+struct HostileEntries {
+    owners: FxHashMap<RecordName, PeriodId>,
+    counts: SortedMap<PeriodId, usize>,
+    /// The honest streams that would have had their room.
+    displaced: FxHashSet<RecordName>,
+}
+
+impl HostileEntries {
+    fn add(&mut self, record: RecordName, flood: PeriodId) {
+        self.remove(&record);
+        self.owners.insert(record, flood);
+        *self.counts.entry(flood).or_default() += 1;
+    }
+
+    fn remove(&mut self, record: &RecordName) {
+        if let Some(flood) = self.owners.remove(record) {
+            *self.counts.entry(flood).or_default() -= 1;
+        }
+    }
+
+    /// The flood with the most entries, unless the table would have no room for this stream without any of them.
+    fn displace(&mut self, record: RecordName) -> Option<PeriodId> {
+        if self.displaced.len() < self.owners.len() {
+            self.displaced.insert(record);
+        }
+        let (flood, entries) = self.counts.iter().max_by_key(|(_, entries)| **entries)?;
+        (*entries > 0 && self.displaced.contains(&record)).then_some(*flood)
+    }
+}
+
+pub(super) struct Tracer {
+    config: Config,
+    hostile_entries: SortedMap<NodeId, HostileEntries>,
+    /// When each node issues its delegations.
+    rotations: OnceCell<SortedMap<NodeId, Vec<SimTime>>>,
+}
+
+impl Tracer {
+    pub fn new(config: Config) -> Self {
+        Self { config, hostile_entries: SortedMap::new(), rotations: OnceCell::new() }
+    }
+
+    /// Reads an event before the failure in it, if any, is recorded.
+    pub fn observe(&mut self, observed: &Observed, metrics: &mut Metrics) {
+        if let Some((node, is_full)) = super::mail::custody_change(observed) {
+            set_custody_full(metrics.causes(), node, is_full);
+        }
+        match *observed {
+            Observed::Answered {
+                message: None,
+                node,
+                record,
+                answer: Answer::Verdict(VerdictKind::First),
+                ..
+            } => {
+                let spans = &metrics.causes().spans;
+                let floods =
+                    spans.latest_at(Site::Node(node)).filter(|id| spans.get(*id).lifetime == Lifetime::Flood);
+                if let Some(flood) = floods.max_by_key(|id| spans.get(*id).closed_at) {
+                    self.hostile_entries.entry(node).or_default().add(record, flood);
+                }
+            }
+            Observed::Answered { message: Some(message), node, record, answer, transaction, .. }
+                if !answer.dispatches() =>
+            {
+                metrics.trace(message, |causes, route| match answer {
+                    Answer::Verdict(verdict) => of_verdict(causes, route, verdict, &transaction.stream)
+                        .or_else(|| causes.damage(node, record)),
+                    Answer::FailedBatch => causes.node(node).failed_batch,
+                    Answer::Unscheduled => causes.absence(node),
+                    Answer::Refused("stream-unavailable") => causes.damage(node, record),
+                    Answer::Refused("stream-capacity-exceeded") => {
+                        self.hostile_entries.get_mut(&node)?.displace(record)
+                    }
+                    Answer::Refused(reason) => self.of_refusal(causes, route, node, reason),
+                });
+            }
+            Observed::ReserveAnswered { message, node, refusal: Some(reason), .. }
+            | Observed::Unverified { message: Some(message), node, reason, .. } => {
+                metrics.trace(message, |causes, route| self.of_refusal(causes, route, node, reason));
+            }
+            Observed::Link { node, event: LinkEvent::Dropped { message: Some(message) }, .. } => {
+                metrics.trace(message, |causes, route| causes.holder_of(Queue::Handler(node, route.lane)));
+            }
+            Observed::Mail { message: Some(message), node, step: MailStep::Gone { why }, .. }
+                if metrics.is_undelivered(message) =>
+            {
+                let causes = metrics.causes();
+                let stall = causes.spans.open_at(Site::Inbox(node)).next();
+                let fault = match why {
+                    MailGone::LostEverywhere | MailGone::CarrierLost => {
+                        Some(causes.attack(LOST_MAIL, Site::Inbox(node)))
+                    }
+                    _ => stall,
+                };
+                metrics.trace(message, |causes, route| {
+                    let flood = causes.spans.latest(Site::Node(node), MAIL_FLOOD.kind);
+                    let is_newer =
+                        flood.is_some_and(|id| causes.spans.get(id).closed_at >= Some(route.offered_at));
+                    if why == MailGone::PushedOut && is_newer { flood } else { fault }
+                });
+            }
+            // Both runtimes now number their messages from copies of the same records.
+            Observed::SecondRuntime { node, of } => {
+                let causes = metrics.causes();
+                if let Some(by) = causes.spans.latest(Site::Node(node), SECOND_RUNTIME.kind) {
+                    causes.add_damage(node, None, by);
+                    causes.add_damage(of, None, by);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Reads the records of a batch. Those without a length are removed.
+    pub fn batch_closed(&mut self, node: NodeId, records: &[(RecordName, Option<u32>)]) {
+        if let Some(entries) = self.hostile_entries.get_mut(&node) {
+            records
+                .iter()
+                .filter(|(_, length)| length.is_none())
+                .for_each(|(record, _)| entries.remove(record));
+        }
+    }
+
+    fn of_refusal(&self, causes: &Causes, route: &Route, node: NodeId, reason: &str) -> Option<PeriodId> {
+        // A relay signs its hop, so a frame has up to two timestamps and delegations.
+        let last_hop = route.hops.iter().rfind(|hop| hop.to == node && hop.from != route.sender);
+        let mut stamps = std::iter::once(route.stamp())
+            .chain(last_hop.map(|hop| Stamp { node: hop.from, at: hop.sent_at }));
+        match reason {
+            CUSTODY_FULL => causes.spans.open_at(Site::Inbox(node)).next(),
+            "persistence" => causes.node(node).failed_batch,
+            "unscheduled" => causes.absence(node),
+            "overloaded" => causes.holder_of(Queue::Work(node)),
+            // Without a valid delegation, it would not have passed with true clocks either.
+            _ if stamps.clone().any(|stamp| self.delegation(&causes.plan, stamp).1 <= route.offered_at) => {
+                None
+            }
+            "from-the-future" => stamps.find_map(|stamp| causes.too_new(stamp, node)),
+            "delegation-not-yet" => {
+                stamps.find_map(|stamp| causes.too_new(self.delegation(&causes.plan, stamp).0, node))
+            }
+            "expired" | "spent" => {
+                let expiry =
+                    route.offered_at.plus_ns(self.config.transaction_lifetime_ms.saturating_mul(NS_PER_MS));
+                stamps.find_map(|stamp| causes.too_old(route, stamp, expiry, node))
+            }
+            "delegation-expired" => {
+                let delegations = stamps.map(|stamp| self.delegation(&causes.plan, stamp));
+                let (issue, expiry) = delegations.min_by_key(|(_, expiry)| *expiry)?;
+                causes.too_old(route, issue, expiry, node)
+            }
+            _ => None,
+        }
+    }
+
+    /// The issue and the true expiry of the delegation under which a signature was made.
+    fn delegation(&self, plan: &Plan, signature: Stamp) -> (Stamp, SimTime) {
+        let rotations = self.rotations.get_or_init(|| rotations(plan)).get(&signature.node);
+        let latest = rotations.into_iter().flatten().filter(|at| **at <= signature.at).max();
+        let age_ms = if latest.is_some() { 0 } else { SET_UP_BEFORE_MS };
+        let at = latest.copied().unwrap_or_default();
+        let left_ms = self.config.delegation_lifetime_ms.saturating_sub(age_ms);
+        (Stamp { at, ..signature }, at.plus_ns(left_ms.saturating_mul(NS_PER_MS)))
+    }
+}
+
+fn rotations(plan: &Plan) -> SortedMap<NodeId, Vec<SimTime>> {
+    let mut rotations: SortedMap<NodeId, Vec<SimTime>> = SortedMap::new();
+    for action in &plan.actions {
+        if let Ok(Act::RotateDelegatee {}) = action.act.read_cached() {
+            rotations.entry(action.node).or_default().push(SimTime::from_us(action.at_us));
+        }
+    }
+    rotations
+}
+
+/// Why a window takes a message that was never dispatched for an old one.
+fn of_verdict(causes: &Causes, route: &Route, verdict: VerdictKind, stream: &StreamKey) -> Option<PeriodId> {
+    // A message is overtaken if it is held, or if its sender restarts and skips the rest of its lease.
+    let overtaken = causes.delay(route).or_else(|| causes.stop_since(route.sender, route.offered_at));
+    if verdict == VerdictKind::Stale && overtaken.is_some() {
+        return overtaken;
+    }
+    causes.damage(route.sender, record_name(&storage_key(Table::Sender, stream)))
+}
+
+fn set_custody_full(causes: &mut Causes, node: NodeId, is_full: bool) {
+    let stall = causes.spans.open_at(Site::Inbox(node)).next();
+    match stall {
+        None if is_full => _ = causes.attack(FULL_CUSTODY, Site::Inbox(node)),
+        Some(stall) if !is_full => {
+            causes.hold(Queue::Inbox(node), causes.spans.get(stall).from..causes.now, stall);
+            causes.spans.close(causes.now, stall);
+        }
+        _ => {}
+    }
+}

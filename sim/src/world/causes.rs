@@ -1,0 +1,166 @@
+//! Writes to the record of [`Causes`] where faults take effect. None of this changes a run or its fingerprint.
+
+use super::World;
+use super::network::{FrameHandle, Outgoing};
+use crate::ledger::causes::{Causes, ClockError, Queue, Route};
+use crate::ledger::effects::{Effect, EffectCause};
+use crate::ledger::spans::{Attack, PeriodId, Site};
+use crate::metrics::Metrics;
+use crate::plan::{ClockFault, LinkFault};
+use crate::units::{FaultId, Lane, MessageId, NodeId, SimTime};
+use groundhog_engine::store::name::FileName;
+use std::ops::Range;
+
+impl World {
+    /// `None` if the protection has no instrument.
+    pub(crate) fn metrics(&mut self) -> Option<&mut Metrics> {
+        Some(self.meter.as_mut()?.metrics_at(self.timeline.now()))
+    }
+
+    pub(crate) fn causes(&mut self) -> Option<&mut Causes> {
+        self.metrics().map(Metrics::causes)
+    }
+
+    /// Passes the period of a planned fault to `record`.
+    pub(crate) fn record_cause(&mut self, fault: FaultId, record: impl FnOnce(&mut Causes, PeriodId)) {
+        if let Some(causes) = self.causes()
+            && let Some(period) = causes.spans.of_fault(fault)
+        {
+            record(causes, period);
+        }
+    }
+
+    /// See [`Metrics::trace`].
+    pub(crate) fn trace(
+        &mut self,
+        message: Option<MessageId>,
+        find: impl FnOnce(&Causes, &Route) -> Option<PeriodId>,
+    ) {
+        if let Some(message) = message
+            && let Some(metrics) = self.metrics()
+        {
+            metrics.trace(message, find);
+        }
+    }
+
+    pub(crate) fn count_attack(&mut self, attack: Attack, site: Site) {
+        if let Some(causes) = self.causes() {
+            causes.attack(attack, site);
+        }
+    }
+
+    /// Records that the latest such action at a node is about to stop it, unless it is down.
+    pub(crate) fn record_stopping(&mut self, node: NodeId, action: Attack) {
+        if self.is_up(node)
+            && let Some(causes) = self.causes()
+        {
+            causes.node_mut(node).stopping = causes.spans.latest(Site::Node(node), action.kind);
+        }
+    }
+
+    /// Records which fault has made a frame miss the arrival time `extra.start` of a healthy link.
+    pub(super) fn record_slow_frame(
+        &mut self,
+        (from, to): (NodeId, NodeId),
+        (lane, channel): (Lane, u8),
+        extra: Range<SimTime>,
+    ) {
+        let Some(causes) = self.causes() else { return };
+        let mut start = extra.start;
+        let mut faults = Vec::from_iter(causes.spans.link_faults(from, to, Some(channel)));
+        // Each delay adds its own time, and a low bandwidth accounts for the rest.
+        faults.sort_by_key(|(_, fault)| matches!(fault, LinkFault::Bandwidth { .. }));
+        for (by, fault) in faults {
+            let end = match fault {
+                LinkFault::Delay { us } => start.plus_ns(SimTime::from_us(us).0),
+                LinkFault::Bandwidth { .. } => extra.end,
+                _ => continue,
+            };
+            // The frame catches up when the fault ends.
+            let end = end.min(causes.spans.get(by).deadline());
+            causes.hold(Queue::Lane { from, to, lane }, start..end, by);
+            start = start.max(end);
+        }
+    }
+
+    pub(super) fn record_stalled_frame(&mut self, handle: FrameHandle) {
+        let Some(&Outgoing { from, to, lane, channel, .. }) = self.network.outgoing(handle) else { return };
+        self.record_stall(
+            (from, to),
+            channel,
+            LinkFault::StallChannel { channel },
+            Queue::Lane { from, to, lane },
+        );
+    }
+
+    pub(super) fn record_stall(
+        &mut self,
+        ends: (NodeId, NodeId),
+        channel: u8,
+        stall: LinkFault,
+        queue: Queue,
+    ) {
+        let Some(causes) = self.causes() else { return };
+        let faults = causes.spans.link_faults(ends.0, ends.1, Some(channel));
+        for (by, _) in Vec::from_iter(faults.filter(|(_, fault)| *fault == stall)) {
+            causes.hold_to_end(queue, by);
+        }
+    }
+
+    pub(super) fn record_clock_fault(&mut self, node: NodeId, id: FaultId, fault: ClockFault) {
+        self.record_cause(id, |causes, by| {
+            let end = causes.spans.get(by).deadline();
+            match fault {
+                ClockFault::Step { by_ms } => {
+                    causes.add_clock_error(node, ClockError::Offset { ms: by_ms }, Causes::FOREVER, by);
+                }
+                ClockFault::Drift { ppm } => causes.add_clock_error(node, ClockError::Drift { ppm }, end, by),
+                ClockFault::Freeze => causes.add_clock_error(node, ClockError::Freeze, end, by),
+                ClockFault::Pause => causes.hold_to_end(Queue::Machine(node), by),
+                ClockFault::BehindAtBoot { .. } => {}
+            }
+        });
+    }
+
+    /// Records the errors with which a node's clock has booted. That of its plan is corrected at `correct_at`.
+    pub(super) fn record_boot_errors(&mut self, node: NodeId, correct_at: Option<SimTime>) {
+        for (fault, behind_ms) in Vec::from_iter(self.clock(node).behind_since_boot()) {
+            let error = ClockError::Offset { ms: 0_i64.saturating_sub_unsigned(behind_ms) };
+            self.record_cause(fault, |causes, by| {
+                causes.add_clock_error(node, error, causes.spans.get(by).deadline(), by)
+            });
+        }
+        let error = ClockError::Offset { ms: self.plan.nodes[node.index()].clock.wrong_at_boot_ms };
+        if let Some(until) = correct_at
+            && let Some(causes) = self.causes()
+            && let Some(by) = causes.spans.latest(Site::Node(node), "clock-wrong-at-boot")
+        {
+            causes.add_clock_error(node, error, until, by);
+        }
+    }
+
+    /// Records that a disk call has failed, because of `fault` or else because the disk is read-only.
+    pub(super) fn record_failed_call(&mut self, node: NodeId, fault: Option<FaultId>) {
+        let is_read_only = self.disk(node).is_read_only();
+        let Some(causes) = self.causes() else { return };
+        let fault = fault.and_then(|fault| causes.spans.of_fault(fault));
+        let state = causes.node_mut(node);
+        state.read_only = if is_read_only { state.read_only.or(fault) } else { None };
+        state.failed_call = state.failed_call.or(state.read_only).or(fault);
+    }
+
+    pub(super) fn record_damage(&mut self, node: NodeId, effect: &Effect) {
+        let Some(causes) = self.causes() else { return };
+        let by = match effect.cause {
+            EffectCause::Backup => causes.spans.latest(Site::Node(node), Attack::RESTORED_BACKUP.kind),
+            cause if cause.is_unavoidable() => effect.fault.and_then(|fault| causes.spans.of_fault(fault)),
+            _ => None,
+        };
+        let Some(by) = by else { return };
+        let record = match FileName::parse(effect.path.name()) {
+            FileName::Record(name) | FileName::Marker(name) | FileName::Temporary(name) => Some(name),
+            FileName::Foreign => None,
+        };
+        causes.add_damage(node, record, by);
+    }
+}
