@@ -6,10 +6,13 @@
 
 use crate::format::{file_stem, reserve_unique_name};
 use crate::report::Report;
+use base64::prelude::{BASE64_STANDARD, Engine};
 use groundhog_sim::figures::Shape;
 use groundhog_sim::latency::Latency;
 use hdrhistogram::Histogram;
+use hdrhistogram::serialization::Deserializer;
 use hdrhistogram::serialization::V2DeflateSerializer;
+use hdrhistogram::serialization::interval_log::{IntervalLogIterator, LogEntry};
 use hdrhistogram::serialization::interval_log::{IntervalLogWriterBuilder, Tag};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -87,6 +90,19 @@ fn interval_log(all_classes: &Histogram<u64>, series: &[NamedHistogram<'_>], sim
             .expect("the histogram can be serialized");
     }
     String::from_utf8(text).expect("the log is UTF-8")
+}
+
+/// The histogram of all classes in a log that [`interval_log`] has written, or `None` if it is malformed.
+pub(crate) fn read_interval_log(text: &str) -> Option<Histogram<u64>> {
+    // The parser accepts neither blank lines nor a last line without its end.
+    let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
+    let text: String = lines.flat_map(|line| [line, "\n"]).collect();
+    let encoded = IntervalLogIterator::new(text.as_bytes()).find_map(|entry| match entry {
+        Ok(LogEntry::Interval(interval)) if interval.tag().is_none() => Some(interval.encoded_histogram()),
+        _ => None,
+    })?;
+    let bytes = BASE64_STANDARD.decode(encoded).ok()?;
+    Deserializer::new().deserialize(&mut bytes.as_slice()).ok().filter(|histogram| !histogram.is_empty())
 }
 
 /// Copies a histogram into one that just fits its values. The log encodes a histogram's capacity, which would

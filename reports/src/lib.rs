@@ -94,12 +94,12 @@ pub use write::write;
 // Public for the `groundhog` command and for programs written against a release.
 #[doc(hidden)]
 pub use {
-    compare::threshold_names,
+    compare::{Side, threshold_names},
     compat::*,
     csv::csv,
     curves::{CurvePoints, Sizing},
     failure::{labelled_details, worst_first},
-    folder::{EARLIER, moved, write_files},
+    folder::{EARLIER, PLAN, moved, write_files},
     format::{count, counted, duration, file_stem, first_of, hex, measurement, real, simulated},
     groundhog_sim::latency::{LADDER, percentile},
     page::{Additions, nights_page, sizing_page},
@@ -109,7 +109,7 @@ pub use {
     text::{labelled, one_line, table, wrapped},
     totals::{cut_id, tested},
     untested::not_tested,
-    write::{PLAN, write_nights, write_sizing, write_with, write_with_timelines},
+    write::{write_comparison, write_nights, write_sizing, write_with, write_with_timelines},
 };
 
 /// The version of Groundhog.

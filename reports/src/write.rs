@@ -1,13 +1,17 @@
 //! Writes the files of an output folder: the HTML report, its charts, latency histograms and the
 //! machine-readable results.
 
+use crate::compare::{Comparison, Side};
 use crate::curves::Sizing;
-use crate::folder::{ReportError, write_files};
+use crate::failure::Exit;
+use crate::folder::{CHECKPOINTS, PLAN, ReportError, SUMMARY, write_files};
 use crate::format::hex;
 use crate::histograms::histograms;
 use crate::history::NightlyRun;
 use crate::junit::junit;
-use crate::page::{Additions, Attachment, curves_page, history_page, report_page, search_page};
+use crate::page::{
+    Additions, Attachment, comparison_page, curves_page, history_page, report_page, search_page,
+};
 use crate::plot::Charts;
 use crate::report::Report;
 use crate::sizing::SearchReport;
@@ -16,14 +20,6 @@ use crate::timeline::Timeline;
 use std::path::{Path, PathBuf};
 
 const HTML_REPORT: &str = "report.html";
-
-/// The file name of a run's plan in its output folder.
-pub const PLAN: &str = "plan.json";
-
-pub(crate) const SUMMARY: &str = "summary.json";
-
-/// The file name of a run's checkpoints in its output folder.
-pub(crate) const CHECKPOINTS: &str = "checkpoints.txt";
 
 /// Writes `report.html`, `summary.json`, `junit.xml` and related files, and returns the path of the first.
 ///
@@ -127,6 +123,20 @@ pub fn write_sizing(folder: &Path, sizing: &Sizing<'_>, repeat: &str) -> Result<
 /// [`ReportError`] if a file cannot be written.
 pub fn write_nights(folder: &Path, nights: &[NightlyRun]) -> Result<PathBuf, ReportError> {
     write_page(folder, "nightly.html", |charts| history_page(nights, charts))
+}
+
+/// Writes a comparison as `report.html`, with its charts, and returns its path. `sides` has both sides of each of
+/// its scenarios.
+///
+/// # Errors
+/// [`ReportError`] if a file cannot be written.
+pub fn write_comparison(
+    folder: &Path,
+    comparison: &Comparison<'_>,
+    sides: &[[Side<'_>; 2]],
+    exit: Exit,
+) -> Result<PathBuf, ReportError> {
+    write_page(folder, HTML_REPORT, |charts| comparison_page(comparison, sides, exit, charts))
 }
 
 /// Writes the HTML that `render` returns, and the charts that it adds. Returns the path of the HTML file.

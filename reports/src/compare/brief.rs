@@ -29,23 +29,33 @@ impl Comparison<'_> {
         for line in intro_lines {
             text += &format!("{}\n", wrapped(&line, width, HEADING_INDENT));
         }
-        text + &largest_changes(self.headline_rows(), &differing, width)
+        let (rows, omitted) = largest_changes(self.headline_rows(), &differing);
+        if rows.is_empty() {
+            return text + "  All metrics are identical.\n";
+        }
+        text += &table(&["", "before", "after", "change"], &rows, width);
+        if omitted > 0 {
+            text += &format!("  -v lists {}.\n", counted(omitted as u64, "other difference"));
+        }
+        text
+    }
+
+    pub(crate) fn largest_changes_of(&self, pair: &ScenarioPair<'_>) -> Vec<Vec<String>> {
+        let mut headline_rows = self.headline_rows();
+        headline_rows.retain(|(scenario, _)| *scenario == pair.scenario);
+        largest_changes(headline_rows, &[pair]).0
     }
 }
 
-/// A table of the most important changes in the `differing` scenarios, and the number of other changes. It starts
+/// The rows of the most important changes in the `differing` scenarios, and the number of other changes. They start
 /// with `headline_rows`, each of which comes with the name of its scenario.
 fn largest_changes<'a>(
     mut headline_rows: Vec<(&'a str, Vec<String>)>,
     differing: &[&ScenarioPair<'a>],
-    width: usize,
-) -> String {
+) -> (Vec<Vec<String>>, usize) {
     let mut changes = Vec::new();
     for scenario in differing {
         changes.extend(scenario.differences().map(|pair| (scenario.scenario, pair)));
-    }
-    if changes.is_empty() {
-        return "  All metrics are identical.\n".to_owned();
     }
     changes.sort_by_cached_key(|(_, pair)| Reverse(pair.rank()));
     headline_rows.truncate(MAX_HEADLINE_ROWS);
@@ -60,11 +70,7 @@ fn largest_changes<'a>(
         }
         rows.push(row);
     }
-    let mut text = table(&["", "before", "after", "change"], &rows, width);
-    if omitted > 0 {
-        text += &format!("  -v lists {}.\n", counted(omitted as u64, "other difference"));
-    }
-    text
+    (rows, omitted)
 }
 
 /// How important a changed metric is. The fields are compared in order, and a greater rank is listed first.

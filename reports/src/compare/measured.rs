@@ -7,10 +7,10 @@
 
 use super::key::{MetricKey, UNCORRECTED};
 use crate::compat::summary_format_1;
+use crate::folder::{CHECKPOINTS, PLAN, SUMMARY};
 use crate::input::{has_extension, locate, read_text};
 use crate::summary::FORMAT;
 use crate::totals::Totals;
-use crate::write::{CHECKPOINTS, PLAN, SUMMARY};
 use groundhog_sim::metrics::EFFECT_PREFIX;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -49,7 +49,7 @@ pub struct Measured {
 /// problem.
 #[derive(Debug, thiserror::Error)]
 #[error("{}: {}", .0.display(), .1)]
-pub struct CompareError(PathBuf, String);
+pub struct CompareError(pub(super) PathBuf, pub(super) String);
 
 /// Returns a function for `map_err` that describes a failure to read `path`.
 fn read_error(path: &Path) -> impl Fn(io::Error) -> CompareError {

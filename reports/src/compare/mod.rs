@@ -8,11 +8,13 @@ mod key;
 mod measured;
 mod render;
 mod scenario;
+mod side;
 mod thresholds;
 mod trend;
 
 pub use measured::{CompareError, Measured, measured};
 pub use scenario::ScenarioPair;
+pub use side::Side;
 pub use thresholds::threshold_names;
 
 use crate::failure::{Exit, Failure};
@@ -36,7 +38,7 @@ pub struct Comparison<'a> {
 
 impl Measured {
     /// Only a baseline records the reason for its last update.
-    fn is_baseline(&self) -> bool {
+    pub(crate) fn is_baseline(&self) -> bool {
         self.reason.is_some()
     }
 }
@@ -61,11 +63,7 @@ impl Comparison<'_> {
     fn largest_latency_rise(&self) -> Option<(&str, LatencyPair<'_>)> {
         let rises =
             self.scenarios.iter().flat_map(|pair| pair.latency_rises().map(|rise| (pair.scenario, rise)));
-        rises.max_by_key(|(_, rise)| {
-            let ratio_in_millionths =
-                u128::from(rise.after_ns) * 1_000_000 / u128::from(rise.before_ns.max(1));
-            (rise.is_up_to_p99(), ratio_in_millionths)
-        })
+        rises.max_by_key(|(_, rise)| (rise.is_up_to_p99(), rise.ratio_in_millionths()))
     }
 
     /// Whether the comparison shows anything: either some latency percentile can be compared, or no

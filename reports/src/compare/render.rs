@@ -2,6 +2,8 @@
 //! diverge and the metrics that differ.
 
 use super::key::MetricKey;
+use super::scenario::LatencyPair;
+use super::thresholds::Limited;
 use super::{Comparison, Pair, ScenarioPair};
 use crate::failure::Exit;
 use crate::format::{count, counted, duration, first_of, percentage};
@@ -18,7 +20,7 @@ pub(super) const HEADING_INDENT: usize = 2;
 impl Comparison<'_> {
     /// The headline: new violations, whether latency rose, how many scenarios differ, and what was not
     /// compared.
-    pub(super) fn headline(&self) -> String {
+    pub(crate) fn headline(&self) -> String {
         let sentences = [
             self.new_violations_sentence(),
             Some(self.slowdown_sentence()),
@@ -42,8 +44,13 @@ impl Comparison<'_> {
     /// States whether the second side is slower: by the worst exceeded threshold, or else by the latency that rose
     /// most. [`Self::headline_rows`] has the values.
     fn slowdown_sentence(&self) -> String {
-        if let Some(worst) = self.slowdowns().first() {
-            return format!("Slower: {} {}.", worst.what, worst.saw);
+        if let Some((scenario, worst)) = self.slowdowns_by_severity().first() {
+            let excess = format!("{} {}.", worst.failure.what, worst.failure.saw);
+            return match worst.limited {
+                Limited::Latency => format!("Slower: {excess}"),
+                Limited::Cost => format!("Costlier: {excess}{}", self.median_change(scenario)),
+                Limited::Losses => format!("Fewer delivered: {excess}"),
+            };
         }
         let compared = self.compared_percentiles();
         if compared.is_empty() {
@@ -66,6 +73,21 @@ impl Comparison<'_> {
         } else {
             format!("Not slower (compared: {compared}), but {change}.")
         }
+    }
+
+    /// A further sentence with the largest rise of the median latency in any class, or else its largest fall.
+    fn median_change(&self, scenario: &str) -> String {
+        let medians = self
+            .scenarios
+            .iter()
+            .filter(|pair| pair.scenario == scenario)
+            .flat_map(|pair| pair.latencies("p50"));
+        let mut medians = Vec::from_iter(medians.filter(|median| median.before_ns != median.after_ns));
+        medians.sort_by_key(LatencyPair::ratio_in_millionths);
+        let largest = medians.last().filter(|median| median.after_ns > median.before_ns).or(medians.first());
+        let Some(&LatencyPair { before_ns, after_ns, .. }) = largest else { return String::new() };
+        let verb = if after_ns < before_ns { "fell" } else { "rose" };
+        format!(" Median latency {verb} by up to {}.", percentage(after_ns.abs_diff(before_ns), before_ns))
     }
 
     /// The rows that the headline rests on, the one that it names first, each with the name of its scenario.
@@ -163,7 +185,7 @@ impl Comparison<'_> {
 
 impl ScenarioPair<'_> {
     /// Describes where the two sides diverge.
-    fn divergence(&self) -> String {
+    pub(crate) fn divergence(&self) -> String {
         let divergent_events = self.divergent_events.as_ref().map_or_else(String::new, |events| {
             format!(", among events {} to {}", count(events.start), count(events.end - 1))
         });

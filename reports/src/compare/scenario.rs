@@ -36,6 +36,10 @@ pub(super) struct LatencyPair<'a> {
 }
 
 impl LatencyPair<'_> {
+    pub(super) fn ratio_in_millionths(&self) -> u128 {
+        u128::from(self.after_ns) * 1_000_000 / u128::from(self.before_ns.max(1))
+    }
+
     pub(super) fn is_up_to_p99(&self) -> bool {
         labels_up_to_p99().any(|label| self.metric.key().percentile_label() == Some(label))
     }
@@ -52,7 +56,7 @@ pub struct ScenarioPair<'a> {
     /// The scenario's name.
     pub scenario: &'a str,
     /// Whether both sides ran exactly the same seeds.
-    pub(super) has_same_seeds: bool,
+    pub(crate) has_same_seeds: bool,
     /// Whether there is a seed that both ran.
     pub(super) has_common_seed: bool,
     /// Whether the first side is a baseline.
@@ -142,7 +146,7 @@ impl<'a> ScenarioPair<'a> {
     }
 
     /// Whether nothing differs, apart from new metrics.
-    pub(super) fn is_unchanged(&self) -> bool {
+    pub(crate) fn is_unchanged(&self) -> bool {
         self.first_seed.is_none() && self.differences().next().is_none()
     }
 

@@ -63,11 +63,20 @@ fn latency_labels() -> impl Iterator<Item = &'static str> {
     LADDER.iter().map(|step| step.label).chain(["max"])
 }
 
+/// What a threshold limits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Limited {
+    Latency,
+    Cost,
+    Losses,
+}
+
 /// A metric that exceeds its threshold.
 #[derive(Clone, Debug)]
 pub(super) struct Slowdown {
     /// The rise in thousandths of the permitted rise. It orders slowdowns of different kinds.
     pub severity: u128,
+    pub limited: Limited,
     pub failure: Failure,
     /// The values that the failure describes, as a row of the table of changes.
     pub row: Vec<String>,
@@ -112,7 +121,13 @@ impl ScenarioPair<'_> {
             let Some(percent) = thresholds.get(label) else { continue };
             for latency in self.latencies(label) {
                 let row = latency.metric.row();
-                slowdowns.extend(self.check_rise(row, latency.before_ns, latency.after_ns, *percent));
+                slowdowns.extend(self.check_rise(
+                    Limited::Latency,
+                    row,
+                    latency.before_ns,
+                    latency.after_ns,
+                    *percent,
+                ));
             }
         }
         for cost in &COSTS {
@@ -122,7 +137,7 @@ impl ScenarioPair<'_> {
             let Ratios { before, after } = per_message;
             let value = |millionths| measurement(to_f64(millionths) / to_f64(MILLION));
             let row = vec![metric, value(before), value(after), relative_change(before, after)];
-            slowdowns.extend(self.check_rise(row, before, after, *percent));
+            slowdowns.extend(self.check_rise(Limited::Cost, row, before, after, *percent));
         }
         if let Some(delivered) = ratios(before, after, DELIVERED_KEY, OFFERED_KEY)
             && let Some(points) = thresholds.get(UNDELIVERED)
@@ -133,13 +148,20 @@ impl ScenarioPair<'_> {
     }
 
     /// Returns a slowdown if the metric rose by more than `percent`.
-    fn check_rise(&self, row: Vec<String>, before: u64, after: u64, percent: u64) -> Option<Slowdown> {
+    fn check_rise(
+        &self,
+        limited: Limited,
+        row: Vec<String>,
+        before: u64,
+        after: u64,
+        percent: u64,
+    ) -> Option<Slowdown> {
         let rise = after.saturating_sub(before);
         let severity = excess_severity(rise, before, percent)?;
         let amount =
             if before == 0 { "from zero".to_owned() } else { format!("by {}", percentage(rise, before)) };
         let description = format!("rose {amount}; the limit is {percent} %");
-        Some(self.slowdown(row, description, severity))
+        Some(self.slowdown(limited, row, description, severity))
     }
 
     /// Returns a slowdown if the share of delivered messages fell by more than `points` percentage points.
@@ -151,12 +173,12 @@ impl ScenarioPair<'_> {
         let after = percentage(delivered.after, MILLION);
         let description = format!("fell from {before} to {after}; the limit is {points} percentage points");
         let row = vec!["delivered messages".to_owned(), before, after, String::new()];
-        Some(self.slowdown(row, description, severity))
+        Some(self.slowdown(Limited::Losses, row, description, severity))
     }
 
-    fn slowdown(&self, row: Vec<String>, description: String, severity: u128) -> Slowdown {
+    fn slowdown(&self, limited: Limited, row: Vec<String>, description: String, severity: u128) -> Slowdown {
         let failure = Failure::new(Exit::Slow, format!("{} {}", self.scenario, row[0]), description);
-        Slowdown { severity, failure, row }
+        Slowdown { severity, limited, failure, row }
     }
 
     /// A failure for each latency threshold in the scenario file that cannot be checked. A single run has

@@ -23,6 +23,14 @@ const MARKER: &str = ".groundhog";
 /// The subfolder for archived results.
 pub const EARLIER: &str = "earlier";
 
+/// The file name of a run's plan in its output folder.
+pub const PLAN: &str = "plan.json";
+
+pub(crate) const SUMMARY: &str = "summary.json";
+
+/// The file name of a run's checkpoints in its output folder.
+pub(crate) const CHECKPOINTS: &str = "checkpoints.txt";
+
 /// Why a report could not be written.
 #[derive(Debug, thiserror::Error)]
 pub enum ReportError {

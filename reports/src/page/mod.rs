@@ -6,6 +6,7 @@
 
 mod baseline_trend;
 mod chapters;
+mod comparison;
 mod diagram;
 mod effects;
 mod elements;
@@ -28,6 +29,7 @@ use crate::timeline::Timeline;
 use crate::totals::Totals;
 use crate::trace::Trace;
 use chapters::scenario_chapters;
+pub(crate) use comparison::comparison_page;
 use elements::{facts, failures, page, section, table, verdict_line};
 use groundhog_sim::outcome::Outcome;
 pub(crate) use history::history_page;

@@ -2,7 +2,7 @@
 //! `n`.
 
 use super::theme::{Colour, FAILED};
-use super::{Axis, Line, Marker, Plot, Tick, Y_TICKS, to_f64};
+use super::{Axis, Band, Line, Marker, Plot, Tick, Y_TICKS, to_f64};
 use crate::curves::Sizing;
 use crate::format::count;
 use std::collections::BTreeSet;
@@ -100,4 +100,35 @@ pub(crate) fn sizing(sizing: &Sizing<'_>) -> Plot {
     }
     let y_axis = Axis::linear(max_value, Y_TICKS, count);
     category_chart(sizing.plotted, loads.into_iter().map(count).collect(), x_until, y_axis, lines)
+}
+
+/// One quantity on both sides of a comparison.
+pub(crate) struct BarPair {
+    pub label: String,
+    pub values: [u64; 2],
+}
+
+/// A row with two horizontal bars for each pair. Its caption has the values, so the axis has no ticks.
+pub(crate) fn bar_pairs(title: &str, sides: [&str; 2], pairs: &[BarPair], format: fn(u64) -> String) -> Plot {
+    const ROW_HEIGHT: u32 = 50;
+    /// The bottom and top of each bar, as fractions of its row.
+    const BARS: [(f64, f64); 2] = [(0.66, 0.46), (0.9, 0.7)];
+    let until = to_f64(pairs.iter().flat_map(|pair| pair.values).fold(1, u64::max));
+    let mut plot =
+        Plot::new(title, "", move |_| Axis { from: 0.0, until, ticks: Vec::new() }, Axis::rows(pairs.len()));
+    plot.height = ROW_HEIGHT * pairs.len() as u32;
+    for (BarPair { label, values }, row) in pairs.iter().zip(0..) {
+        plot.row_captions.push(format!("{label}: {} \u{2192} {}", format(values[0]), format(values[1])));
+        for (side, (bottom, top)) in BARS.into_iter().enumerate() {
+            plot.bands.push(Band {
+                name: sides[side].to_owned(),
+                tooltip: format(values[side]),
+                colour: Colour::series(side),
+                opacity: 1.0,
+                x_range: (0.0, to_f64(values[side])),
+                y_range: (to_f64(row) + bottom, to_f64(row) + top),
+            });
+        }
+    }
+    plot
 }

@@ -15,7 +15,7 @@ mod thresholds;
 mod time;
 
 pub(crate) use axis::to_f64;
-pub(crate) use categories::{NightlySeries, by_night, sizing};
+pub(crate) use categories::{BarPair, NightlySeries, bar_pairs, by_night, sizing};
 pub(crate) use heat_map::heat_map;
 pub(crate) use latency::{LatencySeries, latency};
 pub(crate) use search::metric_charts;

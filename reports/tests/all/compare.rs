@@ -180,7 +180,7 @@ fn costs_are_judged_per_delivered_message_and_deliveries_per_intended_one() {
     );
     let mut slower = with_counts(Counts { intended: 100, delivered: 100, flushes: 300 });
     assert_eq!(exceeded(&before, &slower), ["a flushes per message rose by 50.0 %; the limit is 10 %"]);
-    assert!(first_line(&before, &slower).starts_with("Slower: a flushes per message"));
+    assert!(first_line(&before, &slower).starts_with("Costlier: a flushes per message"));
     slower[0].may_rise_percent.insert("flushes".to_owned(), 50);
     assert!(exceeded(&before, &slower).is_empty());
     assert_eq!(

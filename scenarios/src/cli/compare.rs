@@ -4,13 +4,16 @@
 //! `--with`, it also reruns the first differing seed in both versions to find the first differing event.
 
 use crate::runner::campaign::check;
-use crate::runner::exit::{exit_on_interrupt, print_failures};
+use crate::runner::exit::{claim_folder, exit_on_interrupt, is_within, print_failures};
 use crate::support::invocation::current_command_line;
 use crate::support::print::text;
 use crate::support::simulate::RunSettings;
 use crate::support::{Result, target};
 use clap::Args;
-use groundhog_reports::{Comparison, Exit, Failure, Measured, compare, counted, exit, labelled, measured};
+use groundhog_reports::{
+    Comparison, Exit, Failure, Measured, Side, compare, counted, exit, labelled, measured, one_line,
+    write_comparison,
+};
 use groundhog_sim::plan::Plan;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -27,6 +30,9 @@ pub struct Arguments {
     /// The old version's executable. Both versions rerun the first differing seed to find the first differing event.
     #[arg(long = "with", value_name = "PROGRAM")]
     program: Option<PathBuf>,
+    /// Write an HTML report with charts of both sides to this folder.
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
     /// Print every difference and every exceeded threshold.
     #[arg(long, short)]
     verbose: bool,
@@ -46,6 +52,13 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     }
     let divergence = match &arguments.program {
         Some(program) => Some(find_divergence(&comparison, &after, program)?),
+        None => None,
+    };
+    let report = match &arguments.out {
+        Some(out) => {
+            let sides = [(arguments.before.as_path(), &before[..]), (&arguments.after, &after)];
+            Some(write_report(out, &comparison, sides, exit(&failures))?)
+        }
         None => None,
     };
     let mut failures =
@@ -69,8 +82,39 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             let details = details.iter().map(|(label, value)| labelled(label, value, LABEL_WIDTH, width));
             text::out(&format!("\n{}\n{}", text::wrapped(&summary, width, 0), details.collect::<String>()));
         }
+        if let Some(report) = report {
+            text::out(&format!("report   {}\n", one_line(&report.to_string_lossy())));
+        }
     }
     Ok(print_failures(&failures, arguments.json))
+}
+
+/// Writes the HTML report. Each side is a path and the results that were loaded from it.
+fn write_report(
+    out: &Path,
+    comparison: &Comparison<'_>,
+    sides: [(&Path, &[Measured]); 2],
+    exit: Exit,
+) -> Result<PathBuf> {
+    // Claiming a folder moves its contents to an archive.
+    if let Some((path, _)) = sides.iter().find(|(path, _)| is_within(path, out)) {
+        return Err(format!(
+            "--out: {} holds {}, which is being compared; use another folder",
+            out.display(),
+            path.display()
+        )
+        .into());
+    }
+    let mut loaded = Vec::new();
+    for pair in &comparison.scenarios {
+        let [before, after] = sides.map(|(path, results)| {
+            let metrics = results.iter().find(|result| result.scenario == pair.scenario);
+            Side::load(path, metrics.expect("both sides have the scenarios that are compared"))
+        });
+        loaded.push([before?, after?]);
+    }
+    let folder = claim_folder(out, None)?;
+    Ok(write_comparison(folder.path(), comparison, &loaded, exit)?)
 }
 
 /// Keeps the first failure of each severity, which for slowdowns is the worst, and counts the others.

@@ -57,3 +57,21 @@ fn a_short_delegation_is_explained() {
     let output = groundhog(&["run", "steady-streams", "--set", "config.delegation_lifetime_ms=1m"]);
     assert!(single_spaced(&stdout(&output)).contains("a minute old when a run starts"));
 }
+
+#[test]
+fn a_comparison_has_a_report_with_both_sides() {
+    let folder = tempfile::tempdir().unwrap();
+    let run = |line: &str| groundhog_in(folder.path(), &Vec::from_iter(line.split(' ')));
+    run("run crash-mid-batch --out a");
+    run("run crash-mid-batch --set machines.flush_us=9000 --out b");
+    assert_eq!(run("compare a b --out both").status, run("compare a b").status);
+    for chart in ["latency-of-the-delivered-messages", "throughput", "messages-that-each-fault-cost"] {
+        let svg = fs::read_to_string(folder.path().join(format!("both/charts/crash-mid-batch-{chart}.svg")))
+            .unwrap();
+        assert!(svg.contains("before") && svg.contains("after"), "{chart}");
+    }
+    assert_exit(&run("compare a b --out b"), exit::ERROR, "use another folder");
+    fs::write(folder.path().join("a/histograms/latency.hlog"), "0,1,1,AAAA\n").unwrap();
+    assert_exit(&run("compare a b --out both"), exit::ERROR, "latency.hlog");
+    assert!(folder.path().join("both/report.html").exists());
+}

@@ -1,0 +1,40 @@
+//! Loads what the HTML report of a comparison needs from one side.
+
+use super::measured::{CompareError, Measured};
+use crate::format::file_stem;
+use crate::histograms::read_interval_log;
+use crate::input::{locate, read_text};
+use groundhog_sim::metrics::STEADY_LATENCY;
+use hdrhistogram::Histogram;
+use std::path::Path;
+
+/// The results of one scenario on one side of a comparison.
+#[doc(hidden)]
+pub struct Side<'a> {
+    pub(crate) metrics: &'a Measured,
+    /// Of all classes, and after the warm-up if there is one. A baseline has none.
+    pub(crate) latency: Option<Histogram<u64>>,
+}
+
+impl<'a> Side<'a> {
+    /// `path` is where `metrics` were loaded from.
+    ///
+    /// # Errors
+    /// If a histogram is unreadable or malformed.
+    pub fn load(path: &Path, metrics: &'a Measured) -> Result<Self, CompareError> {
+        // Only the files of several seeds are named after their scenario.
+        let prefixes = [format!("{}-", file_stem(&metrics.scenario)), String::new()];
+        let names = prefixes
+            .iter()
+            .flat_map(|prefix| [STEADY_LATENCY, "latency"].map(|id| format!("{prefix}{id}.hlog")));
+        let Some(file) =
+            names.map(|name| locate(&path.join("histograms").join(name))).find(|file| file.is_file())
+        else {
+            return Ok(Self { metrics, latency: None });
+        };
+        let text = read_text(&file).map_err(|error| CompareError(file.clone(), error.to_string()))?;
+        let malformed =
+            || CompareError(file.clone(), "not a histogram log that `run --out` has written".to_owned());
+        Ok(Self { metrics, latency: Some(read_interval_log(&text).ok_or_else(malformed)?) })
+    }
+}
