@@ -6,8 +6,8 @@ use crate::units::{Lane, NodeId, SimTime};
 use hdrhistogram::Histogram;
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
-use std::cell::OnceCell;
 use std::ops::Range;
+use std::sync::OnceLock;
 
 /// A message is late if it takes more than this many times the [`USUAL_QUANTILE`] of the latencies of the earlier
 /// messages that no fault affected.
@@ -48,7 +48,7 @@ pub(super) struct Holds {
     /// When each fault last held anything itself, and not through the backlog that it left.
     released_at: FxHashMap<PeriodId, SimTime>,
     usual_latencies: Histogram<u64>,
-    late_after_ns: OnceCell<u64>,
+    late_after_ns: OnceLock<u64>,
 }
 
 impl Holds {
@@ -57,7 +57,7 @@ impl Holds {
             by_queue: FxHashMap::default(),
             released_at: FxHashMap::default(),
             usual_latencies: Histogram::new(1).expect("one significant digit is valid"),
-            late_after_ns: OnceCell::new(),
+            late_after_ns: OnceLock::new(),
         }
     }
 

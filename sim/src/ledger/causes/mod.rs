@@ -20,6 +20,7 @@ use crate::plan::{LinkFault, Plan};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{FaultId, MessageId, NodeId, SimTime};
 use groundhog_engine::host::observe::{CommitEvent, RecordName};
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 /// The kind of a stop that no fault explains, such as a node's exit after an error of its own.
@@ -51,7 +52,8 @@ pub(crate) struct NodeCauses {
 }
 
 pub(crate) struct Causes {
-    pub plan: Arc<Plan>,
+    /// It is only read, and the public `Metrics` that holds this record must stay unwind safe.
+    pub plan: AssertUnwindSafe<Arc<Plan>>,
     pub now: SimTime,
     pub spans: FaultSpans,
     /// The node that keeps the state of all others.
@@ -67,7 +69,7 @@ pub(crate) struct Causes {
 impl Causes {
     pub fn new(plan: &Arc<Plan>, max_gap_ns: u64) -> Self {
         let mut causes = Self {
-            plan: Arc::clone(plan),
+            plan: AssertUnwindSafe(Arc::clone(plan)),
             now: SimTime(0),
             spans: FaultSpans::default(),
             server: plan.protection.server(plan),
