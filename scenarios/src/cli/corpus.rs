@@ -85,6 +85,7 @@ fn run(arguments: &Run) -> Result<Exit> {
     let no_progress_report = || {};
     let check = || corpus::check_all(&corpus, arguments.jobs.threads(), &run_settings, no_progress_report);
     let mut results = monitor.enforce_limits(&on_forced_exit, check);
+    results.print_notes();
     let totals = results.part();
     let suffix = if totals.passed < totals.of { " passed" } else { "" };
     let cases = format!("{} of {}{suffix}", count(totals.passed), counted(totals.of, "regression case"));

@@ -69,17 +69,17 @@ fn a_case_that_no_longer_detects_its_bug_fails_and_so_does_its_repeat_command() 
     let corpus_path = corpus.display().to_string();
     let add = ["corpus", "add", &plan, "--reason", "a test", "--corpus", &corpus_path, "--name", "x"];
     groundhog(&[&add[..], &["--invariant", "commit/release"]].concat());
-    // Make the case expect an invariant that its bug does not violate.
+    // No listing fails in this plan, so the other bug does not show.
     let path = corpus.join("x.json");
     let text = std::fs::read_to_string(&path).expect("the case was written");
-    std::fs::write(&path, text.replace("commit/release", "streams/one-digest")).expect("a file");
+    std::fs::write(&path, text.replace("early-release", "listing-error-skipped")).expect("a file");
     let failed = groundhog(&["corpus", "run", "x", "--corpus", &corpus_path]);
     assert_eq!(failed.status.code(), Some(exit::FAILED), "{}", stdout(&failed));
     let text = stdout(&failed);
-    assert!(text.contains("FAILED   streams/one-digest") && text.contains("early-release"), "{text}");
+    assert!(text.contains("FAILED   commit/release") && text.contains("listing-error-skipped"), "{text}");
     let again = run_in_shell(repeat_command(&text));
     assert_eq!(again.status.code(), Some(exit::FAILED), "{}", stderr(&again));
-    assert!(stdout(&again).contains("FAILED   streams/one-digest"), "{}", stdout(&again));
+    assert!(stdout(&again).contains("FAILED   commit/release"), "{}", stdout(&again));
 }
 
 #[test]
@@ -140,4 +140,9 @@ fn exhaustive_the_command_without_arguments_passes_every_built_in_case() {
     let output = groundhog_in(folder.path(), &["corpus"]);
     let text = assert_exit(&output, exit::SUCCESS, "");
     assert!(text.starts_with(&format!("PASSED   {0} of {0} ", built_in_case_count())), "{text}");
+    assert!(
+        !stderr(&output).contains("note:"),
+        "a built-in case shows another invariant: {}",
+        stderr(&output)
+    );
 }

@@ -1,6 +1,6 @@
 //! Runs regression cases.
 //!
-//! With its injected bugs, a case must violate its invariant. Without them it must satisfy every invariant,
+//! With its injected bugs, a case must violate an invariant. Without them it must satisfy every invariant,
 //! which includes that no node panics. Whether a bug appears can depend on the order in which tasks run, so
 //! each case is tried under several schedule seeds.
 
@@ -11,6 +11,7 @@ use crate::runner::explanation::explained;
 use crate::runner::recording::{Recording, simulate_or_record};
 use crate::support::external::with_program;
 use crate::support::invocation::command;
+use crate::support::print::text;
 use crate::support::simulate::RunSettings;
 use groundhog_reports::{Exit, Failure, Part, counted, exit};
 use groundhog_sim::explore::{SCHEDULE_SEEDS, schedule_seeds};
@@ -31,6 +32,8 @@ pub struct CorpusResults {
     pub skipped: Vec<String>,
     pub runs: u64,
     pub failures: Vec<Failure>,
+    /// Remarks about cases that have passed.
+    notes: Vec<String>,
 }
 
 impl CorpusResults {
@@ -41,6 +44,13 @@ impl CorpusResults {
         self.skipped.extend(other.skipped);
         self.runs += other.runs;
         self.failures.extend(other.failures);
+        self.notes.extend(other.notes);
+    }
+
+    pub fn print_notes(&self) {
+        for note in &self.notes {
+            text::err(text::wrapped(&format!("note: {note}"), text::width(), 2) + "\n");
+        }
     }
 
     /// The row of this phase in a report.
@@ -69,7 +79,10 @@ pub fn check_all(
     let work = |_, case: &&RegressionCase| check_case(case, run_settings);
     pool::run(jobs, corpus.cases.iter(), work, |case, checked| {
         match checked.verdict {
-            Ok(()) => results.runs += checked.runs,
+            Ok(note) => {
+                results.runs += checked.runs;
+                results.notes.extend(note);
+            }
             Err(NotPassed::Failed(failure)) => {
                 results.runs += checked.runs;
                 results.failed += 1;
@@ -93,7 +106,7 @@ pub fn check_all(
 /// What the runs of a case must show.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Expectation {
-    /// Some schedule violates the case's invariant.
+    /// Some schedule violates an invariant.
     Violation,
     /// No schedule violates any invariant.
     NoViolation,
@@ -115,7 +128,8 @@ impl From<Failure> for NotPassed {
 /// The result of checking one case.
 struct CaseResult {
     runs: u64,
-    verdict: Result<(), NotPassed>,
+    /// A pass can come with a note.
+    verdict: Result<Option<String>, NotPassed>,
 }
 
 fn check_case(case: &RegressionCase, run_settings: &RunSettings) -> CaseResult {
@@ -142,44 +156,51 @@ struct CaseChecker<'a> {
 
 impl CaseChecker<'_> {
     /// Checks the case with its injected bugs, and then without them.
-    fn check(&mut self) -> Result<(), NotPassed> {
+    fn check(&mut self) -> Result<Option<String>, NotPassed> {
         let case = self.case;
         // A case without injected bugs comes from a real bug that has been fixed, so it only has to pass.
-        if !case.plan.bugs.is_empty() {
-            self.check_bugs_are_detected()?;
-        }
+        let note = if case.plan.bugs.is_empty() { None } else { self.check_bugs_are_detected()? };
         let without_bugs = Plan { bugs: Vec::new(), ..case.plan.clone() };
         for schedule_seed in schedule_seeds(without_bugs.schedule_seed).take(SCHEDULE_SEEDS) {
             self.run_schedule(&without_bugs, schedule_seed, Expectation::NoViolation)?;
         }
-        self.check_not_stopped()
+        self.check_not_stopped()?;
+        Ok(note)
     }
 
-    /// Tries one schedule after another, until one violates the case's invariant.
-    fn check_bugs_are_detected(&mut self) -> Result<(), NotPassed> {
+    /// Tries one schedule after another, until one violates the case's invariant. Returns a note if the bugs
+    /// violate only others.
+    fn check_bugs_are_detected(&mut self) -> Result<Option<String>, NotPassed> {
         let RegressionCase { name, plan, invariant, .. } = self.case;
+        let mut other_invariant = None;
         for schedule_seed in schedule_seeds(plan.schedule_seed).take(SCHEDULE_SEEDS) {
-            let is_violated = self.run_schedule(plan, schedule_seed, Expectation::Violation)?;
-            if is_violated {
-                return Ok(());
+            let violated = self.run_schedule(plan, schedule_seed, Expectation::Violation)?;
+            if violated == Some(invariant) {
+                return Ok(None);
             }
+            other_invariant = other_invariant.or(violated);
         }
         self.check_not_stopped()?;
         let bugs = plan.bugs.join(", ");
+        if let Some(other) = other_invariant {
+            return Ok(Some(format!(
+                "regression case {name} now shows its bug through {other} instead of {invariant}"
+            )));
+        }
         let schedules = format!("under any of {SCHEDULE_SEEDS} schedule seeds");
         let description = format!("no longer detects {bugs} in regression case {name}, {schedules}");
         // A missed bug gets the same verdict as a violated invariant.
         Err(self.failure(Exit::Broken, invariant, description).into())
     }
 
-    /// Runs `plan` under one schedule seed, and returns whether it violated the case's invariant. An
+    /// Runs `plan` under one schedule seed, and returns a violated invariant, if possible the case's. An
     /// unexpected violation is an error, and so is a run that does not finish.
     fn run_schedule(
         &mut self,
         plan: &Plan,
         schedule_seed: u64,
         expectation: Expectation,
-    ) -> Result<bool, NotPassed> {
+    ) -> Result<Option<&'static str>, NotPassed> {
         let RegressionCase { name, invariant, .. } = self.case;
         self.check_not_stopped()?;
         self.runs += 1;
@@ -190,9 +211,10 @@ impl CaseChecker<'_> {
             self.failure(Exit::Incomplete, diagnosis::abort_subject(), description)
         })?;
         let own_violation = outcome.violations.iter().find(|violation| violation.invariant == invariant);
+        let violation = own_violation.or(outcome.violations.first());
         // An unexpected violation fails the case, even if the run ended early.
         if expectation == Expectation::NoViolation
-            && let Some(violation) = own_violation.or(outcome.violations.first())
+            && let Some(violation) = violation
         {
             return Err(self
                 .unexpected_violation(violation, &scheduled, recording.as_ref(), &run_name)
@@ -204,7 +226,7 @@ impl CaseChecker<'_> {
             let description = format!("{run_name}: {cut}");
             return Err(self.failure(Exit::Incomplete, "regression case", description).into());
         }
-        Ok(own_violation.is_some())
+        Ok(violation.map(|violation| violation.invariant))
     }
 
     fn unexpected_violation(

@@ -293,6 +293,7 @@ impl<'a> Results<'a> {
 
     /// Records the phase of the regression cases, including those that were skipped.
     pub fn add_corpus(&self, corpus_results: CorpusResults) {
+        corpus_results.print_notes();
         let part = corpus_results.part();
         let CorpusResults { skipped, mut failures, .. } = corpus_results;
         if !skipped.is_empty() {

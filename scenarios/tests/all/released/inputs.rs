@@ -5,7 +5,7 @@ use super::{
     EIGHTH_RELEASE, FIFTH_RELEASE, Fixtures, LATER_RELEASES, RELEASES_WITH_CASES, SECOND_RELEASE,
     SEVENTH_RELEASE, SIXTH_RELEASE, THIRD_RELEASE, assert_keeps,
 };
-use crate::common::{exit, groundhog_in, stdout, stdout_json};
+use crate::common::{exit, groundhog_in, stderr, stdout, stdout_json};
 use groundhog_sim::plan::Plan;
 
 #[test]
@@ -73,6 +73,13 @@ fn minimal_cases_of_replaced_rules_still_run() {
         let output = groundhog_in(&fixtures.path("."), &["run", &file, "--no-shrink"]);
         assert!(matches!(output.status.code(), Some(exit::SUCCESS | exit::FAILED)), "{}", stdout(&output));
     }
+}
+
+#[test]
+fn a_case_that_shows_its_bug_through_another_invariant_passes_with_a_note() {
+    let fixtures = Fixtures::copy_of(SEVENTH_RELEASE);
+    let output = fixtures.run("corpus run unmarked-record-trusted --corpus replaced-bugs", exit::SUCCESS);
+    assert!(stderr(&output).contains("now shows its bug"), "{}", stderr(&output));
 }
 
 #[test]
