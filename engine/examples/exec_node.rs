@@ -1,6 +1,9 @@
 //! A real node for `groundhog exec`, which tests the system calls of `NativeMachine`.
 //!
 //! Usage: `exec_node streams|guard-files|guard-journal`. It keeps its store below `node/`.
+//!
+//! It fails with `stores.bit_rot`, because it does not declare the refusals that follow damage, and with
+//! `stores.put_backs`, because a restored backup forgets messages.
 
 use groundhog_engine::bugs::Bugs;
 use groundhog_engine::guard::{Guard, GuardConfig, JournalOptions, Message};

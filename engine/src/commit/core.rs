@@ -88,6 +88,7 @@ pub(super) struct ClosedBatch {
     pub(super) batch: Arc<Batch>,
     pub(super) puts: Vec<Put>,
     pub(super) removals: Vec<Removal>,
+    pub(super) room: usize,
     pub(super) transition_count: u32,
     pub(super) is_buffered: bool,
 }
@@ -235,7 +236,7 @@ impl<S: State> Core<S> {
         let transition_count = closing.transition_count;
         let is_buffered = closing.is_buffered;
         self.in_flight = Some(closing);
-        Some(ClosedBatch { batch, puts, removals, transition_count, is_buffered })
+        Some(ClosedBatch { batch, puts, removals, room: self.state.room(), transition_count, is_buffered })
     }
 
     /// Marks the batch in flight as durable. Returns it and the names that it removed.

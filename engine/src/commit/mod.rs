@@ -39,6 +39,7 @@ mod writer;
 pub use ticket::Ticket;
 
 use crate::bugs::{Bug, Bugs};
+use crate::host::disk::FileHandle;
 use crate::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step, Table, TransitionNumber};
 use crate::host::{Host, Unscheduled};
 use crate::store::{Backend, BatchError, FileStore, Record};
@@ -85,6 +86,13 @@ pub trait State: Send + 'static {
     /// A digest of everything that a failed batch must restore. It is only reported in the event of a failed
     /// batch, so that the simulator can check that the rollback restored the tables.
     fn digest(&self) -> [u8; 32];
+
+    /// How many more records the fullest table can hold. The store keeps the files of failed batches within this
+    /// number, because an open would restore them.
+    #[doc(hidden)]
+    fn room(&self) -> usize {
+        usize::MAX
+    }
 }
 
 /// Why a transition has no result.
@@ -215,6 +223,7 @@ impl<S: State> Shared<S> {
 /// own `drop`, because the writer keeps it alive.
 struct ShutdownGuard<S: State> {
     shared: Arc<Shared<S>>,
+    store_lock: FileHandle,
 }
 
 impl<S: State> Drop for ShutdownGuard<S> {
@@ -224,6 +233,7 @@ impl<S: State> Drop for ShutdownGuard<S> {
             core.phase = Phase::Closing;
         }
         drop(core);
+        self.shared.host.expect_unlock(self.store_lock);
         self.shared.wake_writer.notify_one();
     }
 }
@@ -271,9 +281,10 @@ impl<S: State> GroupCommit<S> {
         let core = Core::new(host, state, restored.into_iter().collect(), store.next_batch());
         let shared =
             Arc::new(Shared { host: host.clone(), bugs, core: Mutex::new(core), wake_writer: Notify::new() });
+        let store_lock = store.lock();
         let writer = Writer { shared: Arc::clone(&shared), store };
         host.spawn("commit-writer", writer::run(writer))?;
-        Ok(Self(Arc::new(ShutdownGuard { shared })))
+        Ok(Self(Arc::new(ShutdownGuard { shared, store_lock })))
     }
 
     fn shared(&self) -> &Arc<Shared<S>> {

@@ -25,7 +25,6 @@ pub(super) struct Writer<S: State> {
 impl<S: State> Drop for Writer<S> {
     fn drop(&mut self) {
         locked(&self.shared.core).abandon();
-        self.store.close();
     }
 }
 
@@ -65,7 +64,8 @@ impl<S: State> Writer<S> {
         if self.shared.bugs.has(Bug::CancelledCallerBreaksOrder) {
             return self.write_unserialised(closed).await;
         }
-        let write_result = self.store.write_batch(closed.batch.number, &closed.puts, &closed.removals).await;
+        let write_result =
+            self.store.write_batch(closed.batch.number, &closed.puts, &closed.removals, closed.room).await;
         let record_counts = count_records_by_table(&closed.puts, &closed.removals);
         self.release_or_undo(&closed.batch, record_counts, write_result).await;
     }

@@ -5,7 +5,7 @@
 
 use super::record::{OWN_KEY, decode_own};
 use crate::host::Host;
-use crate::host::disk::{DiskPath, FileHandle};
+use crate::host::disk::DiskPath;
 use crate::store::name::{record_name, record_path};
 use crate::store::{BadReason, Scan, frame};
 
@@ -20,24 +20,11 @@ pub(super) fn unread_path(root: &DiskPath, scan: &Scan) -> Option<DiskPath> {
 /// Returns the last sequence of the lease, or `None` if its record is still unusable. `semantics` is the
 /// record version that this release writes.
 pub(super) async fn read(host: &Host, path: &DiskPath, semantics: u32) -> Option<u64> {
-    let file = OpenFile { host, handle: host.open(path).await.ok()? };
-    let bytes = host.read(file.handle).await.ok()?;
+    let bytes = host.read_file(path).await.ok()?;
     // The file wraps the key and the value in the store's frame. A valid file may still hold another record.
     let record = frame::decode(&bytes).ok()?.record;
     if &*record.storage_key != OWN_KEY {
         return None;
     }
     decode_own(&record.value, semantics)
-}
-
-/// Closes the file even if the caller cancels the read.
-struct OpenFile<'a> {
-    host: &'a Host,
-    handle: FileHandle,
-}
-
-impl Drop for OpenFile<'_> {
-    fn drop(&mut self) {
-        self.host.close(self.handle);
-    }
 }

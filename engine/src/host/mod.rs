@@ -11,6 +11,7 @@ pub mod memory;
 pub mod native;
 #[doc(hidden)]
 pub mod observe;
+pub(crate) mod owned;
 mod sequences;
 #[cfg(test)]
 pub(crate) mod test_machine;
@@ -58,7 +59,7 @@ pub trait Machine: Send + Sync + 'static {
     /// [`Unscheduled`] if the machine is shutting down.
     fn spawn(&self, name: &'static str, task: BoxFuture<'static, ()>) -> Result<(), Unscheduled>;
     /// Performs a raw disk request. Prefer the typed methods of [`Host`]. They panic if the kind of answer
-    /// does not fit the request.
+    /// does not fit the request. If the future is dropped, the machine closes any handle that the request opens.
     fn disk(&self, request: DiskRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>>;
     /// Performs an operation that updates or reads part of a file. A machine that is used only with whole
     /// files need not implement it: the default implementation refuses every request.
@@ -99,8 +100,13 @@ pub trait Machine: Send + Sync + 'static {
     fn concurrent_files(&self) -> Option<NonZeroUsize> {
         None
     }
-    /// Closes a handle without flushing it.
+    /// Closes a handle without flushing it. If it is a directory's lock, nobody may get that lock until the
+    /// operations that were started in the directory have returned, even if their futures were dropped.
     fn close(&self, file: FileHandle);
+    /// Announces that a directory's owner is finishing its last writes, and will then close `lock`. The next
+    /// request for that lock can therefore wait instead of failing.
+    #[doc(hidden)]
+    fn expect_unlock(&self, _lock: FileHandle) {}
     /// Waits for the simulated processor time that the work takes. A real machine has already spent
     /// that time, and only lets other tasks run every few milliseconds.
     fn charge(&self, _: Work) -> BoxFuture<'static, ()> {

@@ -46,12 +46,9 @@ pub(super) async fn write_file(
     bytes: Bytes,
 ) -> Result<(), DiskError> {
     let file = disk.request(DiskRequest::Create { path }).await?.into_handle();
-    let mut written = disk.request(DiskRequest::Write { file, offset: 0, bytes }).await;
-    if written.is_ok() {
-        written = disk.request(DiskRequest::Flush { file }).await;
-    }
-    disk.close_file(file);
-    written.map(drop)
+    let _closer = scopeguard::guard(file, |file| disk.close_file(file));
+    disk.request(DiskRequest::Write { file, offset: 0, bytes }).await?;
+    disk.request(DiskRequest::Flush { file }).await.map(drop)
 }
 
 pub(super) async fn rename_all(

@@ -2,6 +2,7 @@
 
 use super::journal::{FIRST_BATCH, Journal};
 use super::{BatchError, FileStore, Put, Removal};
+use crate::host::disk::FileHandle;
 use crate::host::observe::BatchNumber;
 
 /// An open store of either kind. The methods are those of [`FileStore`].
@@ -25,9 +26,10 @@ impl Backend {
         batch: BatchNumber,
         puts: &[Put],
         removals: &[Removal],
+        room: usize,
     ) -> Result<(), BatchError> {
         match self {
-            Self::Files(files) => files.write_batch(batch, puts, removals).await,
+            Self::Files(files) => files.write_batch_with_room(batch, puts, removals, room).await,
             Self::Journal(journal) => journal.write_batch(batch, puts, removals).await,
         }
     }
@@ -38,10 +40,10 @@ impl Backend {
         }
     }
 
-    pub(crate) fn close(&mut self) {
+    pub(crate) fn lock(&self) -> FileHandle {
         match self {
-            Self::Files(files) => files.close(),
-            Self::Journal(journal) => journal.close(),
+            Self::Files(files) => files.lock.handle,
+            Self::Journal(journal) => journal.lock.handle,
         }
     }
 }

@@ -6,6 +6,9 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use std::num::NonZero;
 
+/// What a result callback of [`run_each`] returns to let the remaining jobs run.
+pub(super) const KEEP_GOING: bool = true;
+
 /// Runs `jobs` concurrently, up to the host's limit, and passes each result to `on_result`. Once that returns
 /// `false`, no further job is started.
 ///

@@ -36,10 +36,16 @@ impl FileStore {
     pub(super) fn check_budget_at_open(&self, listing: &Listing) -> Result<(), OpenError> {
         let (used, capacity) = (listing.record_bytes(), self.capacity_bytes);
         let unmarked_bytes: u64 = listing.unmarked().map(|name| listing.records[&name].length).sum();
-        let had_this_budget = listing.note_budgets.iter().any(|earlier| *earlier <= capacity);
-        let is_explained = had_this_budget || listing.has_excess_note || used - unmarked_bytes <= capacity;
+        // Without a note, nothing shows that the budget was ever higher. Even a failed start of an earlier release
+        // removes the note.
+        let is_lowered = listing.note_budgets.iter().min().is_some_and(|earlier| *earlier > capacity);
+        let is_explained = !is_lowered || listing.has_excess_note || used - unmarked_bytes <= capacity;
         if used > capacity && (!is_explained || self.bugs.has(Bug::LeftoversBlockTheOpen)) {
             return Err(OpenError::BudgetLowered { root: self.root.clone(), used, capacity });
+        }
+        if used > capacity {
+            let root = &self.root;
+            tracing::warn!(topic = "over-budget", %root, used, capacity, "the store is above its budget and cannot grow");
         }
         Ok(())
     }

@@ -22,9 +22,14 @@ use super::name::{
 };
 use crate::bugs::{Bug, Bugs};
 use crate::host::Host;
-use crate::host::disk::{DirectoryEntry, DiskError, DiskErrorKind, DiskPath, EntryKind, FileHandle};
+use crate::host::disk::{DirectoryEntry, DiskError, DiskErrorKind, DiskPath, EntryKind};
 use crate::host::observe::RecordName;
+use crate::host::owned::OwnedHandle;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The lock of a store's directory.
+pub(super) type Lock = Arc<OwnedHandle>;
 
 /// The directory entry that has a record's name.
 pub(super) struct RecordEntry {
@@ -140,12 +145,8 @@ impl Listing {
 /// its ancestors.
 ///
 /// # Errors
-/// [`OpenError`]. The lock is not held after an error.
-pub(super) async fn claim(
-    host: &Host,
-    root: &DiskPath,
-    bugs: Bugs,
-) -> Result<(FileHandle, Listing), OpenError> {
+/// [`OpenError`].
+pub(super) async fn claim(host: &Host, root: &DiskPath, bugs: Bugs) -> Result<(Lock, Listing), OpenError> {
     match lock_and_list(host, root, bugs).await {
         Err(OpenError::RootMissing { .. }) => {}
         Err(error) => return Err(error),
@@ -161,7 +162,6 @@ pub(super) async fn claim(
                 // It holds files of another program, so it is trusted as it is.
                 return Ok((lock, listing));
             }
-            host.close(lock);
             removed?;
         }
     }
@@ -173,24 +173,22 @@ pub(super) async fn claim(
 /// Locks the directory, then lists it.
 ///
 /// # Errors
-/// [`OpenError`]; `RootMissing` if the directory does not exist. The lock is not held after an error.
+/// [`OpenError`]; `RootMissing` if the directory does not exist.
 pub(super) async fn lock_and_list(
     host: &Host,
     root: &DiskPath,
     bugs: Bugs,
-) -> Result<(FileHandle, Listing), OpenError> {
+) -> Result<(Lock, Listing), OpenError> {
     let lock = host.lock_directory(root).await.map_err(|error| match error.kind {
         DiskErrorKind::NotFound => OpenError::RootMissing { root: root.clone() },
         DiskErrorKind::Locked => OpenError::Locked { root: root.clone() },
         _ => error.into(),
     })?;
+    let lock = Arc::new(host.own(lock));
     match Listing::read(host, root).await {
         Ok(listing) => Ok((lock, listing)),
         Err(_) if bugs.has(Bug::ListingErrorSkipped) => Ok((lock, Listing::default())),
-        Err(error) => {
-            host.close(lock);
-            Err(error.into())
-        }
+        Err(error) => Err(error.into()),
     }
 }
 

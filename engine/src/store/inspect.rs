@@ -4,13 +4,13 @@
 //! next open would report a marker without its record as a lost record. If it is interrupted, the record is
 //! therefore either unchanged or gone without a trace.
 
-use super::claim::{Listing, lock_and_list};
+use super::claim::{Listing, Lock, lock_and_list};
 use super::name::{marker_path, record_path};
-use super::write::ignore_not_found;
+use super::write::remove_entry;
 use super::{FileStore, OpenError, Scan, StoreConfig};
 use crate::bugs::Bugs;
 use crate::host::Host;
-use crate::host::disk::{DiskError, DiskErrorKind, DiskPath, FileHandle};
+use crate::host::disk::{DiskError, DiskPath};
 use crate::host::observe::RecordName;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,15 +39,14 @@ pub async fn read_contents(host: &Host, root: &DiskPath) -> Result<StoreContents
     let temporaries = listing.temporaries.len();
     // Unlike `FileStore::open`, creating the store and scanning it repairs nothing.
     let mut store = FileStore::new(host, root.clone(), StoreConfig::default(), lock);
-    let scan = store.scan(&mut listing).await;
-    store.close();
-    Ok(StoreContents { scan: scan?, file_bytes, unmarked, temporaries })
+    let scan = store.scan(&mut listing).await?;
+    Ok(StoreContents { scan, file_bytes, unmarked, temporaries })
 }
 
-/// Locks and lists a store of files. The lock is not held after an error.
-async fn lock_files(host: &Host, root: &DiskPath) -> Result<(FileHandle, Listing), OpenError> {
+/// Locks and lists a store of files.
+async fn lock_files(host: &Host, root: &DiskPath) -> Result<(Lock, Listing), OpenError> {
     let (lock, listing) = lock_and_list(host, root, Bugs::NONE).await?;
-    listing.require_files(root).inspect_err(|_| host.close(lock))?;
+    listing.require_files(root)?;
     Ok((lock, listing))
 }
 
@@ -65,12 +64,10 @@ pub struct Cleared {
 /// # Errors
 /// [`OpenError`]. Calling it again removes whatever remains.
 pub async fn clear(host: &Host, root: &DiskPath, name: RecordName) -> Result<Cleared, OpenError> {
-    let (lock, listing) = lock_files(host, root).await?;
+    let (_lock, listing) = lock_files(host, root).await?;
     let existing_files =
         Cleared { record: listing.records.contains_key(&name), marker: listing.markers.contains(&name) };
-    let removed = remove_marker_and_record(host, root, name, existing_files).await;
-    host.close(lock);
-    removed?;
+    remove_marker_and_record(host, root, name, existing_files).await?;
     Ok(existing_files)
 }
 
@@ -90,13 +87,7 @@ async fn remove_marker_and_record(
         }
     }
     for path in [marker_path(root, name), record_path(root, name)] {
-        match ignore_not_found(host.remove(&path).await) {
-            // The entry may be a directory, which is removed if it is empty.
-            Err(error) if error.kind == DiskErrorKind::WrongKind => {
-                ignore_not_found(host.remove_directory(&path).await)?;
-            }
-            removed => removed?,
-        }
+        remove_entry(host, &path).await?;
         host.flush_directory(root).await?;
     }
     Ok(())

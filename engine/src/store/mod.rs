@@ -22,9 +22,12 @@ mod error;
 pub mod frame;
 pub mod inspect;
 pub mod journal;
+mod leftovers;
+mod markers;
 pub mod name;
 mod note;
 mod open;
+mod repair;
 #[cfg(test)]
 mod tests;
 mod write;
@@ -38,9 +41,10 @@ pub(crate) use write::count_records_by_table;
 
 use crate::bugs::Bugs;
 use crate::host::Host;
-use crate::host::disk::{DiskErrorKind, DiskPath, FileHandle};
+use crate::host::disk::{DiskErrorKind, DiskPath};
 use crate::host::observe::{BatchNumber, RecordName, Roles, Table};
 use bytes::Bytes;
+use claim::Lock;
 use indexmap::IndexMap;
 use note::Note;
 use rustc_hash::FxBuildHasher;
@@ -158,8 +162,10 @@ pub struct FileStore {
     root: DiskPath,
     capacity_bytes: u64,
     bugs: Bugs,
-    lock: FileHandle,
     note: Note,
+    lock: Lock,
+    /// Set while a batch is written or finished. If that is cancelled, the other fields no longer describe the disk.
+    is_busy: bool,
     /// The file length of each record that may be replaced or removed, as of the last durable batch.
     index: IndexMap<RecordName, u64, FxBuildHasher>,
     /// Names of bad records: kept, never overwritten, never removed.
@@ -185,6 +191,8 @@ pub struct FileStore {
     unknown_markers: BTreeSet<RecordName>,
     /// Records whose visible file may not be durable, because a batch failed or the open could not read it.
     uncertain_records: BTreeSet<RecordName>,
+    /// See [`leftovers`]. Each stays here until a flush has followed its removal.
+    leftovers: BTreeSet<RecordName>,
 }
 
 impl FileStore {
@@ -216,9 +224,9 @@ impl FileStore {
         self.index.extend(bad_records.into_iter().map(|name| (name, 0)));
     }
 
-    /// Releases the directory's lock. The store must not be used afterwards.
+    /// Releases the directory's lock, as dropping the store does. Later batches fail.
     pub fn close(&self) {
-        self.note.close(&self.host);
-        self.host.close(self.lock);
+        self.note.close();
+        self.lock.close();
     }
 }

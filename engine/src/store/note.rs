@@ -12,18 +12,21 @@
 
 use super::claim::Listing;
 use super::name::{FileName, NOTE_TEMPORARY, note_path};
-use super::open::read_file;
 use crate::host::Host;
-use crate::host::disk::{DiskError, DiskPath, FileHandle};
+use crate::host::disk::{DiskError, DiskPath};
 use crate::host::observe::RecordName;
+use crate::host::owned::OwnedHandle;
 use crate::identity::to_hex;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-/// A file that the note can list.
+/// What one line of the note lists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Listed {
     Record(RecordName),
     Marker(RecordName),
+    /// The records and markers of this name and all higher ones. 0.1.7 takes the line for damage, which is safe.
+    From(RecordName),
 }
 
 /// The length of a line. It divides a sector, so that no crash tears a line.
@@ -35,7 +38,7 @@ const NAME_BYTES: usize = LINE_BYTES - 9;
 /// The note of an open store.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Note {
-    file: Option<FileHandle>,
+    file: Option<Arc<OwnedHandle>>,
     /// A file keeps its line for as long as it is listed, so that an interrupted write cannot lose it.
     lines: Vec<Option<Listed>>,
     has_failed_write: bool,
@@ -46,7 +49,7 @@ impl Note {
     pub(super) async fn read(host: &Host, root: &DiskPath, listing: &Listing) -> Option<BTreeSet<Listed>> {
         let mut listed = BTreeSet::new();
         for budget in &listing.note_budgets {
-            let bytes = read_file(host, &note_path(root, *budget)).await.ok()?;
+            let bytes = host.read_file(&note_path(root, *budget)).await.ok()?;
             // A power failure can leave zeros.
             let is_blank = |line: &&[u8]| line.iter().all(|byte| matches!(byte, 0 | b' ' | b'\n'));
             for line in bytes.chunks(LINE_BYTES).filter(|line| !is_blank(line)) {
@@ -64,7 +67,7 @@ impl Note {
         files: BTreeSet<Listed>,
     ) -> Result<(), DiskError> {
         let temporary = path.parent().expect("a note is in a directory").join(NOTE_TEMPORARY);
-        self.file = Some(host.create(&temporary).await?);
+        self.file = Some(Arc::new(host.own(host.create(&temporary).await?)));
         self.list(host, files).await?;
         host.rename(&temporary, path).await
     }
@@ -81,7 +84,7 @@ impl Note {
         if lines == self.lines && !self.has_failed_write {
             return Ok(());
         }
-        let file = self.file.expect("an open store has a note");
+        let file = self.file.as_ref().expect("an open store has a note").handle;
         let bytes: Vec<u8> = lines.iter().flat_map(|line| encode(*line)).collect();
         let written = host.write(file, 0, bytes.into()).await;
         self.has_failed_write = written.is_err();
@@ -93,9 +96,9 @@ impl Note {
         written
     }
 
-    pub(super) fn close(&self, host: &Host) {
-        if let Some(file) = self.file {
-            host.close(file);
+    pub(super) fn close(&self) {
+        if let Some(file) = &self.file {
+            file.close();
         }
     }
 }
@@ -103,19 +106,24 @@ impl Note {
 fn encode(file: Option<Listed>) -> [u8; LINE_BYTES] {
     let mut line = [b' '; LINE_BYTES];
     line[LINE_BYTES - 1] = b'\n';
-    let Some(Listed::Record(name) | Listed::Marker(name)) = file else { return line };
+    let (name, suffix) = match file {
+        None => return line,
+        Some(Listed::Record(name)) => (name, ""),
+        Some(Listed::Marker(name)) => (name, ".p"),
+        Some(Listed::From(name)) => (name, "+"),
+    };
     let digits = to_hex(&name.0);
     line[..digits.len()].copy_from_slice(&digits);
-    if let Some(Listed::Marker(_)) = file {
-        line[digits.len()..][..2].copy_from_slice(b".p");
-    }
+    line[digits.len()..][..suffix.len()].copy_from_slice(suffix.as_bytes());
     let checksum = format!("{:08x}", crc32fast::hash(&line[..NAME_BYTES]));
     line[NAME_BYTES..LINE_BYTES - 1].copy_from_slice(checksum.as_bytes());
     line
 }
 
 fn decode(line: &[u8]) -> Option<Listed> {
-    let file = match FileName::parse(std::str::from_utf8(line.get(..NAME_BYTES)?).ok()?.trim_end()) {
+    let text = std::str::from_utf8(line.get(..NAME_BYTES)?).ok()?.trim_end();
+    let file = match FileName::parse(text.trim_end_matches('+')) {
+        FileName::Record(name) if text.ends_with('+') => Listed::From(name),
         FileName::Record(name) => Listed::Record(name),
         FileName::Marker(name) => Listed::Marker(name),
         FileName::Temporary(_) | FileName::Foreign => return None,

@@ -3,14 +3,15 @@
 //! The open returns a scan, which lists the valid records and the bad ones. Every valid record survives any
 //! crash and has a marker. If the open cannot see the whole store, it fails instead of returning a part.
 
-use super::bounded::{run_each, try_run_all};
-use super::claim::{Listing, RecordEntry, claim};
-use super::name::{EXCESS_NOTE, marker_path, note_path, record_name, record_path, temporary_path};
-use super::note::{Listed, Note};
+use super::bounded::run_each;
+use super::claim::{Listing, Lock, RecordEntry, claim};
+use super::name::{record_name, record_path};
+use super::note::Note;
+use super::write::{ignore_directory, remove_entry};
 use super::{BadReason, BadRecord, FileStore, OpenError, Scan, StoreConfig, StoredRecord, frame};
 use crate::bugs::{Bug, Bugs};
 use crate::host::Host;
-use crate::host::disk::{DiskError, DiskErrorKind, DiskPath, EntryKind, FileHandle};
+use crate::host::disk::{DiskError, DiskErrorKind, DiskPath, EntryKind};
 use crate::host::observe::{BatchNumber, RecordName, Roles, Step};
 use crate::self_assert;
 use bytes::Bytes;
@@ -25,9 +26,6 @@ enum ReadOutcome {
     Absent,
 }
 
-/// The most records that an open writes between two flushes, which bounds the disk space that it needs.
-const REWRITTEN_AT_ONCE: usize = 256;
-
 impl FileStore {
     /// Opens the store in `root`, creating it if necessary, and scans it. The steps are:
     ///
@@ -40,7 +38,8 @@ impl FileStore {
     /// 6. Do the same for markers, and create the missing ones.
     ///
     /// # Errors
-    /// [`OpenError`]. The lock is not held after an error, and the next open starts from the beginning.
+    /// [`OpenError`]. After an error or a cancellation, the lock is released, and the next open continues
+    /// steps 5 and 6 where this one stopped.
     pub async fn open(
         host: &Host,
         root: DiskPath,
@@ -49,16 +48,11 @@ impl FileStore {
         // `claim` is step 1, and `restore` does the rest.
         let (lock, listing) = claim(host, &root, config.bugs).await?;
         let mut store = FileStore::new(host, root, config, lock);
-        match store.restore(listing).await {
-            Ok(scan) => Ok((store, scan)),
-            Err(error) => {
-                store.close();
-                Err(error)
-            }
-        }
+        let scan = store.restore(listing).await?;
+        Ok((store, scan))
     }
 
-    pub(super) fn new(host: &Host, root: DiskPath, config: StoreConfig, lock: FileHandle) -> Self {
+    pub(super) fn new(host: &Host, root: DiskPath, config: StoreConfig, lock: Lock) -> Self {
         FileStore {
             host: host.clone(),
             root,
@@ -66,6 +60,7 @@ impl FileStore {
             bugs: config.bugs,
             lock,
             note: Note::default(),
+            is_busy: false,
             index: IndexMap::default(),
             bad_records: BTreeSet::new(),
             unmarked_bad_records: BTreeSet::new(),
@@ -77,11 +72,12 @@ impl FileStore {
             unflushed_markers: Vec::new(),
             unknown_markers: BTreeSet::new(),
             uncertain_records: BTreeSet::new(),
+            leftovers: BTreeSet::new(),
         }
     }
 
     /// Reports progress to observers, so that the simulator can inject a crash at this point.
-    fn report_open_step(&self, step: Step) {
+    pub(super) fn report_open_step(&self, step: Step) {
         self.report_step(step, self.next_batch, Roles::default());
     }
 
@@ -101,14 +97,13 @@ impl FileStore {
         self.remove_temporaries(&listing.temporaries).await?;
         self.check_budget_at_open(&listing)?;
         let mut scan = self.scan(&mut listing).await?;
-        self.repair(&scan, &listing).await?;
-        // The new note is durable, so it replaces these.
-        let other_budgets = listing.note_budgets.iter().filter(|budget| **budget != self.capacity_bytes);
-        let mut outdated: Vec<_> = other_budgets.map(|budget| note_path(&self.root, *budget)).collect();
-        if listing.has_excess_note {
-            outdated.push(self.root.join(EXCESS_NOTE));
+        if let Err(error) = self.repair(&scan, &listing).await {
+            // This only frees space. The next open removes whatever remains.
+            if let Ok(listing) = Listing::read(&self.host, &self.root).await {
+                let _ = self.remove_temporaries(&listing.temporaries).await;
+            }
+            return Err(error);
         }
-        self.remove_temporaries(&outdated).await?;
         if self.bugs.has(Bug::MemoryStoreAfterRestart) {
             scan = Scan::default();
             self.bad_records = BTreeSet::new();
@@ -117,9 +112,9 @@ impl FileStore {
         Ok(scan)
     }
 
-    async fn remove_temporaries(&self, paths: &[DiskPath]) -> Result<(), OpenError> {
+    pub(super) async fn remove_temporaries(&self, paths: &[DiskPath]) -> Result<(), OpenError> {
         for path in paths {
-            self.host.remove(path).await?;
+            ignore_directory(remove_entry(&self.host, path).await)?;
             self.report_open_step(Step::OpenTemporaryRemoved);
         }
         Ok(())
@@ -232,7 +227,7 @@ impl FileStore {
         name: RecordName,
         kind: Option<EntryKind>,
     ) -> (RecordName, Result<ReadOutcome, DiskError>) {
-        let outcome = match read_file(&self.host, &record_path(&self.root, name)).await {
+        let outcome = match self.host.read_file(&record_path(&self.root, name)).await {
             Ok(bytes) => Ok(classify(name, &bytes, self.bugs)),
             Err(error) => match error.kind {
                 // A dangling symlink, which is listed as `Other`, also gives `NotFound`. It is unreadable
@@ -249,83 +244,6 @@ impl FileStore {
         };
         (name, outcome)
     }
-
-    /// Makes every readable record and every marker durable, and marks the records. See [`super::note`] for the rule.
-    async fn repair(&mut self, scan: &Scan, listing: &Listing) -> Result<(), OpenError> {
-        let noted = Note::read(&self.host, &self.root, listing).await;
-        let is_listed = |file| noted.as_ref().is_none_or(|noted| noted.contains(&file));
-        let records: Vec<_> =
-            scan.records.iter().filter(|record| is_listed(Listed::Record(record.name))).collect();
-        let unreadable = scan.bad.iter().filter(|bad| matches!(bad.reason, BadReason::Unreadable(_)));
-        self.uncertain_records =
-            unreadable.map(|bad| bad.name).filter(|name| is_listed(Listed::Record(*name))).collect();
-        self.unmarked_bad_records = &self.uncertain_records - &listing.markers;
-        let existing = listing.markers.iter().copied().filter(|name| is_listed(Listed::Marker(*name)));
-        let missing = listing.unmarked().filter(|name| !self.unmarked_bad_records.contains(name));
-        let markers: Vec<RecordName> = existing.chain(missing).collect();
-
-        let still_listed: BTreeSet<_> = self.uncertain_records.iter().copied().map(Listed::Record).collect();
-        let mut listed = still_listed.clone();
-        listed.extend(records.iter().map(|record| Listed::Record(record.name)));
-        listed.extend(markers.iter().copied().map(Listed::Marker));
-        self.note.create(&self.host, &note_path(&self.root, self.capacity_bytes), listed).await?;
-        if self.used_bytes > self.capacity_bytes {
-            // Once the excess has markers, only the budget in the note's name explains it.
-            self.flush_root_and_report().await?;
-        }
-        for group in records.chunks(REWRITTEN_AT_ONCE) {
-            self.rewrite_records(group).await?;
-            self.flush_root_and_report().await?;
-        }
-        self.write_markers(markers.into_iter(), listing).await?;
-        self.flush_root_and_report().await?;
-        Ok(self.note.list(&self.host, still_listed).await?)
-    }
-
-    async fn rewrite_records(&self, records: &[&StoredRecord]) -> Result<(), DiskError> {
-        let temporary = |name| temporary_path(&self.root, name, self.next_batch);
-        let write_jobs = records.iter().map(|StoredRecord { name, record, generation }| {
-            self.write_temporary(temporary(*name), frame::encode(*generation, BatchNumber(0), record))
-        });
-        try_run_all(&self.host, write_jobs).await?;
-        let renames =
-            records.iter().map(|record| (temporary(record.name), record_path(&self.root, record.name)));
-        self.host.rename_all(renames.collect(), &mut || self.report_open_step(Step::OpenRewritten)).await
-    }
-
-    /// Creates these markers, or renews those that exist.
-    async fn write_markers(
-        &self,
-        names: impl Iterator<Item = RecordName>,
-        listing: &Listing,
-    ) -> Result<(), DiskError> {
-        for name in names {
-            if listing.markers.contains(&name) {
-                self.renew_marker(name).await?;
-            } else {
-                self.create_marker(&marker_path(&self.root, name)).await?;
-            }
-            self.report_open_step(Step::OpenMarked);
-        }
-        Ok(())
-    }
-
-    /// Flushes the store's directory, which makes the names of its files durable.
-    async fn flush_root_and_report(&mut self) -> Result<(), OpenError> {
-        self.flush_root().await.map_err(|error| match error.kind {
-            DiskErrorKind::NotFound => OpenError::RootMissing { root: self.root.clone() },
-            _ => error.into(),
-        })?;
-        self.report_open_step(Step::OpenDirectoryFlushed);
-        Ok(())
-    }
-}
-
-pub(super) async fn read_file(host: &Host, path: &DiskPath) -> Result<Bytes, DiskError> {
-    let file = host.open(path).await?;
-    let bytes = host.read(file).await;
-    host.close(file);
-    bytes
 }
 
 /// Decodes the file of record `name`. A record is *misfiled* if it is intact, but its storage key belongs to

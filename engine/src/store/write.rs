@@ -10,21 +10,19 @@
 //! Each step of a batch is reported, so that the simulator can inject a crash there. The report's [`Roles`]
 //! counts the sender and receiver records that the step touches.
 
-use super::bounded::{run_each, try_run_all};
+use super::bounded::{KEEP_GOING, run_each, try_run_all};
 use super::claim::create_directories;
-use super::name::{marker_path, marker_temporary_path, record_name, record_path, temporary_path};
+use super::name::{marker_path, record_name, record_path, temporary_path};
 use super::note::Listed;
 use super::{BatchError, FileStore, Put, Removal, StoreError, frame};
 use crate::bugs::Bug;
+use crate::host::Host;
 use crate::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use crate::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step};
 use crate::self_assert;
 use bytes::Bytes;
 use futures_util::future::join;
 use std::collections::BTreeSet;
-
-/// What a result callback of [`run_each`] returns to let the remaining jobs run.
-const KEEP_GOING: bool = true;
 
 /// How far a batch got. After a failure, this determines what must be cleaned up.
 #[derive(Default)]
@@ -40,12 +38,48 @@ impl FileStore {
     /// markers of removed records, renames the temporary files in order, and flushes the directory once.
     ///
     /// A name may appear only once in `puts` and `removals` together. Call [`FileStore::finish_batch`] before
-    /// the next batch.
+    /// the next batch. If either call is cancelled, later batches fail until the store is opened again.
     ///
     /// # Errors
     /// [`BatchError`]. If [`BatchError::landed`] is set, part of the batch may be on disk. Otherwise the
     /// store is unchanged.
     pub async fn write_batch(
+        &mut self,
+        batch: BatchNumber,
+        puts: &[Put],
+        removals: &[Removal],
+    ) -> Result<(), BatchError> {
+        self.write_batch_with_room(batch, puts, removals, usize::MAX).await
+    }
+
+    /// Like [`Self::write_batch`], for an owner with this much [room](crate::commit::State::room).
+    pub(super) async fn write_batch_with_room(
+        &mut self,
+        batch: BatchNumber,
+        puts: &[Put],
+        removals: &[Removal],
+        room: usize,
+    ) -> Result<(), BatchError> {
+        let unchanged = |source| Err(BatchError { batch, landed: false, source });
+        if !self.try_start_work() {
+            let operation = "write, after a close or a cancelled batch, to the store in";
+            let path = self.root.clone();
+            return unchanged(DiskError { kind: DiskErrorKind::BadHandle, operation, path }.into());
+        }
+        let result = match self.limit_leftovers(puts, room).await {
+            Ok(()) => self.write_or_clean_up(batch, puts, removals).await,
+            Err(error) => unchanged(self.to_store_error(error)),
+        };
+        self.is_busy = false;
+        result
+    }
+
+    fn try_start_work(&mut self) -> bool {
+        let was_cancelled = std::mem::replace(&mut self.is_busy, true);
+        !was_cancelled && !self.lock.is_closed()
+    }
+
+    async fn write_or_clean_up(
         &mut self,
         batch: BatchNumber,
         puts: &[Put],
@@ -72,8 +106,8 @@ impl FileStore {
         }
         if !matches!(source, StoreError::StorageRootMissing { .. }) {
             // Remove the temporary files that were not renamed. The next open removes any that remain.
-            let leftovers = &temporaries[progress.renamed_files..];
-            run_each(&self.host, leftovers.iter().map(|path| self.host.remove(path)), |_| KEEP_GOING).await;
+            let unused = &temporaries[progress.renamed_files..];
+            run_each(&self.host, unused.iter().map(|path| self.host.remove(path)), |_| KEEP_GOING).await;
         }
         Err(BatchError { batch, landed: may_be_on_disk, source })
     }
@@ -82,6 +116,9 @@ impl FileStore {
     /// The flush of the next batch or open makes this durable. Errors are not reported, because the next
     /// batch retries and an open repairs them.
     pub async fn finish_batch(&mut self) {
+        if !self.try_start_work() {
+            return;
+        }
         self.create_markers().await;
         let to_unlink = std::mem::take(&mut self.pending_unlinks);
         for name in &to_unlink {
@@ -101,6 +138,7 @@ impl FileStore {
             self.uncertain_records.remove(name);
         }
         self.pending_unlinks = failed_unlinks;
+        self.is_busy = false;
     }
 
     /// The file to unlink before the flush when a record is removed. The marker goes first and the record
@@ -152,7 +190,7 @@ impl FileStore {
         );
         let rewritten = self.rewrite_unknown_markers(&removed).await?;
         for name in &removed {
-            ignore_not_found(self.host.remove(&self.path_to_unlink_first(*name)).await)?;
+            ignore_directory(remove_entry(&self.host, &self.path_to_unlink_first(*name)).await)?;
         }
         let records = puts.iter().map(|put| record_path(&self.root, put.name));
         let mut on_renamed = || {
@@ -215,84 +253,6 @@ impl FileStore {
         written
     }
 
-    /// Rewrites every marker whose state is unknown, so that this batch's flush makes it durable, and returns
-    /// those rewritten.
-    ///
-    /// - If the record is being removed or does not exist, the marker is created and then unlinked. The flush
-    ///   then has a change to persist whether or not the marker existed. An error fails the batch.
-    /// - Otherwise a new marker is renamed over it. If that fails, it stays unknown until a later batch.
-    async fn rewrite_unknown_markers(&self, removed: &[RecordName]) -> Result<Vec<RecordName>, DiskError> {
-        let mut rewritten = Vec::new();
-        for name in &self.unknown_markers {
-            let path = marker_path(&self.root, *name);
-            let is_being_removed = removed.contains(name);
-            let has_record = self.index.contains_key(name);
-            if is_being_removed || !has_record {
-                self.create_marker(&path).await?;
-                ignore_not_found(self.host.remove(&path).await)?;
-                rewritten.push(*name);
-            } else if self.renew_marker(*name).await.is_ok() {
-                rewritten.push(*name);
-            }
-        }
-        Ok(rewritten)
-    }
-
-    /// Creates the markers of the unmarked records. The next batch rewrites any whose creation fails.
-    async fn create_markers(&mut self) {
-        let unmarked = std::mem::take(&mut self.unmarked);
-        self_assert!(
-            unmarked.iter().all(|(name, _)| self.index.contains_key(name))
-                || self.bugs.has(Bug::OneFlushForMarkerAndRecord),
-            "a marker is created before its record is durable"
-        );
-        let mut succeeded = Vec::new();
-        let mut failed = Vec::new();
-        let on_result = |(name, created): (RecordName, Result<(), DiskError>)| {
-            if created.is_ok() {
-                succeeded.push(name);
-            } else {
-                failed.push(name);
-            }
-            KEEP_GOING
-        };
-        let jobs = unmarked
-            .into_iter()
-            .map(|(name, record_counts)| self.create_and_report_marker(name, record_counts));
-        run_each(&self.host, jobs, on_result).await;
-        self.unflushed_markers.extend(succeeded);
-        self.unknown_markers.extend(failed);
-    }
-
-    /// Creates a record's marker and reports that step. Returns the name too, because jobs finish in any
-    /// order.
-    async fn create_and_report_marker(
-        &self,
-        name: RecordName,
-        record_counts: Roles,
-    ) -> (RecordName, Result<(), DiskError>) {
-        let created = self.create_marker(&marker_path(&self.root, name)).await;
-        if created.is_ok() {
-            self.report_step(Step::Marked, self.last_durable_batch, record_counts);
-        }
-        (name, created)
-    }
-
-    /// Creates an empty file.
-    pub(super) async fn create_marker(&self, path: &DiskPath) -> Result<(), DiskError> {
-        let file = self.host.create(path).await?;
-        self.host.close(file);
-        Ok(())
-    }
-
-    /// Renames a new file over the marker, so that the next flush covers it even if the old entry was never
-    /// flushed. A rename leaves either the old or the new file, so the record is never without a marker.
-    pub(super) async fn renew_marker(&self, name: RecordName) -> Result<(), DiskError> {
-        let temporary = marker_temporary_path(&self.root, name);
-        self.create_marker(&temporary).await?;
-        self.host.rename(&temporary, &marker_path(&self.root, name)).await
-    }
-
     /// Flushes the directory. If that fails, any change of its entries since the last flush may or may not
     /// survive a power failure.
     pub(super) async fn flush_root(&mut self) -> Result<(), DiskError> {
@@ -301,6 +261,9 @@ impl FileStore {
             self.unknown_markers.extend(self.unflushed_markers.iter().copied());
         }
         self.unflushed_markers.clear();
+        if flushed.is_ok() {
+            self.leftovers.retain(|name| self.pending_unlinks.contains(name));
+        }
         flushed
     }
 
@@ -321,6 +284,7 @@ impl FileStore {
             self.uncertain_records.remove(&put.name);
             // If the record was removed earlier, its file is in use again and must stay.
             self.pending_unlinks.remove(&put.name);
+            self.leftovers.remove(&put.name);
         }
         for removal in removals {
             if let Some(length) = self.index.swap_remove(&removal.name) {
@@ -342,6 +306,7 @@ impl FileStore {
     fn track_failed_batch(&mut self, puts: &[Put], removals: &[Removal]) {
         self.uncertain_records.extend(puts.iter().map(|put| put.name));
         let new_names = puts.iter().map(|put| put.name).filter(|name| !self.index.contains_key(name));
+        self.leftovers.extend(new_names.clone());
         self.pending_unlinks.extend(new_names);
         if !self.bugs.has(Bug::MarkerTrustedAfterFailedFlush) {
             let not_removed =
@@ -380,7 +345,20 @@ fn has_distinct_names(puts: &[Put], removals: &[Removal]) -> bool {
     names.collect::<BTreeSet<_>>().len() == puts.len() + removals.len()
 }
 
-pub(super) fn ignore_not_found(removed: Result<(), DiskError>) -> Result<(), DiskError> {
+/// Removes a file or an empty directory, if it exists.
+pub(super) async fn remove_entry(host: &Host, path: &DiskPath) -> Result<(), DiskError> {
+    ignore_not_found(match host.remove(path).await {
+        Err(error) if error.kind == DiskErrorKind::WrongKind => host.remove_directory(path).await,
+        removed => removed,
+    })
+}
+
+/// Accepts that a directory has taken the name of one record's file, which must not stop the whole store.
+pub(super) fn ignore_directory(result: Result<(), DiskError>) -> Result<(), DiskError> {
+    result.or_else(|error| if error.kind == DiskErrorKind::WrongKind { Ok(()) } else { Err(error) })
+}
+
+fn ignore_not_found(removed: Result<(), DiskError>) -> Result<(), DiskError> {
     removed.or_else(|error| if error.kind == DiskErrorKind::NotFound { Ok(()) } else { Err(error) })
 }
 

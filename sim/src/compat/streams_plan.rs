@@ -2,7 +2,8 @@
 //! [`Act`] and [`StoreAct`] were released. Those enums cannot gain variants, so a plan stores:
 //!
 //! - a [`HostileBurst`] as [`Act::Flood`] with the option `hostile`;
-//! - a [`StoreEdit::Rewrite`] as [`StoreAct::WithoutCharge`] with the option `rewrite`.
+//! - a [`StoreEdit::Rewrite`] as [`StoreAct::WithoutCharge`] with the option `rewrite`;
+//! - [`StoreEdit::RemoveNote`] as [`StoreAct::RemoveStore`] with the option `only_note`.
 //!
 //! The public fields and methods of [`streams::Plan`] show the stored forms, without their options.
 
@@ -28,6 +29,12 @@ struct FloodOptions {
 #[serde(deny_unknown_fields)]
 struct FaultOptions {
     rewrite: Rewrite,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RemovalOptions {
+    only_note: bool,
 }
 
 impl streams::Plan {
@@ -91,6 +98,12 @@ impl ParsedFault {
             return shutdown.map(Self::Shutdown).map_err(|error| error.to_string());
         }
         let fault = entry.read_cached().map_err(|error| error.to_string())?;
+        if let OwnFault::Store { node, act: act @ StoreAct::RemoveStore, stopped_us } = fault
+            && let Ok(Some(RemovalOptions { only_note })) = entry.options()
+        {
+            let edit = if only_note { StoreEdit::RemoveNote } else { StoreEdit::Act(act) };
+            return Ok(Self::Store { node, edit, stopped_us });
+        }
         let options = entry.options().map_err(|error| format!("options: {error}"))?;
         let Some(FaultOptions { rewrite }) = options else {
             return Ok(match fault {
@@ -128,6 +141,10 @@ impl From<ParsedFault> for FaultKind {
             ParsedFault::StallHandler { node, class } => OwnFault::StallHandler { node, class }.into(),
             ParsedFault::Store { node, edit: StoreEdit::Act(act), stopped_us } => {
                 OwnFault::Store { node, act, stopped_us }.into()
+            }
+            ParsedFault::Store { node, edit: StoreEdit::RemoveNote, stopped_us } => {
+                let stored = OwnFault::Store { node, act: StoreAct::RemoveStore, stopped_us };
+                Self::Own(Entry::of(&stored).with_options(&RemovalOptions { only_note: true }))
             }
             ParsedFault::Store { node, edit: StoreEdit::Rewrite(rewrite, of), stopped_us } => {
                 let stored = OwnFault::Store { node, act: StoreAct::WithoutCharge { of }, stopped_us };

@@ -53,6 +53,9 @@ pub(crate) struct DiskModel {
     /// The share of injected errors that are followed by another one, per 1,000.
     #[serde(skip_serializing_if = "is_default")]
     pub second_error_per_mille: u32,
+    /// Whether that error can also strike the next read of a store's note.
+    #[serde(skip_serializing_if = "is_default")]
+    pub second_error_at_note: bool,
     /// The unit in which space is allocated to a file, if not one sector.
     #[serde(skip_serializing_if = "is_default")]
     pub block_bytes: Option<NonZeroU32>,

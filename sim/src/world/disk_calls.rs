@@ -23,7 +23,11 @@ use crate::ledger::narrator::Annotation;
 use crate::plan::{DiskFault, DiskOperation, Phase};
 use crate::random::{Identity, RandomSource};
 use crate::units::{FaultId, Life, NodeId, SimTime};
-use groundhog_engine::host::disk::DiskErrorKind;
+use groundhog_engine::host::disk::{DiskAnswer, DiskErrorKind, DiskRequest};
+use std::task::Waker;
+
+/// How often a request for a lock checks whether the abandoned operations before it have ended.
+const LOCK_RETRY_NS: u64 = 1_000_000;
 
 /// A disk operation in flight.
 #[derive(Debug)]
@@ -158,7 +162,13 @@ impl World {
         match self.disk_calls.meta_if_waiting(key) {
             Some(call) => call.abandoned = true,
             // It has already ended, and nobody will read its result.
-            None => drop(self.disk_calls.free(key)),
+            None => {
+                let node = self.disk_calls.meta(key).map(|call| call.node);
+                let answer = self.disk_calls.take_or_wait(key, Waker::noop());
+                if let (Some(node), Some(Ok(DiskAnswer::File(file)))) = (node, answer) {
+                    self.disks[node.index()].close(file);
+                }
+            }
         }
     }
 
@@ -168,6 +178,14 @@ impl World {
         let DiskCallMeta { node, planned_crash, .. } = *call;
         let operation = call.request.operation();
         let queue_class = call.queue_class();
+        if let Request::Basic(DiskRequest::LockDirectory { .. }) = call.request {
+            // As on a real machine, no operation of the previous owner takes effect under the next one.
+            let number = call.number;
+            let is_earlier = |other: &DiskCallMeta| other.node == node && other.number < number;
+            if self.disk_calls.open_slots().any(|(_, other)| other.abandoned && is_earlier(other)) {
+                return self.timeline.schedule(self.now().plus_ns(LOCK_RETRY_NS), QueueEntry::Disk(key));
+            }
+        }
         self.advance_disk_queue(node, queue_class, key);
         if self.crash_at_phase(key, planned_crash, Phase::Partly) {
             return;
@@ -211,6 +229,9 @@ impl World {
             self.aim_second_error(node, life, number, fault);
         }
         if abandoned {
+            if let Ok(DiskAnswer::File(file)) = answer {
+                self.disks[node.index()].close(file);
+            }
             self.disk_calls.free(key);
         } else {
             self.disk_calls.fill(key, answer);
@@ -289,7 +310,7 @@ mod tests {
     use crate::protections::streams::workload::benchmark_plans;
     use crate::world::DATA_DIRECTORY;
     use crate::world::setup::new_disk;
-    use groundhog_engine::host::disk::{DiskAnswer, DiskPath, DiskRequest};
+    use groundhog_engine::host::disk::DiskPath;
 
     #[test]
     fn a_file_takes_as_long_to_read_as_to_write() {

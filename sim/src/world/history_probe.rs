@@ -233,7 +233,9 @@ impl World {
 
     pub(super) fn context(&self, tracker: &HistoryTracker) -> u128 {
         let node = &self.nodes[tracker.probe.node.index()];
-        let depends_on_time = !tracker.counting_faults.is_empty() || node.second_error.is_some();
+        let depends_on_time = !tracker.counting_faults.is_empty()
+            || node.second_error.is_some()
+            || node.note_read_error.is_some();
         let time = if depends_on_time { self.now() } else { SimTime(0) };
         chain(tracker.events_digest, &[&node.life.0.to_le_bytes(), &time.0.to_le_bytes()])
     }

@@ -20,7 +20,7 @@ use crate::ledger::actor::Task;
 use crate::ledger::event::{Event, LastStep};
 use crate::metrics::{Attack, Site};
 use crate::plan::{Death, Fault, FaultKind, NodePlan};
-use crate::units::{Life, NodeId, SimTime};
+use crate::units::{FaultId, Life, NodeId, SimTime};
 use groundhog_engine::host::observe::{CommitEvent, Step};
 use std::any::Any;
 use std::sync::Arc;
@@ -73,6 +73,8 @@ pub struct NodeState {
     /// node became ready, and grows by one for each task that calls a handler which will never return.
     pub(super) expected_engine_tasks: u64,
     pub(super) second_error: Option<SecondError>,
+    /// The fault whose second error waits for the next read of a note.
+    pub(super) note_read_error: Option<FaultId>,
     /// When a fault last delayed one of its disk operations, or changed its clocks.
     pub(super) disturbed_at: Option<SimTime>,
     /// What faults have done to the node.
@@ -100,6 +102,7 @@ impl NodeState {
             state_provider: None,
             expected_engine_tasks: 0,
             second_error: None,
+            note_read_error: None,
             disturbed_at: None,
             fault_record: NodeRecord::new(&Clock::new(plan.clock)),
             unsimulated_notes: UnsimulatedNotes::default(),

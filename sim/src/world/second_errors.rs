@@ -2,12 +2,15 @@
 //!
 //! The second error strikes one of the next few operations of a random kind, also after a restart. It counts
 //! as an effect of the fault that caused the first, and can itself be followed by another.
+//!
+//! The next open's read of the note can fail as well. Few other faults reach that one operation.
 
 use super::World;
 use super::disk_calls::DiskCallMeta;
 use crate::outcome::FaultSpan;
 use crate::plan::{Dice, DiskOperation};
 use crate::units::{FaultId, Life, NodeId};
+use groundhog_engine::store::name::is_note;
 
 const OPERATIONS: [DiskOperation; 6] = {
     use DiskOperation::{Create, Flush, FlushDirectory, Remove, Rename, Write};
@@ -16,6 +19,9 @@ const OPERATIONS: [DiskOperation; 6] = {
 
 /// The most operations of the chosen kind that pass first.
 const MAX_SKIPPED: u64 = 2;
+
+/// The share of second errors that come with a failed read of the note.
+const AT_NOTE_PER_MILLE: u64 = 100;
 
 /// An error that waits for its operation.
 #[derive(Debug)]
@@ -35,24 +41,39 @@ impl World {
             let operation = *dice.pick(&OPERATIONS).expect("the list is not empty");
             let skip = dice.between(0, MAX_SKIPPED);
             self.node(node).second_error.get_or_insert(SecondError { fault, operation, skip });
+            if self.plan.disk_model().is_some_and(|model| model.second_error_at_note)
+                && dice.per_mille(AT_NOTE_PER_MILLE)
+            {
+                self.node(node).note_read_error = Some(fault);
+            }
         }
     }
 
     /// Fails an operation that is being submitted, if the node's second error waits for it.
     pub(super) fn apply_second_error(&mut self, call: &mut DiskCallMeta) {
-        let waiting = &mut self.nodes[call.node.index()].second_error;
-        let Some(error) = waiting else { return };
-        if self.quiesced || call.effect.fault.is_some() || call.request.operation() != error.operation {
+        if self.quiesced || call.effect.fault.is_some() {
             return;
         }
+        if let Some(fault) = self.take_second_error(call) {
+            call.effect.fault = Some(call.plain_error().into());
+            call.struck_by = Some(fault);
+            call.has_second_error = true;
+        }
+    }
+
+    fn take_second_error(&mut self, call: &DiskCallMeta) -> Option<FaultId> {
+        let node = &mut self.nodes[call.node.index()];
+        let operation = call.request.operation();
+        if operation == DiskOperation::Read {
+            let disk = &self.disks[call.node.index()];
+            return node.note_read_error.take_if(|_| disk.files_of(&call.request).split('/').any(is_note));
+        }
+        let error = node.second_error.as_mut().filter(|error| error.operation == operation)?;
         if error.skip > 0 {
             error.skip -= 1;
-            return;
+            return None;
         }
-        call.effect.fault = Some(call.plain_error().into());
-        call.struck_by = Some(error.fault);
-        call.has_second_error = true;
-        *waiting = None;
+        node.second_error.take().map(|error| error.fault)
     }
 
     /// Lists a second error among the faults of the run's outcome, because the plan does not show it.

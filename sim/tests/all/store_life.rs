@@ -82,3 +82,20 @@ fn second_errors_follow_an_injected_one_until_the_faults_end() {
     assert_eq!(spans.len(), recorded.faulty_disk_results());
     assert_eq!(recorded.dispatched_between(QUIESCE_US, 2 * QUIESCE_US), 50);
 }
+
+#[test]
+fn a_second_error_can_fail_the_read_of_the_note() {
+    let mut plan = one_way_plan();
+    let failed_writes = disk_fault(DiskFault::Error, vec![DiskOperation::Write], 40);
+    plan.faults.push(open_ended_fault(FaultId(0), 100_000, failed_writes));
+    plan.faults.push(open_ended_fault(FaultId(1), SHUTDOWN_US, shutdown(&json!({}))));
+    let mut fields = serde_json::to_value(&plan).unwrap();
+    fields["groundhog_disk_model"] = json!({ "second_error_per_mille": 1_000, "second_error_at_note": true });
+    let plan = Plan::from_json(&fields.to_string()).unwrap();
+    let fails_read = |seed| {
+        let outcome = run(&Plan { seed, ..plan.clone() }, RunOptions::default()).unwrap();
+        assert_eq!(outcome.violations, []);
+        outcome.fault_spans.iter().any(|span| span.label.contains("failed read"))
+    };
+    assert!((0..20).any(fails_read));
+}

@@ -37,7 +37,7 @@ pub(super) struct Files {
     /// to the end.
     append_locks: [Mutex<()>; 32],
     /// Whether the disk is only being inspected. Directory locks are then shared, no lock file is created,
-    /// and `OpenWith` is refused. Other requests are not restricted.
+    /// and every change is refused.
     read_only: bool,
 }
 
@@ -111,13 +111,15 @@ impl Files {
         self.execute_file_request(request).map_err(|kind| DiskError { kind, operation: request.id(), path })
     }
 
-    fn path_of(&self, file: FileHandle) -> Option<DiskPath> {
+    pub(super) fn path_of(&self, file: FileHandle) -> Option<DiskPath> {
         locked(&self.handles).files.get(&file.0).map(|open| open.path.clone())
     }
 
     fn execute_file_request(&self, request: &FileRequest) -> Result<DiskAnswer, DiskErrorKind> {
+        if self.read_only && !matches!(request, FileRequest::ReadAt { .. } | FileRequest::FlushData { .. }) {
+            return Err(DiskErrorKind::ReadOnly);
+        }
         let answer = match request {
-            FileRequest::OpenWith { .. } if self.read_only => return Err(DiskErrorKind::ReadOnly),
             FileRequest::OpenWith { path, options } => {
                 open_with(&self.real_path(path), *options).map(|file| self.register_file(file, path.clone()))
             }
@@ -143,6 +145,9 @@ impl Files {
     }
 
     fn execute(&self, request: DiskRequest) -> Result<DiskAnswer, DiskErrorKind> {
+        if self.read_only && is_change(&request) {
+            return Err(DiskErrorKind::ReadOnly);
+        }
         let answer = match request {
             DiskRequest::Create { path } => self.register_file(File::create(self.real_path(&path))?, path),
             DiskRequest::Open { path } => self.register_file(open_file(&self.real_path(&path))?, path),
@@ -263,6 +268,19 @@ impl Requests for Files {
     fn close_file(&self, file: FileHandle) {
         self.close(file);
     }
+}
+
+const fn is_change(request: &DiskRequest) -> bool {
+    use DiskRequest::{Create, CreateDirectory, Remove, RemoveDirectory, Rename, Write};
+    matches!(
+        request,
+        Create { .. }
+            | Write { .. }
+            | Rename { .. }
+            | Remove { .. }
+            | CreateDirectory { .. }
+            | RemoveDirectory { .. }
+    )
 }
 
 /// Converts the result of an operation that returns no value into an answer.

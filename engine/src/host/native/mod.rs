@@ -6,6 +6,9 @@
 //! operations makes only one. Bad records, quarantines, forks, failed batches and full
 //! tables are logged through `tracing`.
 
+mod calls;
+#[cfg(test)]
+pub(crate) mod cancellation_tests;
 mod disk;
 mod lock;
 mod log;
@@ -14,12 +17,15 @@ mod tests;
 
 use super::disk::{DiskAnswer, DiskError, DiskPath, DiskRequest, FileHandle, FileRequest};
 use super::observe::{CommitEvent, Reported};
+use super::sequences::Answer;
 use super::{Host, Machine, Unscheduled, Work, sequences};
 use crate::units::{MonotonicNs, WallMs};
+use calls::{Call, Calls, common_ancestor};
 use disk::Files;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use log::Log;
+use scopeguard::ScopeGuard;
 use std::cell::Cell;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -49,7 +55,7 @@ pub enum NativeError {
 #[derive(Debug)]
 pub struct NativeMachine {
     runtime: Handle,
-    files: Arc<Files>,
+    calls: Arc<Calls>,
     log: Arc<Log>,
     boot_time: Instant,
     is_shutting_down: AtomicBool,
@@ -69,8 +75,8 @@ impl NativeMachine {
         Self::create(base, false)
     }
 
-    /// Creates a machine for inspecting a store. It creates nothing below `base`, not even a lock file, so it
-    /// works on a read-only directory.
+    /// Creates a machine for inspecting a store. It refuses every change, so no engine opens on it. It creates
+    /// not even a lock file, so it works on a read-only directory.
     ///
     /// # Errors
     /// [`NativeError::NoRuntime`] outside a tokio runtime.
@@ -86,7 +92,7 @@ impl NativeMachine {
         }
         Ok(Arc::new(Self {
             runtime,
-            files: Arc::new(Files::new(base, read_only)),
+            calls: Calls::new(Files::new(base, read_only)),
             log: Arc::default(),
             boot_time: Instant::now(),
             is_shutting_down: AtomicBool::new(false),
@@ -104,20 +110,62 @@ impl NativeMachine {
         self.is_shutting_down.store(true, Ordering::SeqCst);
     }
 
-    /// Runs a disk operation on the blocking pool, starting at the first poll.
+    /// Runs a disk operation at or below `path` on the blocking pool, starting at the first poll.
     fn blocking<T: Send + 'static>(
         &self,
-        operation: impl FnOnce(&Files) -> T + Send + 'static,
+        path: DiskPath,
+        operation: impl FnOnce(&Call) -> T + Send + 'static,
     ) -> BoxFuture<'static, T> {
         let runtime = self.runtime.clone();
-        let files = Arc::clone(&self.files);
+        let calls = Arc::clone(&self.calls);
         Box::pin(async move {
-            match runtime.spawn_blocking(move || operation(&files)).await {
-                Ok(answer) => answer,
+            let call = calls.start(path);
+            let awaited = scopeguard::guard(Arc::clone(&call), |call| call.abandon());
+            let task = runtime.spawn_blocking(move || {
+                call.wait_for_turn();
+                operation(&call)
+            });
+            match task.await {
+                Ok(answer) => {
+                    // The caller now owns the handle in the answer.
+                    ScopeGuard::into_inner(awaited).set_opened(None);
+                    answer
+                }
                 Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
                 // The runtime has shut down, so the operation never completes.
-                Err(_) => std::future::pending().await,
+                Err(_) => {
+                    drop(awaited);
+                    std::future::pending().await
+                }
             }
+        })
+    }
+
+    /// Runs a single request, and logs its error.
+    fn request(
+        &self,
+        path: DiskPath,
+        perform: impl FnOnce(&Files) -> Answer + Send + 'static,
+    ) -> BoxFuture<'static, Answer> {
+        let log = Arc::clone(&self.log);
+        self.blocking(path, move |call| {
+            let answer = perform(call.files()).inspect_err(|error| log.disk_error(error))?;
+            if let DiskAnswer::File(handle) = answer {
+                call.set_opened(Some(handle));
+            }
+            Ok(answer)
+        })
+    }
+
+    fn lock_directory(&self, path: DiskPath) -> BoxFuture<'static, Answer> {
+        let request = DiskRequest::LockDirectory { path: path.clone() };
+        let locking = self.request(path.clone(), |files| files.perform(request));
+        let calls = Arc::clone(&self.calls);
+        Box::pin(async move {
+            calls.wait_for_handover(&path).await;
+            let lock = locking.await?.into_handle();
+            calls.add_lock(lock, path);
+            Ok(DiskAnswer::File(lock))
         })
     }
 }
@@ -155,13 +203,17 @@ impl Machine for NativeMachine {
     }
 
     fn disk(&self, request: DiskRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
-        let log = Arc::clone(&self.log);
-        self.blocking(move |files| files.perform(request).inspect_err(|error| log.disk_error(error)))
+        let path = match &request {
+            DiskRequest::LockDirectory { path } => return self.lock_directory(path.clone()),
+            DiskRequest::Rename { from, to } => common_ancestor([from, to]),
+            _ => request.path(|file| self.calls.files.path_of(file)),
+        };
+        self.request(path, |files| files.perform(request))
     }
 
     fn file_operation(&self, request: FileRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
-        let log = Arc::clone(&self.log);
-        self.blocking(move |files| files.perform_file(&request).inspect_err(|error| log.disk_error(error)))
+        let path = request.path(|file| self.calls.files.path_of(file));
+        self.request(path, move |files| files.perform_file(&request))
     }
 
     fn write_and_flush_data(
@@ -171,12 +223,17 @@ impl Machine for NativeMachine {
         bytes: bytes::Bytes,
     ) -> BoxFuture<'_, Result<(), DiskError>> {
         let log = Arc::clone(&self.log);
-        self.blocking(move |files| finish(sequences::write_and_flush_data(files, file, offset, bytes), &log))
+        let path = self.calls.files.path_of(file).unwrap_or_else(DiskPath::root);
+        self.blocking(path, move |call| {
+            finish(sequences::write_and_flush_data(call.files(), file, offset, bytes), &log)
+        })
     }
 
     fn write_file(&self, path: DiskPath, bytes: bytes::Bytes) -> BoxFuture<'_, Result<(), DiskError>> {
         let log = Arc::clone(&self.log);
-        self.blocking(move |files| finish(sequences::write_file(files, path, bytes), &log))
+        self.blocking(path.clone(), move |call| {
+            finish(sequences::write_file(call.files(), path, bytes), &log)
+        })
     }
 
     fn rename_all<'a>(
@@ -185,9 +242,10 @@ impl Machine for NativeMachine {
         on_renamed: &'a mut (dyn FnMut() + Send),
     ) -> BoxFuture<'a, Result<(), DiskError>> {
         let log = Arc::clone(&self.log);
-        let renaming = self.blocking(move |files| {
+        let path = common_ancestor(renames.iter().flat_map(|(from, to)| [from, to]));
+        let renaming = self.blocking(path, move |call| {
             let mut renamed = 0;
-            let result = finish(sequences::rename_all(files, renames, &mut || renamed += 1), &log);
+            let result = finish(sequences::rename_all(call.files(), renames, &mut || renamed += 1), &log);
             (renamed, result)
         });
         Box::pin(async move {
@@ -198,7 +256,11 @@ impl Machine for NativeMachine {
     }
 
     fn close(&self, file: FileHandle) {
-        self.files.close(file);
+        self.calls.close(file);
+    }
+
+    fn expect_unlock(&self, lock: FileHandle) {
+        self.calls.expect_unlock(lock);
     }
 
     // A lane with waiting frames would otherwise keep its worker, and the commit writer needs one after each

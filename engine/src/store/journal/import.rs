@@ -21,7 +21,7 @@ use crate::store::claim::Listing;
 use crate::store::name::{
     EXCESS_NOTE, JOURNAL_FENCE, marker_path, note_path, record_name, record_path, temporary_path,
 };
-use crate::store::write::ignore_not_found;
+use crate::store::write::{ignore_directory, remove_entry};
 use crate::store::{BadReason, BadRecord, FileStore, OpenError, Record, StoreConfig, StoredRecord, frame};
 use bytes::Bytes;
 
@@ -33,7 +33,8 @@ impl Journal {
     /// Adds the records that are stored as files to `records`. A damaged or missing one stays damaged.
     pub(super) async fn import(&self, listing: &mut Listing, records: &mut Records) -> Result<(), OpenError> {
         self_assert!(!listing.has_journal_marker, "files count only until the marker exists");
-        let mut files = FileStore::new(&self.host, self.root.clone(), StoreConfig::default(), self.lock);
+        let mut files =
+            FileStore::new(&self.host, self.root.clone(), StoreConfig::default(), self.lock.clone());
         let scan = files.scan(listing).await?;
         let error =
             |kind, operation, name| DiskError { kind, operation, path: record_path(&self.root, name) };
@@ -105,5 +106,5 @@ impl Journal {
 }
 
 async fn remove_if_present(host: &Host, path: DiskPath) -> Result<(), DiskError> {
-    ignore_not_found(host.remove(&path).await)
+    ignore_directory(remove_entry(host, &path).await)
 }

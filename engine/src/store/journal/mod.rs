@@ -19,17 +19,20 @@ mod tests;
 
 pub use open::{JournalContents, clear, read_contents};
 
+use super::claim::Lock;
 use super::name::{JOURNAL, JOURNAL_TEMPORARY, record_name};
 use super::{BatchError, Put, Record, Removal, StoreError, count_records_by_table};
 use crate::bugs::{Bug, Bugs};
 use crate::host::Host;
-use crate::host::disk::{DiskError, DiskErrorKind, DiskPath, FileHandle, OpenOptions};
+use crate::host::disk::{DiskError, DiskErrorKind, DiskPath, OpenOptions};
 use crate::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step};
+use crate::host::owned::OwnedHandle;
 use crate::self_assert;
 use crate::units::MonotonicNs;
 use block::{BLANK, BLOCK_BYTES, Entry, FrameHeader, MIN_FRAME_BLOCKS, Payloads};
 use bytes::Bytes;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The default for the least room that a compaction leaves for appends.
@@ -82,9 +85,9 @@ pub(crate) struct JournalConfig {
 }
 
 /// The file, while it can be appended to.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 struct Tail {
-    file: FileHandle,
+    file: Arc<OwnedHandle>,
     next_block: usize,
     file_blocks: usize,
 }
@@ -96,7 +99,6 @@ pub(crate) struct Journal {
     host: Host,
     root: DiskPath,
     config: JournalConfig,
-    lock: FileHandle,
     /// The records as of the last durable batch.
     records: Records,
     epoch: u64,
@@ -104,6 +106,7 @@ pub(crate) struct Journal {
     tail: Option<Tail>,
     /// Frames that are written before this time tell the next open that changes are missing.
     incomplete_until: MonotonicNs,
+    pub(super) lock: Lock,
 }
 
 impl Journal {
@@ -126,9 +129,9 @@ impl Journal {
         self_assert!(self.epoch > 0, "a batch is written before the open has compacted");
         let pinned = self.config.schema.pinned;
         let payloads = self.pack(&changes, changes.get(&pinned).or_else(|| self.records.get(&pinned)));
-        let result = match self.tail {
+        let result = match &self.tail {
             Some(tail) if tail.next_block + payloads.block_count() <= tail.file_blocks => {
-                self.append(tail, &payloads).await
+                self.append(tail.clone(), &payloads).await
             }
             _ => {
                 let mut records = self.records.clone();
@@ -148,24 +151,12 @@ impl Journal {
             }
         };
         if let Err(error) = result {
-            self.close_file();
+            self.tail = None;
             return Err(BatchError { batch, landed: true, source: StoreError::Disk(error) });
         }
         self_assert!(self.tail.is_some(), "a durable batch leaves a file to append to");
         changes.into_iter().for_each(|(name, entry)| apply(&mut self.records, name, entry));
         Ok(())
-    }
-
-    /// Closes the file and releases the directory's lock. The journal must not be used afterwards.
-    pub(crate) fn close(&mut self) {
-        self.close_file();
-        self.host.close(self.lock);
-    }
-
-    fn close_file(&mut self) {
-        if let Some(tail) = self.tail.take() {
-            self.host.close(tail.file);
-        }
     }
 
     const fn spare_blocks(&self) -> usize {
@@ -184,7 +175,8 @@ impl Journal {
     }
 
     async fn append(&mut self, tail: Tail, payloads: &Payloads) -> Result<(), DiskError> {
-        let Tail { file, next_block, file_blocks } = tail;
+        let Tail { next_block, file_blocks, .. } = tail;
+        let file = tail.file.handle;
         let end = next_block + payloads.block_count();
         self_assert!(next_block >= MIN_FRAME_BLOCKS, "an append overwrites the first frame");
         self_assert!(end <= file_blocks, "an append changes the length of the file");
@@ -211,7 +203,7 @@ impl Journal {
         occasion: Occasion,
     ) -> Result<(), DiskError> {
         self_assert!(records.values().all(|entry| *entry != Entry::Removal), "a removed record is kept");
-        self.close_file();
+        self.tail = None;
         self.epoch = self.epoch.saturating_add(1);
         let payloads = self.pack(records, records.get(&self.config.schema.pinned));
         let next_block = payloads.block_count();
@@ -221,7 +213,7 @@ impl Journal {
         let path = self.root.join(JOURNAL);
         if self.config.bugs.has(Bug::JournalStaleFramesAccepted) {
             // This imitates a journal that recycles its file.
-            let previous = super::open::read_file(&self.host, &path).await.unwrap_or_default();
+            let previous = self.host.read_file(&path).await.unwrap_or_default();
             bytes.extend_from_slice(previous.get(bytes.len()..).unwrap_or_default());
         }
         // With its blank blocks written now, an append changes neither the file's length nor its allocation.
@@ -239,18 +231,18 @@ impl Journal {
             self.host.flush_directory(&self.root).await?;
         }
         self.report(occasion, Step::DirectoryFlushed, Some(Step::OpenDirectoryFlushed));
-        let file = self.host.open_with(&path, OpenOptions::new()).await?;
+        let file = Arc::new(self.host.own(self.host.open_with(&path, OpenOptions::new()).await?));
         self.tail = Some(Tail { file, next_block, file_blocks });
         Ok(())
     }
 
     async fn write_temporary(&self, path: &DiskPath, bytes: Bytes) -> Result<(), DiskError> {
-        let file = self.host.create(path).await?;
-        let mut written = self.host.write(file, 0, bytes).await;
+        let file = self.host.own(self.host.create(path).await?);
+        let mut written = self.host.write(file.handle, 0, bytes).await;
         if written.is_ok() {
-            written = self.host.flush_data(file).await;
+            written = self.host.flush_data(file.handle).await;
         }
-        self.host.close(file);
+        drop(file);
         if let Err(error) = &written {
             // This only frees the space. The next attempt overwrites a file that remains.
             let _ = self.host.remove(path).await;

@@ -6,14 +6,14 @@ use super::recovery::{Recovered, UnsupportedFormat, recover};
 use super::{Journal, JournalConfig, Occasion, Records, SPARE_BYTES, Schema};
 use crate::bugs::{Bug, Bugs};
 use crate::host::Host;
-use crate::host::disk::{DiskError, DiskErrorKind, DiskPath, FileHandle};
+use crate::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use crate::host::observe::{BatchNumber, RecordName, Step};
 use crate::self_assert;
-use crate::store::claim::{Listing, claim, lock_and_list};
+use crate::store::claim::{Listing, Lock, claim, lock_and_list};
 use crate::store::frame::FrameError;
 use crate::store::inspect::StoreContents;
 use crate::store::name::JOURNAL;
-use crate::store::open::read_file;
+use crate::store::write::{ignore_directory, remove_entry};
 use crate::store::{BadReason, BadRecord, OpenError, Scan, StoredRecord};
 use crate::units::MonotonicNs;
 use std::time::Duration;
@@ -38,16 +38,11 @@ impl Journal {
     ) -> Result<(Self, Restored), OpenError> {
         let (lock, listing) = claim(host, &root, config.bugs).await?;
         let mut journal = Self::new(host, root, config, lock);
-        match journal.restore(listing).await {
-            Ok(restored) => Ok((journal, restored)),
-            Err(error) => {
-                journal.close();
-                Err(error)
-            }
-        }
+        let restored = journal.restore(listing).await?;
+        Ok((journal, restored))
     }
 
-    fn new(host: &Host, root: DiskPath, config: JournalConfig, lock: FileHandle) -> Self {
+    fn new(host: &Host, root: DiskPath, config: JournalConfig, lock: Lock) -> Self {
         Self {
             host: host.clone(),
             root,
@@ -68,7 +63,7 @@ impl Journal {
             directory = path.parent();
         }
         for path in std::mem::take(&mut listing.temporaries) {
-            self.host.remove(&path).await?;
+            ignore_directory(remove_entry(&self.host, &path).await)?;
             self.report_open_step(Step::OpenTemporaryRemoved);
         }
         let (recovered, _) = self.read(&mut listing).await?;
@@ -100,7 +95,7 @@ impl Journal {
     /// loss permanent.
     async fn read_journal(&self) -> Result<(Recovered, u64), DiskError> {
         let path = self.root.join(JOURNAL);
-        let bytes = read_file(&self.host, &path).await?;
+        let bytes = self.host.read_file(&path).await?;
         match recover(&bytes, self.config.schema.pinned, self.config.bugs) {
             Ok(recovered) => Ok((recovered, bytes.len() as u64)),
             Err(UnsupportedFormat) => {
@@ -193,10 +188,11 @@ pub async fn read_contents(
     root: &DiskPath,
     schema: Schema,
 ) -> Result<Option<JournalContents>, OpenError> {
-    let (mut journal, mut listing) = Journal::lock(host, root, schema).await?;
-    let read = if listing.is_journal() { Some(journal.read(&mut listing).await) } else { None };
-    journal.close();
-    let Some((recovered, file_bytes)) = read.transpose()? else { return Ok(None) };
+    let (journal, mut listing) = Journal::lock(host, root, schema).await?;
+    if !listing.is_journal() {
+        return Ok(None);
+    }
+    let (recovered, file_bytes) = journal.read(&mut listing).await?;
     let Recovered { records, is_incomplete, has_torn_tail, .. } = recovered;
     let leftovers =
         if listing.has_journal_marker { listing.records.len() + listing.markers.len() } else { 0 };
@@ -216,7 +212,5 @@ pub async fn read_contents(
 /// [`OpenError`]. The record is then either unchanged or removed.
 pub async fn clear(host: &Host, root: &DiskPath, schema: Schema, name: RecordName) -> Result<(), OpenError> {
     let (mut journal, listing) = Journal::lock(host, root, schema).await?;
-    let rewritten = journal.rewrite_without(listing, name).await;
-    journal.close();
-    rewritten
+    journal.rewrite_without(listing, name).await
 }

@@ -81,7 +81,6 @@ fn two_batches() -> Arc<MemoryMachine> {
     let (mut journal, _) = reboot(&machine);
     write(&mut journal, &[put(LEASE, &[1]), put("a", &[1]), put("b", &[1])]);
     write(&mut journal, &[put(LEASE, &[2]), put("a", &[2])]);
-    journal.close();
     machine
 }
 
@@ -268,7 +267,7 @@ fn the_room_grows_with_the_frame_that_did_not_fit() {
         let machine = MemoryMachine::new();
         let (mut journal, _) = reboot(&machine);
         journal.config.spare_bytes = 1_000 * BLOCK_BYTES as u32;
-        journal.close_file();
+        journal.tail = None;
         write(&mut journal, &Vec::from_iter((0..records).map(|key| put(&key.to_string(), &[0; 200]))));
         assert_eq!(file(&machine).len() / BLOCK_BYTES, records / 2 + room_blocks);
     }

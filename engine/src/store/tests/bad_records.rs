@@ -159,3 +159,22 @@ async fn a_directory_or_broken_symlink_is_unreadable() {
     let scan = reopen_expecting_bad(&disk, "b").await;
     assert!(matches!(scan.bad[0].reason, BadReason::Unreadable(_)));
 }
+
+#[tokio::test]
+async fn a_directory_in_place_of_a_marker_affects_no_other_record() {
+    let disk = RealDisk::with_records(&[("empty", b""), ("full", b""), ("other", b"")]).await;
+    for key in ["empty", "full"] {
+        std::fs::remove_file(disk.marker_file(key)).expect("removed");
+        std::fs::create_dir(disk.marker_file(key)).expect("created");
+    }
+    std::fs::write(disk.marker_file("full").join("file"), []).expect("written");
+    let (mut store, scan) = disk.open().await;
+    assert_eq!(scan.records.len(), 3);
+    let removals = [removal("empty"), removal("full")];
+    store.write_batch(BatchNumber(2), &[put("other", b"new")], &removals).await.expect("durable");
+    store.finish_batch().await;
+    store.close();
+    let scan = disk.scan().await;
+    assert_eq!(restored_values(&scan), value_map(&[("other", b"new")]));
+    assert_eq!(bad_reasons(&scan), BTreeMap::from([(record_name("full"), BadReason::Missing)]));
+}

@@ -59,8 +59,7 @@ impl RealDisk {
         self.try_open(CAPACITY_BYTES).await.expect("the store opens")
     }
 
-    /// Opens the store and returns only its scan. The directory stays locked, because dropping a store does
-    /// not close it.
+    /// Opens the store and returns only its scan.
     async fn scan(&self) -> Scan {
         let (_, scan) = self.open().await;
         scan

@@ -44,10 +44,10 @@ pub async fn next_incarnation(host: &Host, directory: &DiskPath, bugs: Bugs) -> 
 
 /// Returns 0 if the file does not exist yet.
 async fn read_counter(host: &Host, path: &DiskPath) -> Result<u64, DiskError> {
-    let Some(file) = ignore_error_kind(DiskErrorKind::NotFound, host.open(path).await)? else { return Ok(0) };
-    let content = host.read(file).await;
-    host.close(file);
-    decode(&content?).ok_or_else(|| damaged_counter_error(path))
+    let Some(content) = ignore_error_kind(DiskErrorKind::NotFound, host.read_file(path).await)? else {
+        return Ok(0);
+    };
+    decode(&content).ok_or_else(|| damaged_counter_error(path))
 }
 
 /// The error for an unusable counter. `operation` is a verb phrase, because the error's message puts it
@@ -74,13 +74,7 @@ fn decode(content: &[u8]) -> Option<u64> {
 /// Writes and flushes a new file at `path`, replacing any that an interrupted boot has left.
 async fn write_counter(host: &Host, path: &DiskPath, value: u64) -> Result<(), DiskError> {
     ignore_error_kind(DiskErrorKind::NotFound, host.remove(path).await)?;
-    let file = host.create(path).await?;
-    let mut result = host.write(file, 0, encode(value)).await;
-    if result.is_ok() {
-        result = host.flush(file).await;
-    }
-    host.close(file);
-    result
+    host.write_file(path.clone(), encode(value)).await
 }
 
 /// Turns an error of the expected kind into `None`.

@@ -16,6 +16,7 @@ use crate::streams::window::Digest;
 use crate::streams::{AdmitError, Arrival, Refusal, TakeError, spent};
 use crate::units::Sequence;
 use bytes::Bytes;
+use scopeguard::ScopeGuard;
 
 /// One mail, as read from a carrier. Its contents are untrusted. `Tag` is the caller's own data about it,
 /// which the node passes back to the callbacks.
@@ -83,9 +84,13 @@ impl Node {
         sequence: Sequence,
         digest: &Digest,
     ) -> Result<(), TakeError> {
-        let result = self.streams.taken(stream, sequence, digest).await;
-        locked(&self.untaken_mail).remove(digest);
-        result
+        let _forget = self.forget_untaken_on_drop(*digest);
+        self.streams.taken(stream, sequence, digest).await
+    }
+
+    /// Returns a guard that lets later drain passes handle the mail again, even if the caller is cancelled.
+    fn forget_untaken_on_drop(&self, digest: Digest) -> ScopeGuard<Digest, impl FnOnce(Digest)> {
+        scopeguard::guard(digest, |digest| _ = locked(&self.untaken_mail).remove(&digest))
     }
 
     /// Verifies, admits and dispatches one mail.
@@ -119,7 +124,9 @@ impl Node {
                 // `drain_inbox` checked for untaken mail by the carrier's digest, which may be wrong, so
                 // check again by the verified one.
                 if self.record_untaken(&message) {
+                    let if_cancelled = self.forget_untaken_on_drop(*message.digest());
                     application.dispatch(tag, &message, verdict).await;
+                    ScopeGuard::into_inner(if_cancelled);
                 }
                 Disposition::Keep
             }

@@ -6,18 +6,23 @@
 
 use super::*;
 use crate::bugs::Bugs;
+use crate::host::Host;
 use crate::host::disk::{DiskErrorKind, DiskPath};
+use crate::host::native::cancellation_tests::drop_at_each_poll;
 use crate::host::test_machine::TestMachine;
 use crate::locked;
 use crate::streams::fixtures::{self, CRYPTO, NETWORK, NOW, receiver, signer};
 use crate::streams::inbox::HeldMail;
 use crate::streams::key::{Class, Table};
+use crate::streams::link_local::next_incarnation;
 use crate::streams::message::MessageKind;
 use crate::streams::payload::Payload;
 use crate::streams::transaction::{DEFAULT_LIFETIME_MS, Draft, TransactionId};
-use crate::streams::verify::Verified;
+use crate::streams::verify::{Verified, Verifier};
 use crate::streams::window::VerdictKind;
+use crate::units::Sequence;
 use bytes::Bytes;
+use futures_util::FutureExt;
 use std::collections::VecDeque;
 use std::time::Duration;
 
@@ -331,4 +336,63 @@ async fn untaken_mail_is_forgotten_once_it_is_spent_and_is_not_dispatched_again(
     // Only the mails with the sequences 1 and 2 are still remembered.
     assert_eq!(locked(&node.untaken_mail).len(), 2);
     assert_eq!(deliver(&first).await, ["spent"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn mail_is_dispatched_again_if_a_cancelled_take_fails() {
+    let message = fixtures::verified(fixtures::transaction(&origin(), 0, CONTENT), Bugs::NONE);
+    let digest = *message.digest();
+    let machine = TestMachine::new();
+    let node = boot(&machine, receiver()).await;
+    drain(&node, &message, digest).await;
+    machine.fail("flush", "", DiskErrorKind::Io);
+    assert!(node.take_mail(message.stream(), Sequence(0), &digest).now_or_never().is_none());
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    assert_eq!(drain(&node, &message, digest).await, ["dispatched"]);
+}
+
+#[derive(Default)]
+struct NodeResults {
+    incarnation: u64,
+    reserved: Option<Sequence>,
+    dispatched: Vec<Bytes>,
+}
+
+#[test]
+fn a_node_can_be_dropped_at_any_poll() {
+    let open = async |host: &Host| {
+        let incarnation = next_incarnation(host, &DiskPath::new("boots"), Bugs::NONE).await.unwrap();
+        let streams = Streams::open(host, DiskPath::new("data/store"), fixtures::config(Bugs::NONE)).await;
+        (incarnation, Node::new(streams.unwrap(), receiver))
+    };
+    let payload = |host: &Host, sequence| {
+        let validity = (host.wall_now(), DEFAULT_LIFETIME_MS);
+        let signed =
+            fixtures::sign(&origin(), receiver().account(), Class::Application, sequence, CONTENT, validity);
+        Payload::sign(signed, &origin(), NETWORK, CRYPTO)
+    };
+    let work = async |host: &Host, results: &mut NodeResults| {
+        let (incarnation, node) = open(host).await;
+        results.incarnation = incarnation;
+        results.reserved = Some(node.reserve(OTHER_DESTINATION, Class::E2e).await.unwrap().first);
+        let frames = [payload(host, 0).encoded().clone()];
+        assert_eq!(receive(&node, Route::Local, &frames).await, ["dispatched"]);
+        results.dispatched.extend(frames);
+        let mail =
+            Verifier::new(NETWORK, CRYPTO, Bugs::NONE).verify(payload(host, 1), host.wall_now()).unwrap();
+        drain(&node, &mail, *mail.digest()).await;
+        node.take_mail(mail.stream(), Sequence(1), mail.digest()).await.unwrap();
+        results.dispatched.push(mail.payload().encoded().clone());
+        drop(node);
+        open(host).await;
+    };
+    drop_at_each_poll(work, async |host, results| {
+        let (incarnation, node) = open(host).await;
+        assert!(incarnation > results.incarnation);
+        assert!(Some(node.reserve(OTHER_DESTINATION, Class::E2e).await.unwrap().first) > results.reserved);
+        for frame in results.dispatched {
+            assert_eq!(receive(&node, Route::Local, &[frame]).await, ["replay"]);
+        }
+        assert_eq!(receive(&node, Route::Local, &[payload(host, 2).encoded().clone()]).await, ["dispatched"]);
+    });
 }

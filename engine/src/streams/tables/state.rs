@@ -85,6 +85,11 @@ impl State for Tables {
         key.table
     }
 
+    fn room(&self) -> usize {
+        let fullest = self.senders.len().max(self.receivers.len());
+        self.config.capacity.saturating_sub(fullest + self.unrestorable.len())
+    }
+
     fn name(&self, key: RecordKey) -> RecordName {
         key.name
     }

@@ -2,6 +2,7 @@
 //! advice.
 
 use crate::support::Result;
+use crate::support::print::text;
 use groundhog_engine::guard::record::journal_schema;
 use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::{DiskError, DiskErrorKind, DiskPath};
@@ -40,6 +41,15 @@ fn is_foreign(name: &str) -> bool {
 /// The sorted names of the files that do not belong to the store.
 pub fn foreign_files(path: &Path) -> Vec<String> {
     file_names(path).into_iter().filter(|name| is_foreign(name)).collect()
+}
+
+/// Warns of each directory that has the name of a marker.
+pub fn warn_of_directories(path: &Path) {
+    for name in file_names(path) {
+        if matches!(FileName::parse(&name), FileName::Marker(_)) && path.join(&name).is_dir() {
+            text::err(format!("warning: the marker {name} is a directory; replace it with an empty file\n"));
+        }
+    }
 }
 
 /// The records of a store of streams.

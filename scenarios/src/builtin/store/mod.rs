@@ -91,6 +91,7 @@ impl StoreCommand {
 pub fn main(action: &StoreCommand) -> Result<Exit> {
     let path = action.directory();
     let store = directory::read(path)?;
+    directory::warn_of_directories(path);
     let files = store.contents();
     if store.journal().is_some() || clears_guard_peer(action, files) || is_guard_store(files) {
         return run_on_guard_store(action, &store);

@@ -135,6 +135,18 @@ fn a_store_with_a_repair_note_keeps_opening_beyond_its_budget() {
 }
 
 #[test]
+fn a_store_beyond_its_budget_opens_after_a_failed_rollback() {
+    let fixtures = Fixtures::copy_of(EIGHTH_RELEASE);
+    // 0.1.6 removes the note, which is the first file, and then refuses the budget.
+    std::fs::remove_file(fixtures.path(&fixtures.files("node/transaction-replay")[0])).unwrap();
+    with_store(&fixtures, "node/transaction-replay", |host, root| async move {
+        let config = StoreConfig { capacity_bytes: 1_500, ..StoreConfig::default() };
+        let (_, scan) = FileStore::open(&host, root, config).await.expect("it opens");
+        assert_eq!((scan.records.len(), scan.bad.len()), (4, 0));
+    });
+}
+
+#[test]
 fn a_boot_counter_with_a_checksum_resumes() {
     with_store(&Fixtures::copy_of(FOURTH_RELEASE), "node/namespace", |host, root| async move {
         assert_eq!(next_incarnation(&host, &root, Bugs::NONE).await, Ok(4));

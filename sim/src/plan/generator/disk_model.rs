@@ -44,6 +44,7 @@ pub(super) fn sample(draft: &Draft) -> Option<DiskModel> {
         concurrent_files: NonZeroUsize::new(sample_key(&keys.concurrent_files) as usize)
             .filter(|files| files.get() != CONCURRENT_FILES),
         second_error_per_mille: sample_key(&DISKS.second_errors_per_mille),
+        second_error_at_note: sample_key(&DISKS.second_errors_per_mille) > 0,
         block_bytes: NonZeroU32::new(sample_key(&keys.block_bytes))
             .filter(|bytes| i64::from(bytes.get()) != keys.block_bytes.default),
     };

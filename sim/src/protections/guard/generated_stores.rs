@@ -99,7 +99,7 @@ async fn check_store(dice: &mut Dice) -> Result<(), String> {
     machine.put(&note(earlier_note.unwrap_or(budget)), earlier_note.map(|_| Bytes::new()));
     machine.put(&root.join(EXCESS_NOTE), has_excess_note.then(Bytes::new));
 
-    let is_lowered = marked_bytes > budget && earlier_note != Some(budget) && !has_excess_note;
+    let is_lowered = marked_bytes > budget && earlier_note > Some(budget) && !has_excess_note;
     let config = StoreConfig { capacity_bytes: budget, ..StoreConfig::default() };
     let (mut store, scan) = match FileStore::open(&machine.host(), root.clone(), config).await {
         Err(OpenError::BudgetLowered { .. }) if is_lowered => return Ok(()),

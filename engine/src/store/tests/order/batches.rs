@@ -12,6 +12,7 @@ use crate::store::CAPACITY_BYTES;
 use crate::store::inspect::clear;
 use crate::store::name::{marker_path, note_path, record_name};
 use crate::store::tests::{put, removal, root};
+use futures_util::FutureExt;
 
 #[tokio::test]
 async fn a_batch_flushes_temporaries_then_renames_then_flushes_the_directory() {
@@ -146,4 +147,28 @@ async fn a_repeated_clear_removes_the_marker_again() {
         take_log_by_key(&machine, &["b"])[2..],
         ["create b.p", "remove b.p", "flush directory root", "remove b", "flush directory root"]
     );
+}
+
+#[tokio::test]
+async fn the_files_of_failed_batches_do_not_accumulate() {
+    let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
+    for batch in 2..100 {
+        machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
+        store
+            .write_batch(BatchNumber(batch), &[put(&batch.to_string(), b"")], &[])
+            .await
+            .expect_err("it fails");
+    }
+    store.close();
+    assert_eq!(super::open(&machine, Bugs::NONE).await.1.records.len(), 2);
+}
+
+#[tokio::test]
+async fn no_batch_follows_a_cancelled_one() {
+    let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
+    machine.block_operation("rename");
+    assert!(store.write_batch(BatchNumber(2), &[put("c", b"")], &[]).now_or_never().is_none());
+    machine.unblock();
+    let refused = store.write_batch(BatchNumber(3), &[put("a", b"")], &[]).await.expect_err("it is refused");
+    assert!(refused.to_string().contains("cancelled"), "{refused}");
 }

@@ -8,6 +8,7 @@ mod batches;
 #[cfg(feature = "bugs")]
 mod injected_bugs;
 mod opening;
+mod upgrade;
 
 use crate::bugs::Bugs;
 use crate::host::observe::BatchNumber;

@@ -33,6 +33,10 @@ struct Allowance {
     must_try_smaller: bool,
     /// Whether the latest file did not fit, and no directory flush has tried to free its space yet.
     must_free_space: bool,
+    /// The number of files that the current batch writes.
+    batch_files: u64,
+    /// An upper bound on the files that failed batches have left.
+    leftovers: u64,
 }
 
 impl Allowance {
@@ -59,6 +63,9 @@ impl Allowance {
         }
     }
 }
+
+/// With more files of failed batches than this, a batch first flushes their removal.
+const MAX_LEFTOVERS: u64 = 64;
 
 /// The length of a block of a journal, and the fewest blocks of a frame.
 const BLOCK_BYTES: u64 = 512;
@@ -164,7 +171,8 @@ impl CommitCost {
 impl Judge for CommitCost {
     const ID: &'static str = "guard/commit-cost";
     const STATES: &'static str = "A message is judged as soon as its signature is verified, so concurrent messages share a \
-        batch. A batch flushes each of its records once and the directory once. With a journal, it takes one write and one \
+        batch. A batch flushes each of its records once and the directory once, or twice if failed batches have left more than \
+        64 files. With a journal, it takes one write and one \
         flush, and one of the directory if it compacts, which it must after a failed batch, and otherwise does only for lack of \
         room. A failed compaction removes its file. If the disk was full, it also flushes the directory, and then tries \
         a file of the minimum size unless it has just done so. A running guard makes no other flush.";
@@ -184,6 +192,7 @@ impl Judge for CommitCost {
             Event::Commit { node, life, event: CommitEvent::BatchFailed { .. } } => {
                 if let Some(allowance) = self.allowances.get_mut(&(node, life)) {
                     allowance.blank_blocks = None;
+                    allowance.leftovers += allowance.batch_files;
                     allowance.must_compact = self.config.has_journal(node, life);
                     if let Some(omission) = allowance.take_omission() {
                         let subject = ViolationSubject::new(node, format!("the store of {node}"));
@@ -218,8 +227,9 @@ impl Judge for CommitCost {
                 } else {
                     // A record without a length is removed, which needs no flush of a file.
                     let written = records.iter().filter(|(_, length)| length.is_some());
-                    allowance.files += written.count() as u64;
-                    allowance.directories += 1;
+                    allowance.batch_files = written.count() as u64;
+                    allowance.files += allowance.batch_files;
+                    allowance.directories += if allowance.leftovers > MAX_LEFTOVERS { 2 } else { 1 };
                 }
             }
             Event::DiskAnswered { node, life, operation: DiskOperation::Create, error, .. } => {

@@ -35,6 +35,8 @@ struct Remaining {
     temporaries: u64,
     removes: u64,
     directory_flushes: u64,
+    /// The flush that makes room for new records, before their files are created.
+    has_early_flush: bool,
 }
 
 /// Limits the disk operations of one incarnation.
@@ -49,11 +51,17 @@ pub(super) struct Allowance {
     unflushed_markers: u64,
     /// An upper bound on the markers whose creation, flush or removal has failed. Each is written again.
     uncertain_markers: u64,
+    /// Whether a failed batch may have left a new record whose removal is not flushed yet.
+    may_have_leftovers: bool,
 }
 
 impl Allowance {
     pub fn is_repairing(&self) -> bool {
         self.repair != Repair::NotNeeded
+    }
+
+    pub fn is_early_flush(&self, operation: DiskOperation) -> bool {
+        operation == DiskOperation::FlushDirectory && self.remaining.has_early_flush
     }
 
     pub fn batch_closed(&mut self, batch: BatchSize) {
@@ -74,6 +82,7 @@ impl Allowance {
             // The record and its marker.
             removes: 2 * batch.removed,
             directory_flushes: 1,
+            has_early_flush: self.may_have_leftovers && batch.new > 0,
         };
     }
 
@@ -86,11 +95,17 @@ impl Allowance {
 
     pub const fn batch_failed(&mut self) {
         self.uncertain_markers += self.batch.removed;
+        self.may_have_leftovers |= self.batch.new > 0;
     }
 
     /// Deducts a completed operation. An error is the rest of a sentence that starts with the node's name.
     pub fn deduct(&mut self, operation: DiskOperation, error: Option<DiskErrorKind>) -> Result<(), String> {
         self.note_result(operation, error);
+        let is_early_flush = self.is_early_flush(operation);
+        self.remaining.has_early_flush &= operation == DiskOperation::Remove;
+        if is_early_flush {
+            return Ok(());
+        }
         // A batch that exceeds the budget cleans up too. Its first error is that of a removal.
         let is_cleaning_up = self.repair == Repair::Due;
         let remaining = &mut self.remaining;
@@ -117,7 +132,10 @@ impl Allowance {
             self.repair = Repair::Due;
         }
         match (operation, error) {
-            (DiskOperation::FlushDirectory, None) => self.unflushed_markers = 0,
+            (DiskOperation::FlushDirectory, None) => {
+                self.unflushed_markers = 0;
+                self.may_have_leftovers &= self.is_repairing();
+            }
             (DiskOperation::FlushDirectory, Some(_)) => {
                 self.uncertain_markers += std::mem::take(&mut self.unflushed_markers);
             }

@@ -116,7 +116,8 @@ invariants! {
          refused only until one of them is taken or expires. A mail expires from custody after at most \
          config.transaction_lifetime_ms plus 7 days and 12 seconds.";
     store_limits::StoreLimits, Outcome, "streams/store-bounds",
-        "A store holds at most 32,768 records and no more bytes than its budget, apart from the files of removed records and \
+        "A store holds no more records than its two tables, apart from retired ones and those whose removal a failed flush \
+         and a power failure have undone. It holds no more bytes than its budget, apart from the files of removed records and \
          unfinished batches, which a crash can leave. A record that is still needed is never removed to make room.";
     markers::Markers, Outcome, "store/markers",
         "Each record has a marker file, so that a lost record is noticed. The marker is created only after \
@@ -231,7 +232,8 @@ invariants! {
         detects MarkerTrustedAfterFailedFlush RecordRemovedBeforeMarker;
     cost::Cost, Mechanism, "commit/cost",
         "A batch writes only changed records, each with one write and one flush, up to 32 at a time by default, and flushes the directory \
-         once. It may also write the store's note once. It starts as soon as the disk is free, and returns its results as soon as it is durable. A running node reads \
+         once. It may also write the store's note once, and first flush the removal of files that failed batches have left. \
+         It starts as soon as the disk is free, and returns its results as soon as it is durable. A running node reads \
          nothing. A call is refused as overloaded exactly when its batch has 65,536 entries. \
          On a healthy disk, a batch fails if and only if it would leave the store beyond its budget. After an undisturbed history, an open \
          rewrites only the records that recent batches have listed in the note. It flushes them before it writes a marker. A repair writes only the \

@@ -213,14 +213,17 @@ impl NodeCost {
         operation: DiskOperation,
         error: Option<DiskErrorKind>,
     ) -> Result<(), String> {
+        let is_early_flush = self.allowance.is_early_flush(operation);
         let deducted = self.allowance.deduct(operation, error);
         let must_create = number < self.only_creates_below && !self.allowance.is_repairing();
-        if must_create && operation != DiskOperation::Create {
+        if must_create && operation != DiskOperation::Create && !is_early_flush {
             return Err("did not start the files of a batch concurrently".to_owned());
         }
         if self.has_flushed_directory {
             return Err("used its disk between a batch's directory flush and the batch's results".to_owned());
         }
+        self.has_flushed_directory =
+            operation == DiskOperation::FlushDirectory && error.is_none() && !is_early_flush;
         deducted
     }
 
@@ -257,8 +260,6 @@ impl NodeCost {
                     }
                     findings.checked();
                     self.check_operation(number, operation, error)?;
-                    self.has_flushed_directory =
-                        operation == DiskOperation::FlushDirectory && error.is_none();
                 }
             }
             Event::Engine { event: Report::Own(event), .. } => self.check_engine(&event, now.at)?,

@@ -34,6 +34,8 @@ pub struct NodeDirectory {
     note_check: Option<NoteCheck>,
     /// Whether an operation has failed since the latest batch closed.
     batch_had_error: bool,
+    /// Whether the batch has yet to create a file. A directory flush then commits nothing of it.
+    awaits_first_file: bool,
     /// Whether a rename or a removal has failed. Its temporary file may stay until the next open.
     may_have_temporaries: bool,
     writes_until_comparison: usize,
@@ -193,13 +195,16 @@ impl Monitor for Directory {
                 }
             }
             Event::World(World::DiskAnswered { node, operation: DiskOperation::FlushDirectory, .. })
-                if now.ready.contains(&node) =>
+                if now.ready.contains(&node) && !self.at(node).awaits_first_file =>
             {
                 let directory = self.at(node);
                 if let Some(check) = directory.note_check.take() {
                     check.run(node, now, findings);
                 }
                 directory.check_flushed_markers(node, now, findings);
+            }
+            Event::World(World::DiskAnswered { node, operation: DiskOperation::Create, .. }) => {
+                self.at(node).awaits_first_file = false;
             }
             // A shutdown is named as the fault only if the engine has had time to close.
             Event::World(World::Died { node, fault: Some(fault), .. })
@@ -229,6 +234,7 @@ impl Monitor for Directory {
                             let mistake = "finished a batch without reporting the marker of each new record";
                             findings.violation(node, format!("{node} {mistake}"));
                         }
+                        directory.awaits_first_file = records.iter().any(|(_, bytes)| bytes.is_some());
                         directory.note_check = None;
                         if directory.writes_until_comparison == 0 {
                             directory.note_check = Some(directory.expect_note(records));

@@ -4,6 +4,9 @@ use super::prelude::*;
 use crate::plan::DiskOperation;
 use groundhog_engine::host::observe::Step;
 
+/// An open that rewrites more records than this lists them as a range, which includes others.
+const MAX_LISTED: usize = 1_024;
+
 /// The opens of one node.
 #[derive(Default)]
 pub(super) struct OpenCost {
@@ -14,6 +17,7 @@ pub(super) struct OpenCost {
     /// The records that any version of the current note has listed. A power failure can leave an old one.
     listed_records: usize,
     has_lost_power: bool,
+    boots_since_ready: u32,
     boot: BootCost,
 }
 
@@ -34,6 +38,7 @@ impl OpenCost {
         match *event {
             Event::World(World::Booted { .. }) => {
                 self.boot = BootCost::default();
+                self.boots_since_ready += 1;
                 // A backup has its own note, if any.
                 self.has_plain_history &= !now.view.has_restored_disk(node);
             }
@@ -77,13 +82,15 @@ impl OpenCost {
         let recent: usize = std::mem::take(&mut self.recent_records).iter().sum();
         let ever_listed = std::mem::replace(&mut self.listed_records, rewritten);
         let listed = if std::mem::take(&mut self.has_lost_power) { ever_listed } else { recent };
-        if now.store(node).is_none_or(|store| store.open.restored.is_empty()) {
+        let restored = now.store(node).map_or(0, |store| store.open.restored.len());
+        let may_list_range = std::mem::take(&mut self.boots_since_ready) > 1 && restored > MAX_LISTED;
+        if restored == 0 {
             self.has_plain_history = true;
             return Ok(());
         }
         let mistake = if self.boot.has_tried_removal {
             "tried to remove the directory of its records".to_owned()
-        } else if rewritten > listed && self.has_plain_history {
+        } else if rewritten > listed && self.has_plain_history && !may_list_range {
             // Only an error or a fault can keep other records in the note, or make it unreadable.
             format!("rewrote {rewritten} records as it opened, but its note should list at most {listed}")
         } else {

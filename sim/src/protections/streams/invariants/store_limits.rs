@@ -5,7 +5,7 @@
 
 use super::excuses;
 use super::prelude::*;
-use crate::invariants::{Effect, FileId, FileVersion};
+use crate::invariants::{Effect, EffectCause, FileId, FileVersion};
 use crate::protections::streams::coverage::limits;
 use crate::protections::streams::model::specified::MAX_RECORD_BYTES;
 use crate::protections::streams::model::store_budget::MAX_FRAME_BYTES;
@@ -66,6 +66,16 @@ fn added_by_faults(node: NodeId, now: &Now<'_>) -> StoreUse {
     added
 }
 
+/// The number of record files that a power failure has brought back, because the flush of their removal had failed.
+/// A node cannot see such a file to remove it again.
+fn undone_removals(node: NodeId, now: &Now<'_>) -> u64 {
+    let is_undone =
+        |effect: &Effect| effect.cause == EffectCause::FailedFlush && effect.lost == FileVersion::Absent;
+    let records = now.view.visible_records(node).into_iter();
+    let effects = records.map(|(record, _)| now.view.effects_on(node, FileId::Record(record), Life(0)));
+    effects.filter(|effects| effects.iter().any(is_undone)).count() as u64
+}
+
 /// An upper bound on the size of the record files without a marker. They belong to removed records and to
 /// unfinished batches.
 fn unmarked_bytes(node: NodeId, now: &Now<'_>) -> u64 {
@@ -92,7 +102,8 @@ fn check_size(node: NodeId, excess_bytes: u64, now: &Now<'_>, findings: &mut Fou
         return;
     }
     let added = added_by_faults(node, now);
-    if records > max_records + files_awaiting_removal(node, now) + added.records {
+    if records > max_records + files_awaiting_removal(node, now) + undone_removals(node, now) + added.records
+    {
         findings.violation(
             node,
             format!("{node} has {records} records in its store; the limit is {max_records}"),

@@ -56,6 +56,8 @@ pub(crate) enum ParsedFault {
 pub(crate) enum StoreEdit {
     Act(StoreAct),
     Rewrite(Rewrite, RecordOf),
+    /// Leaves the store as a release up to 0.1.6 does.
+    RemoveNote,
 }
 
 impl StoreEdit {
@@ -64,6 +66,7 @@ impl StoreEdit {
         match self {
             Self::Act(act) => act.records(),
             Self::Rewrite(_, record) => vec![*record],
+            Self::RemoveNote => Vec::new(),
         }
     }
 
@@ -89,6 +92,9 @@ impl ParsedFault {
                 let (kind, sentence_start) = match edit {
                     StoreEdit::Act(act) => act.kind_and_description(*node),
                     StoreEdit::Rewrite(rewrite, record) => rewrite.kind_and_description(*record),
+                    StoreEdit::RemoveNote => {
+                        ("note-removed", format!("the note of the store of {node} is removed"))
+                    }
                 };
                 let label_suffix =
                     edit.records().first().map_or_else(String::new, |record| format!(": {record}"));

@@ -6,7 +6,7 @@ use crate::world::disk::Disk;
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskAnswer, DiskPath, DiskRequest};
 use groundhog_engine::host::observe::{BatchNumber, RecordName};
-use groundhog_engine::store::name::{marker_path, record_name, record_path};
+use groundhog_engine::store::name::{is_note, marker_path, record_name, record_path};
 use groundhog_engine::store::{Record, frame};
 use groundhog_engine::streams::record::{RecordError, SHARED_SNAPSHOT_KEY, decode};
 
@@ -34,6 +34,11 @@ impl StoreEditor<'_> {
         let markers: Vec<DiskPath> = names.iter().map(|name| marker_path(&self.root, *name)).collect();
         let act = match edit {
             StoreEdit::Act(act) => act,
+            StoreEdit::RemoveNote => {
+                let names = self.disk.visible_names(&self.root).map(|(path, _)| path.clone());
+                let notes: Vec<DiskPath> = names.filter(|path| is_note(path.name())).collect();
+                return notes.iter().for_each(|note| self.remove(note));
+            }
             StoreEdit::Rewrite(rewrite, _) => {
                 return self.rewrite(&paths[0], |old| rewrite.apply(old), |file| rewrite.edit_header(file));
             }
