@@ -35,6 +35,8 @@ SWEEPS = {
     "retired-record": 7,
     "full-budget": 7,
     "guard-journal": 0.208,
+    "full-table": 0.2,
+    "upgrade": 0.3,
 }
 # The line that `switch.rs` prints for each mutant that a run reaches.
 REACHED = re.compile(r"reached-mutant (\w+)\n")

@@ -140,6 +140,11 @@ const PLANS: &[Entry] = catalogue! { "plans" ".json"
     "overwrite" "A small plan for `groundhog sweep --errors`: the older of two records is overwritten.",
     "retired-record" "A small plan for `groundhog sweep --errors`: a new stream retires a spent one.",
     "full-budget" "A small plan for `groundhog sweep --errors`: a record grows into the bytes of retired ones.",
+    "full-table" "A small plan for `groundhog sweep --errors`: three streams compete for a table's only place.",
+    "unmarked-record" "A small plan for `groundhog sweep --errors`: two batches of another stream follow a new record.",
+    "new-lease" "A small plan for `groundhog sweep --errors`: a sender writes its first lease.",
+    "one-mail" "A small plan for `groundhog sweep --errors`: one mail enters custody and is taken.",
+    "upgrade" "A small plan for `groundhog sweep --errors`: a node opens a store that has no note.",
     "guard-files" "A small plan for `groundhog sweep --errors`: a guard creates and overwrites a file.",
     "guard-journal" "A small plan for `groundhog sweep --errors`: a guard appends to its journal and compacts it.",
     "slow-introduction"

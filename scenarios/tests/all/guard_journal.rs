@@ -34,7 +34,7 @@ fn appends_and_a_compaction_pass_at_every_crash_point() {
 fn an_import_passes_at_every_crash_point() {
     // The import is the recovery from a crash at the end of the last commit of the first boot. A release that
     // knows only files starts after each crash of the import.
-    let summary = run("sweep journal-import --node 0 --depth 1 --from 0.0428 --no-shrink", exit::SUCCESS);
+    let summary = run("sweep journal-import --node 0 --depth 1 --from 0.04277 --no-shrink", exit::SUCCESS);
     assert_eq!(summary["points"]["done"], summary["points"]["of"]);
 }
 

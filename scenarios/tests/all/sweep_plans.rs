@@ -8,6 +8,8 @@ use crate::common::{
     exit, failure_block, groundhog_in, repeat_command, reports_violation, run_in_shell_at, stderr, stdout,
     stdout_json,
 };
+use groundhog_sim::explore::sweep::exemptions;
+use groundhog_sim::plan::Plan;
 use serde_json::Value;
 use std::path::Path;
 use tempfile::TempDir;
@@ -47,9 +49,12 @@ fn custody_take_takes_one_of_three_mails_after_a_failed_batch_and_a_lease_gap() 
 
 #[test]
 fn the_plans_for_errors_reach_their_states() {
-    for (plan, expected) in
-        [("retired-record", "\"stream/retired\":1"), ("full-budget", "\"stream/retired\":2")]
-    {
+    for (plan, expected) in [
+        ("retired-record", "\"stream/retired\":1"),
+        ("full-budget", "\"stream/retired\":2"),
+        ("one-mail", "\"taken\":1"),
+        ("upgrade", "\"note-removed\":1"),
+    ] {
         let text = assert_passes(&["run", plan, "--require", "undelivered==0"]).to_string();
         assert!(text.contains(expected), "{expected} in {text}");
     }
@@ -64,7 +69,7 @@ fn a_sweep_with_errors_states_its_scope_and_finds_a_retried_flush() {
     let sweep = ["sweep", "new-record", "--errors", "1", "--depth", "0", "--node", "1", "--from", "0.3"];
     let passed = stdout(&groundhog_in(folder.path(), &sweep));
     assert!(
-        passed.contains("PASSED   new-record   every history of node 1 with up to 1 disk error and 1 crash"),
+        passed.contains("history of node 1 with up to 1 disk error and 1 crash, first fault only from 0.3"),
         "{passed}"
     );
 
@@ -73,6 +78,27 @@ fn a_sweep_with_errors_states_its_scope_and_finds_a_retried_flush() {
     assert_eq!(output.status.code(), Some(exit::FAILED), "{}", stdout(&output));
     let repeated = run_in_shell_at(folder.path(), repeat_command(&stdout(&output)));
     assert_eq!(repeated.status.code(), Some(exit::FAILED), "{}", stdout(&repeated));
+}
+
+#[test]
+fn a_sweep_with_errors_can_start_in_a_later_boot() {
+    let summary =
+        assert_passes(&["sweep", "upgrade", "--errors", "1", "--depth", "0", "--node", "1", "--from", "0.3"]);
+    assert_eq!(summary["limits"]["from_us"], 300_000);
+    assert!(summary["errors"]["failed_calls"]["rename"].as_u64() > Some(0), "{summary}");
+}
+
+#[test]
+fn only_the_plans_of_earlier_releases_have_exemptions() {
+    let exemptions_of =
+        |path: &Path| exemptions(&Plan::from_json(&std::fs::read_to_string(path).unwrap()).unwrap());
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    for file in ["plans", "corpus"].into_iter().flat_map(|folder| root.join(folder).read_dir().unwrap()) {
+        let path = file.unwrap().path();
+        assert!(exemptions_of(&path).is_empty(), "{}", path.display());
+    }
+    let released = root.join("tests/released/d4ef1e9b/cases/leftovers-block-the-open.json");
+    assert!(exemptions_of(&released)[0].contains("store_note"));
 }
 
 /// A plan, the node to crash, and the time of the first crash point in seconds.

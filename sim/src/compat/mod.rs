@@ -7,7 +7,7 @@
 //! | `methods`, `streams_methods` | Deprecated methods that forward to their new names |
 //! | `modules`, `paths` | Old paths of modules and items that have moved |
 //! | `renamed` | Old names of items that were renamed in place |
-//! | `entry_options`, `plan_extensions`, `streams_plan` | How later additions are stored in the released types of a plan |
+//! | `entry_options`, `plan_extensions`, `result_trigger`, `streams_plan` | How later additions are stored in the released types of a plan |
 //! | `script` | How a script is stored in the released type of a scenario |
 //! | `plan_format_1` | The migration of plans that 0.1.0 wrote |
 //! | `request_file` | The request files of 0.1.4 |
@@ -29,6 +29,7 @@ pub mod plan_format_1;
 pub mod renamed;
 #[cfg(feature = "external")]
 pub mod request_file;
+mod result_trigger;
 mod script;
 #[cfg(feature = "streams")]
 mod streams_methods;

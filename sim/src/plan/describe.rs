@@ -130,7 +130,10 @@ impl Plan {
                 let table = describe_table(table);
                 format!("at its {} {}{table}{}", nth(count.into()), describe_step(step), describe_boot(boot))
             }
-            When::Poll { life: boot, poll, .. } => format!("at poll {poll}{}", describe_boot(boot)),
+            When::Poll { life: boot, poll, .. } => match fault.at.result_number() {
+                Some(number) => format!("after its {} result{}", nth(number + 1), describe_boot(boot)),
+                None => format!("at poll {poll}{}", describe_boot(boot)),
+            },
         }
     }
 }

@@ -40,7 +40,9 @@ pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -
         // executor.
         let (now, ended) = shared.with(|world| {
             while !world.ended && !ready_tasks.any_ready() && entries_in_batch < ENTRIES_PER_BATCH {
-                entries_in_batch += world.process_instant(stop);
+                if !world.count_result() {
+                    entries_in_batch += world.process_instant(stop);
+                }
             }
             (world.now(), world.ended)
         });

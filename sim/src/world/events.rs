@@ -18,6 +18,7 @@ impl World {
             self.ineffective.is_current_action = true;
         }
         self.recovery.event(self.timeline.now(), event);
+        self.note_result(event);
         if let Some(prober) = &mut self.prober {
             prober.event(self.timeline.now(), event);
             self.track_history(event);

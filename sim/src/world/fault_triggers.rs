@@ -21,6 +21,8 @@ enum TriggerPoint {
     Operation(u64),
     /// A step of a commit or of opening the store.
     Step(Step),
+    /// The [result](super::results) with this number.
+    Result(u64),
     /// The task poll with this number.
     Poll(u64),
 }
@@ -49,6 +51,7 @@ impl WaitingFaults {
                 When::Time { .. } => continue,
                 When::Operation { operation, .. } => (TriggerPoint::Operation(operation), None, 1),
                 When::Step { step, table, count, .. } => (TriggerPoint::Step(step), table, count),
+                _ if let Some(number) = fault.at.result_number() => (TriggerPoint::Result(number), None, 1),
                 When::Poll { poll, .. } => (TriggerPoint::Poll(poll), None, 1),
             };
             waiting.add((node, life, point), WaitingFault { index, table, remaining });
@@ -131,6 +134,14 @@ impl World {
         }
         // Let a crash sweep list this step as a crash point.
         self.probe_step(node, life, step, &due);
+        self.begin_faults_with_crashes_last(due);
+    }
+
+    pub(super) fn begin_faults_at_result(&mut self, node: NodeId, life: Life, number: u64) {
+        let due = self.faults.waiting.count_arrival((node, life, TriggerPoint::Result(number)), any_table);
+        if self.is_probed(node, life) {
+            self.record_point(When::after_result(node, life, number), &due);
+        }
         self.begin_faults_with_crashes_last(due);
     }
 

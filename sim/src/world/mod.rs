@@ -44,6 +44,7 @@ mod ready_tasks;
 pub(crate) mod recently_accepted;
 mod record;
 mod resources;
+mod results;
 #[cfg(feature = "external")]
 pub(crate) mod run_state;
 mod second_errors;
@@ -87,6 +88,7 @@ use self::prober::Prober;
 use self::ready_tasks::ReadyTasks;
 use self::record::LinkDelays;
 use self::resources::ResourceAudit;
+use self::results::ExposedResults;
 use self::timeline::{QueueEntry, Timeline};
 use self::timers::Timer;
 use self::view::Explanations;
@@ -177,6 +179,7 @@ pub struct World {
     prober: Option<Box<Prober>>,
     #[cfg(feature = "external")]
     parts: Weak<run_state::Parts>,
+    results: Option<ExposedResults>,
 }
 
 impl World {

@@ -2,8 +2,8 @@
 //! states that each can leave. Crash sweeps are built on probes. They are unrelated to the probes that call a
 //! protection's engine with edge-case input.
 //!
-//! The crash points of an incarnation are the phases of its disk operations, and the steps that the engine
-//! reports while it commits or opens its store.
+//! The crash points of an incarnation are the phases of its disk operations, the steps that the engine
+//! reports while it commits or opens its store, and the results that it exposes.
 //!
 //! Each point also has a digest of the node's *externally visible* events so far, such as passing a message
 //! to the application. Two crashes that leave the same image are not equivalent if these events differ: after

@@ -173,7 +173,7 @@ impl World {
 
     /// Adds a crash point to the results. `due_faults` holds the indices of the plan's faults that are due at
     /// it.
-    fn record_point(&mut self, at: When, due_faults: &[usize]) {
+    pub(super) fn record_point(&mut self, at: When, due_faults: &[usize]) {
         let tracker = self.prober.as_ref().and_then(|prober| prober.history.as_ref());
         if tracker.is_some_and(|tracker| !tracker.lists_crashes_at(self.now())) {
             return;

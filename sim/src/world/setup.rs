@@ -15,6 +15,7 @@ use super::prober::Prober;
 use super::ready_tasks::ReadyTasks;
 use super::record::LinkDelays;
 use super::resources::ResourceAudit;
+use super::results::ExposedResults;
 use super::timeline::{QueueEntry, Timeline};
 use super::view::Explanations;
 use super::{DATA_DIRECTORY, Shared, World};
@@ -98,6 +99,7 @@ impl World {
                 failure: None,
                 #[cfg(feature = "external")]
                 parts: Default::default(),
+                results: ExposedResults::new(&plan, probe.is_some(), externally_visible_events),
                 prober: probe.map(|probe| Box::new(Prober::new(probe, externally_visible_events))),
                 plan,
             })))

@@ -120,8 +120,8 @@ fn explore_every_point(disk: DiskProfile) -> (u64, u64, u64) {
     assert_eq!(broken, []);
     let mut total = Tally::default();
     for node in &nodes {
-        let count = node.at_operations + node.at_steps;
-        assert_eq!(count, node.points.end - node.points.start);
+        let count = node.points.end - node.points.start;
+        assert!(node.at_operations + node.at_steps < count, "some points follow results");
         assert!(node.at_operations <= 3 * node.operations);
         let levels = explore_checked(&plan, node.node, node.points.clone(), NO_NESTING);
         assert_eq!(levels[0].points, count, "every point is explored");

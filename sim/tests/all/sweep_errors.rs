@@ -10,8 +10,9 @@ use groundhog_sim::run::{RunOptions, run};
 use serde_json::json;
 
 /// Creates a file for each packet, and flushes its directory.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 struct Files {
+    skips_second_flush: bool,
     ignores_failed_flush: bool,
 }
 
@@ -45,7 +46,11 @@ impl Files {
                     }
                     host.close(host.create(&directory.join(&name)).await?);
                     seen.push(name);
-                    let flushed = host.flush_directory(&directory).await;
+                    let flushed = if self.skips_second_flush && seen.len() == 2 {
+                        Ok(())
+                    } else {
+                        host.flush_directory(&directory).await
+                    };
                     if !self.ignores_failed_flush {
                         flushed?;
                     }
@@ -90,7 +95,7 @@ fn sweep(plan: &Plan, errors: u8, depth: u8) -> ErrorTally {
 
 #[test]
 fn a_correct_program_passes_every_combination_of_errors_and_crashes() {
-    let tally = sweep(&plan_of(Files { ignores_failed_flush: false }), 2, 1);
+    let tally = sweep(&plan_of(Files::default()), 2, 1);
     assert!(tally.findings.broken.is_empty(), "{:#?}", tally.findings);
     assert_eq!(tally.runs.len(), 9, "0 to 2 errors with 0 to 2 crashes");
     assert_eq!(Vec::from_iter(tally.failed_calls.into_keys()), ["create", "flush-directory", "list"]);
@@ -98,10 +103,23 @@ fn a_correct_program_passes_every_combination_of_errors_and_crashes() {
 
 #[test]
 fn an_ignored_error_is_found_only_with_errors_and_its_plan_fails_again() {
-    let plan = plan_of(Files { ignores_failed_flush: true });
+    let plan = plan_of(Files { ignores_failed_flush: true, ..Files::default() });
     assert!(sweep(&plan, 0, 1).findings.broken.is_empty());
     let history = &sweep(&plan, 1, 0).findings.broken["program/acted-once"].history;
     assert!(history.to_string().contains("(flush directory), then power failure"), "{history}");
     let outcome = run(&history.added_to(&plan), RunOptions::default()).expect("the plan runs");
     assert_eq!(outcome.violations[0].invariant, "program/acted-once");
+}
+
+#[test]
+fn a_crash_follows_a_result_after_which_the_disk_is_idle() {
+    let mut plan = plan_of(Files { skips_second_flush: true, ..Files::default() });
+    plan.quiesce_us = 800_000;
+    let history = &sweep(&plan, 0, 0).findings.broken["program/acted-once"].history;
+    assert!(history.to_string().contains("after result"), "{history}");
+    let crashing = history.added_to(&plan);
+    assert_eq!(
+        run(&crashing, RunOptions::default()).expect("it runs").violations[0].invariant,
+        "program/acted-once"
+    );
 }

@@ -41,11 +41,11 @@ impl Sweep<'_> {
         if self.arguments.first && fails_without_crash {
             return Ok(false);
         }
+        if self.arguments.errors > 0 {
+            return self.run_with_errors(&survey);
+        }
         if survey.points() == 0 {
             return Err(self.nothing_to_sweep().into());
-        }
-        if self.arguments.errors > 0 {
-            return Ok(self.run_with_errors(&survey));
         }
         let (journal, journaled_parts) =
             open_journal(&self.journal_path).map_err(error_with_path(&self.journal_path))?;
@@ -65,28 +65,33 @@ impl Sweep<'_> {
     }
 
     /// Runs the histories of each node. Returns whether the sweep is complete.
-    fn run_with_errors(&self, survey: &Survey) -> bool {
+    fn run_with_errors(&self, survey: &Survey) -> Result<bool> {
         let mut sweep = ErrorSweep::new(&self.plan, survey, &self.settings, self.arguments.errors);
         let mut runner = |mut jobs: Vec<ErrorJob>| {
             jobs.iter_mut().for_each(|job| self.apply_downtime(&mut job.plan));
             self.run_jobs(jobs, ErrorJob::run, |finished| &finished.result)
         };
-        for node in &survey.nodes {
+        // The survey lists only first boots, and a node may have calls to fail only in a later one.
+        let all_nodes = || self.plan.nodes.iter().map(|node| node.id).collect();
+        let nodes = if self.settings.nodes.is_empty() { all_nodes() } else { self.settings.nodes.clone() };
+        for &node in &nodes {
             let mut on_progress = |tally: &ErrorTally| {
                 let mut state = self.state();
                 state.with_errors.clone_from(tally);
                 let tested = std::mem::take(&mut state.tested_in_part);
                 state.tested.add(&tested);
-                self.progress
-                    .set_position(state.runs, &format!("{}{}", node.node, state.violations_suffix()));
+                self.progress.set_position(state.runs, &format!("{node}{}", state.violations_suffix()));
             };
-            if let Err(stopped) = sweep.explore(node.node, &mut runner, &mut on_progress) {
+            if let Err(stopped) = sweep.explore(node, &mut runner, &mut on_progress) {
                 self.state().stopped = Some(stopped);
-                return false;
+                return Ok(false);
             }
-            self.state().finished_points += node.points.end - node.points.start;
+            if let Some(surveyed) = survey.nodes.iter().find(|surveyed| surveyed.node == node) {
+                self.state().finished_points += surveyed.points.end - surveyed.points.start;
+            }
         }
-        true
+        let has_added_faults = self.state().total_runs() > nodes.len() as u64;
+        if has_added_faults { Ok(true) } else { Err(self.nothing_to_sweep().into()) }
     }
 
     /// Adds the parts that an earlier process finished. Returns the point at which each of their nodes

@@ -4,6 +4,7 @@ use super::{Sweep, SweepState};
 use crate::support::invocation::elapsed;
 use crate::support::print::text;
 use groundhog_reports::{Exit, Failure, count, counted, labelled, real};
+use groundhog_sim::explore::sweep::exemptions;
 use groundhog_sim::units::SimTime;
 
 /// The width of the label column, including its indent.
@@ -41,6 +42,8 @@ impl Sweep<'_> {
             // The old name of `bugs`.
             "flaws": self.plan.bugs,
             "complete": state.has_finished() && state.sampled_crashes() == 0,
+            "limits": { "from_us": self.arguments.from, "until_us": self.arguments.until, "nodes": self.settings.nodes },
+            "exempt": exemptions(&self.plan),
             "verdict": exit,
             "exit_code": exit.code(),
             "failures": failures,
@@ -81,21 +84,26 @@ impl Sweep<'_> {
         };
         let scenario = self.target.scenario_name();
         let sampled = if state.sampled_crashes() > 0 { ", images sampled" } else { "" };
-        let mut lines = format!("{verdict}   {scenario}{seed}   {scope}{sampled}\n");
+        let interval = self.describe_interval();
+        let mut lines = format!("{verdict}   {scenario}{seed}   {scope}{interval}{sampled}\n");
         let mut add_line =
             |label: &str, text: String| lines += &labelled(label, &text, LABEL_WIDTH, text::width());
         if !self.plan.bugs.is_empty() {
             add_line("injected bugs", self.plan.bugs.join(", "));
         }
         for node in &state.survey.nodes {
-            // There is one crash point for each phase of a disk operation (before, during or after it), and
-            // one for each step that the node's code reports, such as a step of a commit.
             let [operations, phases, steps] = [node.operations, node.at_operations, node.at_steps].map(count);
-            let text = format!("operations {operations} in {phases} phases, steps {steps}");
+            let results = count(node.after_results());
+            let text =
+                format!("operations {operations} in {phases} phases, steps {steps}, results {results}");
             add_line(&format!("node {}", node.node.0), text);
         }
         for (label, text) in coverage {
             add_line(&label, text);
+        }
+        let exempt = exemptions(&self.plan);
+        if !exempt.is_empty() {
+            add_line("exempt", format!("the plan has older crash rules, so {}", exempt.join("; ")));
         }
         let real_time = real(elapsed());
         let resumed = match state.resumed_points {
@@ -105,6 +113,18 @@ impl Sweep<'_> {
         let runs = count(state.total_runs());
         add_line("runs", format!("{runs} in total, in {real_time} of real time{resumed}"));
         lines
+    }
+
+    /// The end of the headline if `--from` or `--until` limits the sweep.
+    fn describe_interval(&self) -> String {
+        let subject = if self.arguments.errors > 0 { "first fault " } else { "" };
+        let within = &self.settings.within;
+        match (self.arguments.from, self.arguments.until) {
+            (None, None) => String::new(),
+            (Some(_), None) => format!(", {subject}only from {}", within.start),
+            (None, Some(_)) => format!(", {subject}only before {}", within.end),
+            (Some(_), Some(_)) => format!(", {subject}only from {} until {}", within.start, within.end),
+        }
     }
 
     fn describe_histories(&self, state: &SweepState, of_nodes: &str) -> String {
@@ -120,10 +140,6 @@ impl Sweep<'_> {
         let tally = &state.with_errors;
         let quiescence = SimTime::from_us(self.plan.quiesce_us);
         let mut scope = format!("on one node at a time, in any order, until {quiescence}");
-        if self.arguments.from.is_some() || self.arguments.until.is_some() {
-            let within = &self.settings.within;
-            scope += &format!("; the first from {} until {}", within.start, within.end.min(quiescence));
-        }
         if tally.late > 0 {
             scope += &format!("; {} recoveries continued past that", count(tally.late));
         }

@@ -48,7 +48,10 @@ impl fmt::Display for SweptCrash {
                 write!(f, "{phase} operation {operation}")?;
             }
             When::Step { step, count, .. } => write!(f, "at step {} {count}", step.id())?,
-            When::Time { .. } | When::Poll { .. } => unreachable!("a sweep strikes at operations and steps"),
+            at if let Some(number) = at.result_number() => write!(f, "after result {}", number + 1)?,
+            When::Time { .. } | When::Poll { .. } => {
+                unreachable!("a sweep strikes at operations, steps and results")
+            }
         }
         match self.survivors.of {
             0 => Ok(()),

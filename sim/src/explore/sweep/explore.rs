@@ -7,7 +7,7 @@
 //! 2. Each state becomes a `Branch`: the crashes so far, plus one that leaves this state.
 //! 3. Each branch is run, with a probe on its recovery that supplies the points of the next depth.
 //!
-//! The result for a first crash point depends neither on the other points nor on threads.
+//! The result for a first crash point depends neither on which others are explored nor on threads.
 //!
 //! In the field names of the public types, `death` means a crash, `life` an incarnation, `image` a disk state
 //! and `broken` violated.
@@ -35,6 +35,8 @@ struct Branch {
     /// none. Two branches with the same disk state can still differ in what other nodes have seen.
     output_digest: u128,
     history: History,
+    /// Whether its recovery is crashed too, if the depth allows that.
+    is_extended: bool,
 }
 
 /// Branches with equal keys behave alike, so only one of them needs to run. The key includes the first point,
@@ -101,10 +103,14 @@ impl Explorer<'_> {
         let result = results.pop().expect("a job has a result")?;
         let all_points = require_complete(result)?.probed.points;
         let point_count = (points.end - points.start) as usize;
+        let points_in_interval = all_points.partition_point(|point| point.time < self.settings.within.end);
         let selected = all_points.into_iter().skip(points.start as usize).take(point_count);
         let mut branches = Vec::new();
         for (first_point, point) in selected.enumerate() {
-            let root = Branch { first_point, output_digest: 0, history: History::default() };
+            // The disk does not change between a result and the next point, whose recoveries are therefore the same.
+            let is_last = points.start as usize + first_point + 1 >= points_in_interval;
+            let is_extended = is_last || point.at.result_number().is_none();
+            let root = Branch { first_point, output_digest: 0, history: History::default(), is_extended };
             self.add_branches(0, &root, point, &mut branches);
         }
         Ok(branches)
@@ -143,7 +149,7 @@ impl Explorer<'_> {
             once: true,
             ..probe_first_incarnation(node, self.settings)
         };
-        let has_next_depth = depth < usize::from(self.settings.depth);
+        let has_next_depth = branch.is_extended && depth < usize::from(self.settings.depth);
         let probe = Probe { life: has_next_depth.then_some(recovery) };
         Job { plan: branch.history.added_to(self.plan), probe }
     }
@@ -180,7 +186,12 @@ impl Explorer<'_> {
                         state,
                         instead_of,
                     });
-                    next.push(Branch { first_point, output_digest, history });
+                    next.push(Branch {
+                        first_point,
+                        output_digest,
+                        history,
+                        is_extended: parent.is_extended,
+                    });
                 }
             }
         }

@@ -3,8 +3,10 @@
 //! [`Survey::of`] lists the crash points, [`explore()`] runs a range of them, and a [`Tally`] adds up the
 //! results. The sweep uses no threads or real time; the caller supplies a [`Runner`].
 //!
-//! There is a crash point before, within and after each disk operation, and at each step that the node's code
-//! reports. Both a process crash and a power failure are tried at each. Every distinct disk state (image)
+//! There is a crash point before, within and after each disk operation, at each step that the node's code
+//! reports, and after each result that it exposes.
+//!
+//! Both a process crash and a power failure are tried at each. Every distinct disk state (image)
 //! that they can leave gets one run to the end of the plan, with all invariants enabled. Anything that is
 //! skipped is counted.
 //!
@@ -44,7 +46,7 @@ pub use survey::{Survey, SweptNode};
 pub use tally::{Level, SweepFinding, Tally};
 
 use crate::outcome::{Cut, Outcome, Violation};
-use crate::plan::Plan;
+use crate::plan::{DiskProfile, Plan};
 use crate::run::{RunError, RunOptions, run_probed};
 use crate::tested::Tested;
 use crate::units::{NodeId, SimTime};
@@ -79,6 +81,23 @@ impl Default for Settings {
             within: SimTime(0)..SimTime(u64::MAX),
         }
     }
+}
+
+/// What a sweep of `plan` does not test, because the plan lacks one of the current crash rules.
+#[doc(hidden)]
+pub fn exemptions(plan: &Plan) -> Vec<&'static str> {
+    let rules = plan.crash_model();
+    let mut exemptions = Vec::new();
+    if !rules.store_note && !plan.protection.is_external() {
+        exemptions.push("no fault strikes the note of a store of files (store_note)");
+    }
+    if !rules.journal_fence && plan.protection.id() == "guard" {
+        exemptions.push("a journal opens without its fence and a new marker (journal_fence)");
+    }
+    if !rules.fsync_needs_change && plan.profile.disk == DiskProfile::Ordered {
+        exemptions.push("every fsync makes all name changes durable (fsync_needs_change)");
+    }
+    exemptions
 }
 
 /// One run of a sweep.

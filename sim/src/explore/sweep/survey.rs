@@ -26,6 +26,13 @@ pub struct SweptNode {
     pub at_steps: u64,
 }
 
+impl SweptNode {
+    /// The number of points after a result that the node exposes.
+    pub const fn after_results(&self) -> u64 {
+        self.points.end - self.points.start - self.at_operations - self.at_steps
+    }
+}
+
 /// The crash points to sweep.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Survey {
@@ -95,7 +102,7 @@ fn points_in_interval(node: NodeId, points: &[Point], settings: &Settings) -> Op
         points: indices.start as u64..indices.end as u64,
         operations: operations.len() as u64,
         at_operations,
-        at_steps: points.len() as u64 - at_operations,
+        at_steps: points.iter().filter(|point| matches!(point.at, When::Step { .. })).count() as u64,
     })
 }
 
