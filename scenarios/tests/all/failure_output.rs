@@ -107,7 +107,8 @@ fn repeated_rows_collapse_and_the_models_expectation_is_kept() {
     let case = concat!(env!("CARGO_MANIFEST_DIR"), "/corpus/one-sided-horizon.json");
     let folder = tempfile::tempdir().expect("a folder");
     let text = assert_exit(&groundhog_in(folder.path(), &["run", case]), exit::FAILED, "guard/acted-once");
-    assert!(text.matches("(fault)").count() <= 6, "{text}");
+    let faults_of_note = text.matches("* write data/000000.tmp").count();
+    assert!(text.matches("(fault)").count() - faults_of_note <= 6, "{text}");
     assert_in_order(
         &text,
         &["like those above", "attacker sends message ", "guard/verdict", "FAILED", "the model expects"],

@@ -107,13 +107,13 @@ fn assert_bug_was_shrunk(folder: &Path, output: &Output) {
     assert_eq!(again.status.code(), Some(exit::FAILED), "{line}: {}", stderr(&again));
 }
 
-/// Creates `corpus/` with a case of [`SMALL_SCENARIO`] that names an invariant that it does not violate.
+/// Creates `corpus/` with a case of [`SMALL_SCENARIO`] that does not show its injected bug.
 fn write_failing_corpus(folder: &Path) {
     let corpus = folder.join("corpus");
     std::fs::create_dir(&corpus).expect("a folder");
     let case = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus/panic-keeps-id.json");
     let case = std::fs::read_to_string(case).expect("a regression case");
-    std::fs::write(corpus.join("x.json"), case.replace("registry/true-refusal", "registry/handled-once"))
+    std::fs::write(corpus.join("x.json"), case.replace("panic-keeps-id", "zero-is-unlimited"))
         .expect("a file");
 }
 

@@ -91,6 +91,7 @@ fn a_second_error_can_fail_the_read_of_the_note() {
     plan.faults.push(open_ended_fault(FaultId(1), SHUTDOWN_US, shutdown(&json!({}))));
     let mut fields = serde_json::to_value(&plan).unwrap();
     fields["groundhog_disk_model"] = json!({ "second_error_per_mille": 1_000, "second_error_at_note": true });
+    fields["groundhog_crashes"] = json!({ "store_note": true });
     let plan = Plan::from_json(&fields.to_string()).unwrap();
     let fails_read = |seed| {
         let outcome = run(&Plan { seed, ..plan.clone() }, RunOptions::default()).unwrap();
