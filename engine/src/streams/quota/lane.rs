@@ -6,6 +6,7 @@
 //! records, the least recently refilled goes first, and ties go to the lowest key. Every change can be undone
 //! exactly.
 
+use super::eviction::{EvictionQueue, RecordTimes};
 use super::{DELEGATED_MIN_CHARGE_BYTES, LaneQuota, MessageLimit, QuotaConfig, QuotaError, encode_record};
 use crate::streams::key::StreamKey;
 use crate::units::MonotonicNs;
@@ -31,6 +32,11 @@ impl Tokens {
         // The product of two 64-bit numbers fits, but adding the current level may overflow.
         let gained = u128::from(elapsed_ns) * u128::from(tokens_per_s);
         Self(self.0.saturating_add(gained)).min(full)
+    }
+
+    /// How long the level takes to reach `full`.
+    fn refill_time_ns(self, tokens_per_s: u64, full: Self) -> u128 {
+        (full.0 - self.0).div_ceil(tokens_per_s.into())
     }
 
     /// The level after removing `tokens`, or `None` if there are too few.
@@ -72,9 +78,12 @@ impl LaneQuota {
         Ok(Buckets { last_refill: now, messages, bytes })
     }
 
-    /// Whether both buckets are full at `now`. False if the clock went backwards.
-    fn are_full(&self, buckets: &Buckets, now: MonotonicNs) -> bool {
-        self.refilled(buckets, now).is_ok_and(|refilled| refilled == self.full(now))
+    fn times(&self, buckets: &Buckets) -> RecordTimes {
+        let last_refill = buckets.last_refill;
+        let full = self.full(last_refill);
+        let messages_ns = buckets.messages.refill_time_ns(self.messages_per_s, full.messages);
+        let bytes_ns = buckets.bytes.refill_time_ns(self.bytes_per_s, full.bytes);
+        RecordTimes { last_refill, full_at_ns: u128::from(last_refill.0) + messages_ns.max(bytes_ns) }
     }
 }
 
@@ -83,6 +92,8 @@ impl LaneQuota {
 pub(super) struct Lane {
     limits: LaneQuota,
     pub(super) buckets: IndexMap<StreamKey, Buckets, FxBuildHasher>,
+    /// `None` until a new stream first finds the table full, which spares most nodes its upkeep.
+    eviction_queue: Option<EvictionQueue>,
 }
 
 /// What is needed to undo one call of [`OriginQuota::reserve`].
@@ -106,7 +117,13 @@ pub struct OriginQuota {
 impl OriginQuota {
     /// Creates empty tables.
     pub fn new(config: &QuotaConfig) -> Self {
-        Self { lanes: config.lanes.map(|limits| Lane { limits, buckets: IndexMap::default() }) }
+        Self {
+            lanes: config.lanes.map(|limits| Lane {
+                limits,
+                buckets: IndexMap::default(),
+                eviction_queue: None,
+            }),
+        }
     }
 
     /// Charges one message of `data_bytes` to its stream. `limit` selects whether the message bucket is
@@ -150,23 +167,20 @@ impl OriginQuota {
             let Some(victim) = lane.eviction_candidate(now) else {
                 return (Err(QuotaError::TableCapacityExhausted { lane: stream.class, capacity }), None);
             };
-            evicted = lane.buckets.swap_remove_entry(&victim).map(Box::new);
+            evicted = lane.replace(victim, None).map(|buckets| Box::new((victim, buckets)));
         }
-        lane.buckets.insert(*stream, new_buckets);
+        lane.replace(*stream, Some(new_buckets));
         (result, Some(QuotaUndo { key: *stream, previous, evicted }))
     }
 
     /// Undoes one reservation, including any eviction that it caused. Later reservations must be undone
     /// first.
     pub fn undo(&mut self, undo: QuotaUndo) {
-        let buckets = &mut self.lanes[undo.key.class.index()].buckets;
-        match undo.previous {
-            Some(previous) => buckets.insert(undo.key, previous),
-            None => buckets.swap_remove(&undo.key),
-        };
+        let lane = &mut self.lanes[undo.key.class.index()];
+        lane.replace(undo.key, undo.previous);
         if let Some(evicted) = undo.evicted {
             let (key, evicted_buckets) = *evicted;
-            buckets.insert(key, evicted_buckets);
+            lane.replace(key, Some(evicted_buckets));
         }
     }
 
@@ -186,11 +200,33 @@ impl OriginQuota {
 }
 
 impl Lane {
-    /// The least recently refilled key whose buckets are full at `now`. This linear search runs only when a
-    /// new stream finds the table full.
-    fn eviction_candidate(&self, now: MonotonicNs) -> Option<StreamKey> {
-        let evictable = self.buckets.iter().filter(|(_, buckets)| self.limits.are_full(buckets, now));
-        evictable.min_by_key(|(key, buckets)| (buckets.last_refill, **key)).map(|(key, _)| *key)
+    /// Stores or removes a record, and returns its previous buckets.
+    fn replace(&mut self, key: StreamKey, new: Option<Buckets>) -> Option<Buckets> {
+        let old = match new {
+            Some(buckets) => self.buckets.insert(key, buckets),
+            None => self.buckets.swap_remove(&key),
+        };
+        if let Some(queue) = &mut self.eviction_queue {
+            if let Some(buckets) = &old {
+                queue.remove(key, self.limits.times(buckets));
+            }
+            if let Some(buckets) = &new {
+                queue.insert(key, self.limits.times(buckets));
+            }
+        }
+        old
+    }
+
+    /// The least recently refilled key whose buckets are full at `now`.
+    fn eviction_candidate(&mut self, now: MonotonicNs) -> Option<StreamKey> {
+        let queue = self.eviction_queue.get_or_insert_with(|| {
+            let mut queue = EvictionQueue::default();
+            for (key, buckets) in &self.buckets {
+                queue.insert(*key, self.limits.times(buckets));
+            }
+            queue
+        });
+        queue.candidates(now).find(|key| self.limits.times(&self.buckets[key]).full_at_ns <= now.0.into())
     }
 }
 

@@ -8,6 +8,7 @@
 //! its tokens with a *reservation*, which can be undone exactly. A rejection consumes nothing. A restart
 //! resets the quota, because it limits load and plays no part in replay protection.
 
+mod eviction;
 mod lane;
 #[cfg(test)]
 mod tests;

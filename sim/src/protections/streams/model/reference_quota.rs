@@ -13,7 +13,7 @@
 
 use super::prelude::*;
 use crate::protections::streams::Quota;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::host::observe::{TransitionNumber, number as append_leb128};
 use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
 
@@ -43,6 +43,25 @@ struct Buckets {
     bytes: u128,
 }
 
+/// The records of one class, each under two times, so that an eviction need not examine them all.
+#[derive(Clone, Debug, Default)]
+struct EvictionOrder {
+    by_last_refill: SortedSet<(u64, StreamKey)>,
+    by_time_full: SortedSet<(u128, StreamKey)>,
+}
+
+impl EvictionOrder {
+    fn add(&mut self, stream: StreamKey, buckets: Buckets, limits: &Quota) {
+        self.by_last_refill.insert((buckets.last_refill, stream));
+        self.by_time_full.insert((time_full(buckets, limits), stream));
+    }
+
+    fn remove(&mut self, stream: StreamKey, buckets: Buckets, limits: &Quota) {
+        self.by_last_refill.remove(&(buckets.last_refill, stream));
+        self.by_time_full.remove(&(time_full(buckets, limits), stream));
+    }
+}
+
 /// The result of a charge: the reason if it is refused, or `None` if it succeeds.
 type RefusalIfAny = Option<&'static str>;
 
@@ -53,6 +72,10 @@ type UndoLog = Vec<(StreamKey, Option<Buckets>)>;
 #[derive(Clone, Debug, Default)]
 pub struct ReferenceQuota {
     records: SortedMap<StreamKey, Buckets>,
+    /// The number of records of each class.
+    record_counts: [usize; 4],
+    /// For each class that has needed an eviction.
+    orders: SortedMap<Class, EvictionOrder>,
     /// A charge whose transition has not been reported yet, so that its batch is not known.
     unattached: Option<(TransitionNumber, UndoLog)>,
     /// The undo logs of the charges that wait for the batch in flight, if there is one.
@@ -92,7 +115,7 @@ impl ReferenceQuota {
                 self.is_after_failure = false;
             }
             Report::Commit(CommitEvent::BatchDurable { .. }) => self.in_flight = None,
-            Report::Commit(CommitEvent::BatchFailed { .. }) => self.roll_back(),
+            Report::Commit(CommitEvent::BatchFailed { .. }) => self.roll_back(limits),
             _ => {}
         }
         None
@@ -120,14 +143,11 @@ impl ReferenceQuota {
     }
 
     /// Undoes the charges of both unfinished batches, newest first.
-    fn roll_back(&mut self) {
+    fn roll_back(&mut self, limits: &Quota) {
         let failed_batches = [self.gathering.take(), self.in_flight.take()].into_iter().flatten();
         let undo_logs = failed_batches.flat_map(|charges| charges.into_iter().rev());
         for (stream, buckets) in undo_logs.flatten() {
-            match buckets {
-                Some(buckets) => self.records.insert(stream, buckets),
-                None => self.records.remove(&stream),
-            };
+            self.replace(stream, buckets, limits);
         }
         self.is_after_failure = true;
     }
@@ -154,34 +174,55 @@ impl ReferenceQuota {
             // An existing record still stores the refill.
             Err(reason) => (available, Some(reason)),
         };
-        if previous.is_none() && self.is_table_full(stream.class, limits) {
+        if previous.is_none() && self.record_counts[stream.class as usize] >= limits.records as usize {
             let Some(evicted) = self.evictable_stream(stream.class, now_ns, limits) else {
                 return (Some("quota-table-capacity-exhausted"), undo);
             };
-            undo.push((evicted, self.records.remove(&evicted)));
+            undo.push((evicted, self.replace(evicted, None, limits)));
         }
         // The log lists the newest change first, and this record is written after any eviction.
         undo.insert(0, (*stream, previous));
-        self.records.insert(*stream, remaining);
+        self.replace(*stream, Some(remaining), limits);
         (refusal, undo)
     }
 
-    /// Whether the class has no room for another record.
-    fn is_table_full(&self, class: Class, limits: &Quota) -> bool {
-        self.records_of_class(class).count() >= limits.records as usize
-    }
-
-    fn records_of_class(&self, class: Class) -> impl Iterator<Item = (&StreamKey, &Buckets)> {
-        self.records.iter().filter(move |(stream, _)| stream.class == class)
+    /// Stores or removes a record, and returns its previous value.
+    fn replace(&mut self, stream: StreamKey, new: Option<Buckets>, limits: &Quota) -> Option<Buckets> {
+        let old = match new {
+            Some(buckets) => self.records.insert(stream, buckets),
+            None => self.records.remove(&stream),
+        };
+        let count = &mut self.record_counts[stream.class as usize];
+        *count = *count + usize::from(new.is_some()) - usize::from(old.is_some());
+        if let Some(order) = self.orders.get_mut(&stream.class) {
+            if let Some(buckets) = old {
+                order.remove(stream, buckets, limits);
+            }
+            if let Some(buckets) = new {
+                order.add(stream, buckets, limits);
+            }
+        }
+        old
     }
 
     /// The record to evict: the least recently refilled among those whose buckets are full by now. A new
     /// record starts full too, so the evicted stream gains no tokens.
-    fn evictable_stream(&self, class: Class, now_ns: u64, limits: &Quota) -> Option<StreamKey> {
-        let is_full =
-            |buckets: Buckets| refilled(buckets, now_ns, limits) == Some(full_buckets(now_ns, limits));
-        let full = self.records_of_class(class).filter(|(_, buckets)| is_full(**buckets));
-        full.map(|(stream, buckets)| (buckets.last_refill, *stream)).min().map(|(_, stream)| stream)
+    fn evictable_stream(&mut self, class: Class, now_ns: u64, limits: &Quota) -> Option<StreamKey> {
+        let order = self.orders.entry(class).or_insert_with(|| {
+            let mut order = EvictionOrder::default();
+            for (stream, buckets) in self.records.iter().filter(|(stream, _)| stream.class == class) {
+                order.add(*stream, *buckets, limits);
+            }
+            order
+        });
+        let &(first_time_full, _) = order.by_time_full.first()?;
+        if first_time_full > now_ns.into() {
+            return None;
+        }
+        let is_full = |stream: &StreamKey| {
+            refilled(self.records[stream], now_ns, limits) == Some(full_buckets(now_ns, limits))
+        };
+        order.by_last_refill.iter().map(|(_, stream)| *stream).find(is_full)
     }
 }
 
@@ -208,6 +249,14 @@ fn after_charge(available: Buckets, charge: &QuotaCharge) -> Result<Buckets, &'s
     let messages = available.messages.checked_sub(message_cost).ok_or("message-rate-exhausted")?;
     let bytes = available.bytes.checked_sub(byte_cost).ok_or("byte-rate-exhausted")?;
     Ok(Buckets { messages, bytes, ..available })
+}
+
+/// The first time at which both buckets are full.
+fn time_full(buckets: Buckets, limits: &Quota) -> u128 {
+    let full = full_buckets(buckets.last_refill, limits);
+    let messages_ns = (full.messages - buckets.messages).div_ceil(limits.messages_per_s.into());
+    let bytes_ns = (full.bytes - buckets.bytes).div_ceil(limits.bytes_per_s.into());
+    u128::from(buckets.last_refill) + messages_ns.max(bytes_ns)
 }
 
 fn full_buckets(now_ns: u64, limits: &Quota) -> Buckets {
