@@ -7,31 +7,35 @@
 use crate::units::NodeId;
 use groundhog_engine::identity::Did;
 use groundhog_engine::identity::signing::{KeyPair, sha256};
+use rustc_hash::{FxBuildHasher, FxHashMap};
 use std::sync::{Mutex, PoisonError};
 
-const CACHED_KEYS: usize = 4_096;
+/// Enough for the two keys of each node in a run of 10,000 nodes.
+const MAX_CACHED_KEYS: usize = 24_000;
 
-struct CachedKey {
-    secret: [u8; 32],
-    key_pair: KeyPair,
-}
-
-/// A direct-mapped cache: the first two bytes of a secret select its slot.
+/// Key pairs by their secrets. A full cache is cleared.
 ///
 /// Deriving a key costs as much as a signature. A run needs each of its keys several times, and the runs of a
 /// shrink or a sweep all need the same ones. A key depends only on its secret, so sharing it cannot make one
 /// run affect another.
-static KEY_CACHE: [Mutex<Option<CachedKey>>; CACHED_KEYS] = [const { Mutex::new(None) }; CACHED_KEYS];
+static KEY_CACHE: Mutex<FxHashMap<[u8; 32], Box<KeyPair>>> =
+    Mutex::new(FxHashMap::with_hasher(FxBuildHasher));
 
 /// The key pair whose secret is the hash of `parts`.
 pub(crate) fn derive_key(parts: &[&[u8]]) -> KeyPair {
+    let lock_cache = || KEY_CACHE.lock().unwrap_or_else(PoisonError::into_inner);
     let secret = sha256(parts);
-    let index = usize::from(u16::from_le_bytes([secret[0], secret[1]])) % CACHED_KEYS;
-    let mut slot = KEY_CACHE[index].lock().unwrap_or_else(PoisonError::into_inner);
-    // Evict the key of any other secret that maps to this slot.
-    slot.take_if(|cached| cached.secret != secret);
-    let cached = slot.get_or_insert_with(|| CachedKey { secret, key_pair: KeyPair::from_seed(&secret) });
-    cached.key_pair.clone()
+    if let Some(cached) = lock_cache().get(&secret) {
+        return KeyPair::clone(cached);
+    }
+    // Parallel runs need not wait for this.
+    let key_pair = KeyPair::from_seed(&secret);
+    let mut cache = lock_cache();
+    if cache.len() == MAX_CACHED_KEYS {
+        cache.clear();
+    }
+    cache.insert(secret, Box::new(key_pair.clone()));
+    key_pair
 }
 
 /// Derives a node's key pair. Number 0 is the account key. Higher numbers are the keys to which the account
@@ -51,9 +55,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cached_key_equals_the_derived_one_even_if_secrets_share_a_slot() {
-        // Among 400 secrets about 20 pairs share a slot. The second pass meets both cached and evicted keys.
-        for number in (0..400_u16).chain(0..400) {
+    fn a_cached_key_equals_the_derived_one() {
+        for number in [0_u16, 1, 0, 1] {
             let bytes = number.to_le_bytes();
             let parts = [&bytes[..]];
             assert_eq!(derive_key(&parts).public(), KeyPair::from_seed(&sha256(&parts)).public());

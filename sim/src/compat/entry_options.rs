@@ -6,10 +6,15 @@
 //! put back after an edit.
 
 use crate::plan::Entry;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
 const OPTIONS: &str = "options";
+
+#[derive(Deserialize)]
+struct OptionsOnly<T> {
+    options: Option<T>,
+}
 
 impl Entry {
     /// Returns a copy of this entry with the given options.
@@ -25,6 +30,10 @@ impl Entry {
         if !self.text.contains(OPTIONS) {
             return Ok(None);
         }
+        if let Ok(OptionsOnly { options }) = serde_json::from_str(&self.text) {
+            return Ok(options);
+        }
+        // This is slower, but its error has no position, which would not match the plan file.
         serde_json::from_value(self.fields().remove(OPTIONS).unwrap_or_default())
     }
 

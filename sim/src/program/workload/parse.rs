@@ -59,6 +59,10 @@ impl From<Attack> for ParsedAction {
 
 impl ParsedAction {
     pub fn parse(entry: &Entry) -> Result<Self, serde_json::Error> {
+        entry.text.cached(|| Self::parse_uncached(entry))
+    }
+
+    fn parse_uncached(entry: &Entry) -> Result<Self, serde_json::Error> {
         match entry.read() {
             Ok(Act::Send(burst)) => Ok(Self::Send(burst)),
             Ok(Act::PutBack(snapshot)) => Ok(Self::Restore(snapshot)),
