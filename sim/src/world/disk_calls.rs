@@ -95,12 +95,18 @@ impl DiskCallMeta {
 
 impl World {
     /// Starts an operation. Returns `None` if the incarnation has ended.
-    pub(super) fn submit_disk_call(&mut self, node: NodeId, life: Life, request: Request) -> Option<SlotKey> {
+    pub(super) fn submit_disk_call(
+        &mut self,
+        node: NodeId,
+        life: Life,
+        mut request: Request,
+    ) -> Option<SlotKey> {
         if !self.is_alive(node, life) {
             return None;
         }
         let number = self.node(node).next_operation;
         self.node(node).next_operation += 1;
+        request.share_data(&mut self.latest_large_write);
         let dsync = self.disks[node.index()].is_dsync(&request);
         let mut call = DiskCallMeta::new(node, life, number, request, dsync);
         // Start the faults that wait for this operation, and find any crash that is aimed at it.

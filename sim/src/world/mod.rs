@@ -102,6 +102,7 @@ use crate::protection::Protected;
 use crate::recovery::Recovery;
 use crate::sorted::SortedMap;
 use crate::units::{NodeId, SimTime};
+use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskPath};
 use std::any::Any;
 use std::sync::{Arc, Mutex, Weak};
@@ -139,6 +140,7 @@ pub struct World {
     /// The disk operations in flight, and the results that their tasks have not collected yet. Each entry of
     /// a `Slots` works like a one-shot channel from the world to a waiting task.
     disk_calls: Slots<DiskCallMeta, Result<DiskAnswer, DiskError>>,
+    latest_large_write: Bytes,
     disk_queues: SortedMap<NodeId, DiskQueues>,
     timers: Slots<Timer, ()>,
     /// Connections that one end has closed without the other end noticing yet.

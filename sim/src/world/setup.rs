@@ -28,6 +28,7 @@ use crate::protection::Setup;
 use crate::recovery::{READY, RESOURCES, Recovery};
 use crate::sorted::SortedMap;
 use crate::units::{NodeId, SimTime};
+use bytes::Bytes;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::store::frame;
 use groundhog_engine::store::name::FileName;
@@ -78,6 +79,7 @@ impl World {
                 pacer,
                 clock_changes: 0,
                 disk_calls: Slots::default(),
+                latest_large_write: Bytes::new(),
                 disk_queues: SortedMap::new(),
                 timers: Slots::default(),
                 unnoticed_closes: Slots::default(),

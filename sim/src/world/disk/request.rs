@@ -8,6 +8,8 @@ use crate::plan::{DiskFault, DiskOperation};
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskPath, DiskRequest, FileHandle, FileRequest};
 
+const MIN_SHARED_BYTES: usize = 16 << 10;
+
 #[derive(Clone, Debug)]
 pub(crate) enum Request {
     /// An operation on names or directories, or a plain open, read, write or flush.
@@ -46,6 +48,20 @@ impl Request {
             Self::Basic(DiskRequest::Write { file, bytes, .. })
             | Self::File(FileRequest::Append { file, bytes }) => Some((*file, bytes)),
             _ => None,
+        }
+    }
+
+    /// Makes a large write share its data with the `previous` one, if they are equal. Every guard writes the
+    /// same blank journal at the start of a run, and the copies would take more memory than the rest of it.
+    pub fn share_data(&mut self, previous: &mut Bytes) {
+        if let Self::Basic(DiskRequest::Write { bytes, .. }) = self
+            && bytes.len() >= MIN_SHARED_BYTES
+        {
+            if bytes == previous {
+                bytes.clone_from(previous);
+            } else {
+                previous.clone_from(bytes);
+            }
         }
     }
 
@@ -101,5 +117,23 @@ impl Disk {
         }
         let (_, path) = request.describe(|file| self.path_of_handle(file));
         path.to_string()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_equal_writes_share_their_data() {
+        let mut previous = Bytes::new();
+        let [first, equal, different] = [1, 1, 2].map(|byte| {
+            let bytes = vec![byte; MIN_SHARED_BYTES].into();
+            let mut request = Request::Basic(DiskRequest::Write { file: FileHandle(1), offset: 0, bytes });
+            request.share_data(&mut previous);
+            request.payload().unwrap().1.clone()
+        });
+        assert_eq!(first.as_ptr(), equal.as_ptr());
+        assert_eq!(different, vec![2; MIN_SHARED_BYTES]);
     }
 }
