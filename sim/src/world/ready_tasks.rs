@@ -8,10 +8,9 @@
 //! at one instant of simulated time, which detects livelock.
 
 use crate::outcome::{Cut, LastPoll};
-use futures_util::task::AtomicWaker;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::task::Poll;
+use std::task::{Poll, Waker};
 
 /// The maximum number of polls at one instant. It is far more than the largest plan needs, and takes about a
 /// second of real time.
@@ -28,7 +27,8 @@ pub struct ReadyTasks {
     poll_budget: u64,
     /// The task that exceeded the limit. Once this is set, no task runs again.
     exhausted_by: OnceLock<LastPoll>,
-    driver_waker: AtomicWaker,
+    driver_waker: OnceLock<Waker>,
+    is_driver_waiting: AtomicBool,
     /// Whether each poll must tell the world which task is running. A timeline needs that to show the task
     /// that caused each event.
     pub(super) tracks_task: bool,
@@ -53,7 +53,8 @@ impl ReadyTasks {
             if !self.any_ready() {
                 return Poll::Ready(());
             }
-            self.driver_waker.register(context.waker());
+            self.driver_waker.get_or_init(|| context.waker().clone());
+            self.is_driver_waiting.store(true, Ordering::Relaxed);
             Poll::Pending
         })
         .await;
@@ -79,7 +80,7 @@ impl ReadyTasks {
         if self.exhausted_by.get().is_some() {
             return false;
         }
-        if self.polls.fetch_add(1, Ordering::Relaxed) < self.limit.load(Ordering::Relaxed) {
+        if increment(&self.polls) < self.limit.load(Ordering::Relaxed) {
             return true;
         }
         self.exhausted_by.get_or_init(describe_poll);
@@ -87,17 +88,36 @@ impl ReadyTasks {
     }
 
     pub(super) fn add_ready(&self) {
-        self.ready_count.fetch_add(1, Ordering::Relaxed);
+        increment(&self.ready_count);
     }
 
     pub(super) fn remove_ready(&self) {
-        let before = self.ready_count.fetch_sub(1, Ordering::Relaxed);
+        let before = self.ready_count.load(Ordering::Relaxed);
         assert!(before > 0, "a task left the ready set that had not entered it");
+        self.ready_count.store(before - 1, Ordering::Relaxed);
     }
 
     pub(super) fn wake_driver_if_idle(&self) {
-        if !self.any_ready() {
-            self.driver_waker.wake();
+        if !self.any_ready()
+            && replace_flag(&self.is_driver_waiting, false)
+            && let Some(waker) = self.driver_waker.get()
+        {
+            waker.wake_by_ref();
         }
     }
+}
+
+/// Adds 1 and returns the previous value. A run has one thread, so it needs none of the slow instructions that
+/// `fetch_add` and `swap` use. Its counters are atomic only because futures and wakers must be `Send`.
+pub(super) fn increment(counter: &AtomicU64) -> u64 {
+    let previous = counter.load(Ordering::Relaxed);
+    counter.store(previous + 1, Ordering::Relaxed);
+    previous
+}
+
+/// Returns the previous value. Like [`increment`], this is for one thread.
+pub(super) fn replace_flag(flag: &AtomicBool, value: bool) -> bool {
+    let previous = flag.load(Ordering::Relaxed);
+    flag.store(value, Ordering::Relaxed);
+    previous
 }

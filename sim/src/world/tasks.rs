@@ -5,16 +5,15 @@ use super::Shared;
 use super::machine::SimMachine;
 use super::panics::last_panic;
 use super::processor::PlacedWork;
-use super::ready_tasks::ReadyTasks;
+use super::ready_tasks::{ReadyTasks, increment, replace_flag};
 use crate::ledger::actor::{Actor, Task};
 use crate::outcome::LastPoll;
 use crate::units::{Life, NodeId, SimTime};
 use futures_util::future::BoxFuture;
-use futures_util::task::AtomicWaker;
 use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Wake, Waker};
 
 /// The state that an incarnation's tasks share with the world.
@@ -78,7 +77,8 @@ impl IncarnationState {
 struct TaskWaker {
     is_counted_as_ready: AtomicBool,
     ready_tasks: Arc<ReadyTasks>,
-    executor_waker: AtomicWaker,
+    /// The executor passes the same waker to every poll of a task.
+    executor_waker: OnceLock<Waker>,
 }
 
 impl Wake for TaskWaker {
@@ -87,11 +87,13 @@ impl Wake for TaskWaker {
     }
 
     fn wake_by_ref(self: &Arc<Self>) {
-        if self.is_counted_as_ready.swap(true, Ordering::Relaxed) {
+        if replace_flag(&self.is_counted_as_ready, true) {
             return;
         }
         self.ready_tasks.add_ready();
-        self.executor_waker.wake();
+        if let Some(waker) = self.executor_waker.get() {
+            waker.wake_by_ref();
+        }
     }
 }
 
@@ -125,7 +127,7 @@ impl NodeTask {
         let task_waker = Arc::new(TaskWaker {
             is_counted_as_ready: AtomicBool::new(true),
             ready_tasks,
-            executor_waker: AtomicWaker::new(),
+            executor_waker: OnceLock::new(),
         });
         let waker = Waker::from(Arc::clone(&task_waker));
         Self {
@@ -159,7 +161,7 @@ impl NodeTask {
         if !self.task_waker.ready_tasks.count_poll(describe_poll) || self.incarnation.has_ended() {
             return Poll::Pending;
         }
-        let poll_number = self.incarnation.polls.fetch_add(1, Ordering::Relaxed);
+        let poll_number = increment(&self.incarnation.polls);
         if poll_number == self.incarnation.fault_poll.load(Ordering::Relaxed) {
             self.shared.with(|world| world.begin_faults_at_poll(node, life, poll_number));
             if self.incarnation.has_ended() {
@@ -182,8 +184,8 @@ impl Future for NodeTask {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        self.task_waker.executor_waker.register(context.waker());
-        if self.task_waker.is_counted_as_ready.swap(false, Ordering::Relaxed) {
+        self.task_waker.executor_waker.get_or_init(|| context.waker().clone());
+        if replace_flag(&self.task_waker.is_counted_as_ready, false) {
             self.task_waker.ready_tasks.remove_ready();
         }
         let tracks_task = self.task_waker.ready_tasks.tracks_task;
@@ -218,7 +220,7 @@ impl Drop for NodeTask {
             self.report_panic();
         }
         // Leave the flag set, so that a waker that outlives the task cannot count it as ready again.
-        if self.task_waker.is_counted_as_ready.swap(true, Ordering::Relaxed) {
+        if replace_flag(&self.task_waker.is_counted_as_ready, true) {
             self.task_waker.ready_tasks.remove_ready();
             self.task_waker.ready_tasks.wake_driver_if_idle();
         }

@@ -17,6 +17,7 @@ pub use fault_size::{FAULT_SIZES, FaultSize};
 
 use super::slices::Slices;
 use crate::ledger::event::Event;
+use crate::ledger::mask::event_kinds;
 use crate::ledger::spans::FaultSpans;
 use crate::outcome::Outcome;
 use crate::plan::Plan;
@@ -96,6 +97,10 @@ impl CapacityMeter {
         spans: Option<&FaultSpans>,
         clock_difference_ms: impl Fn(NodeId, NodeId) -> u64,
     ) {
+        // These are most of the events of a run, and none of the meters reads them.
+        if event_kinds![DiskAnswered, Commit, Engine, Seen].holds(event.kind() as u8) {
+            return;
+        }
         self.restarts.event(now, event);
         let (Some(steady), Some(spans)) = (&mut self.steady, spans) else { return };
         steady.exposure.event(now, event, spans, &|node, peer| clock_difference_ms(node, peer) > 0);

@@ -17,7 +17,9 @@ impl FileContent {
     pub fn limit_pending(&mut self) {
         if self.changes.len() >= PENDING_WRITES_MAX {
             let half = self.changes.len() / 2;
-            self.settle(|index, _| index < half);
+            // These are the oldest changes, so there are no earlier ones for them to supersede.
+            write_all_parts(&self.changes[..half], &mut self.durable);
+            self.changes.drain(..half);
             self.finish_settling();
         }
     }
