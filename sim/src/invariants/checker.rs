@@ -28,6 +28,11 @@ pub(crate) trait Checker {
     /// The kinds of events to pass to this checker.
     fn event_kinds(&self) -> EventMask;
 
+    /// Whether [`Checkers::observe`] calls this checker.
+    fn reads_observations(&self) -> bool {
+        true
+    }
+
     /// Checks one event, and appends any violations.
     fn check(
         &mut self,
@@ -93,6 +98,8 @@ pub(crate) struct Checkers<C> {
     running: Vec<RunningChecker<C>>,
     /// For each kind of event, the indices of the checkers that read it.
     readers_by_kind: [Vec<usize>; KIND_NUMBERS],
+    /// The indices of the checkers that read observations.
+    observers: Vec<usize>,
 }
 
 impl<C: Checker> Checkers<C> {
@@ -103,7 +110,9 @@ impl<C: Checker> Checkers<C> {
             let reads_kind = |index: &usize| running[*index].checker.event_kinds().holds(kind as u8);
             (0..running.len()).filter(reads_kind).collect()
         });
-        Self { running, readers_by_kind }
+        let observers =
+            (0..running.len()).filter(|index| running[*index].checker.reads_observations()).collect();
+        Self { running, readers_by_kind, observers }
     }
 
     /// Passes an event to the checkers that read its kind.
@@ -116,8 +125,22 @@ impl<C: Checker> Checkers<C> {
         }
     }
 
-    /// Passes an observation to every checker.
+    /// Passes an observation to the checkers that read observations.
     pub fn observe(
+        &mut self,
+        observation: &C::Observation<'_>,
+        context: &C::Context<'_>,
+        violations: &mut Vec<Violation>,
+    ) {
+        for &index in &self.observers {
+            self.running[index].call_unless_capped(violations, |checker, violations| {
+                checker.observe(observation, context, violations)
+            });
+        }
+    }
+
+    /// Passes an observation to every checker.
+    pub fn observe_all(
         &mut self,
         observation: &C::Observation<'_>,
         context: &C::Context<'_>,

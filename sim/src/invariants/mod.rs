@@ -78,6 +78,11 @@ pub trait Invariant: Send {
     fn event_kinds(&self) -> EventMask {
         EventMask::ALL
     }
+    /// Whether it needs the values that nodes pass to [`Peer::observe`](crate::program::Peer::observe).
+    #[doc(hidden)]
+    fn reads_observations(&self) -> bool {
+        true
+    }
     /// Called before the first event.
     fn begin(&mut self, _plan: &Plan) {}
     /// Checks one event, and appends any violations to `violations`.

@@ -4,9 +4,6 @@
 //! Otherwise its cause of loss is the one with the highest [`LossCause::strength`] among its copies.
 
 use super::loss::LossCause;
-use crate::units::{ActionId, MessageId};
-use indexmap::IndexMap;
-use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
 
 /// The name under which held messages are listed among the losses.
@@ -62,40 +59,34 @@ pub(crate) fn tally(statuses: impl Iterator<Item = DeliveryStatus>) -> (u64, BTr
     (dispatched, losses)
 }
 
-/// A value for each message. A message is identified by the plan's action that sends it, and by its *ordinal*
-/// within that action. Ordinals count from zero, so the values are stored densely.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct PerMessage<T> {
-    /// Each vector is indexed by the message's ordinal.
-    by_action: IndexMap<ActionId, Vec<T>, FxBuildHasher>,
+/// A [`DeliveryStatus`] in 2 bytes instead of 32, as its index in a [`StatusTable`].
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct StatusIndex(u16);
+
+/// The distinct statuses of one run.
+#[derive(Clone, Debug)]
+pub(crate) struct StatusTable(Vec<DeliveryStatus>);
+
+impl Default for StatusTable {
+    fn default() -> Self {
+        Self(vec![DeliveryStatus::default()])
+    }
 }
 
-impl<T: Default> PerMessage<T> {
-    /// Returns a message's value, after adding defaults for it and the earlier messages of its action if needed.
-    pub fn entry(&mut self, message: MessageId) -> &mut T {
-        let values = self.by_action.entry(message.action).or_default();
-        let index = message.ordinal as usize;
-        if values.len() <= index {
-            values.resize_with(index + 1, T::default);
-        }
-        &mut values[index]
+impl StatusTable {
+    pub fn get(&self, index: StatusIndex) -> DeliveryStatus {
+        self.0[usize::from(index.0)]
     }
 
-    #[cfg(feature = "streams")]
-    #[inline]
-    pub fn get(&self, message: MessageId) -> Option<&T> {
-        self.by_action.get(&message.action)?.get(message.ordinal as usize)
-    }
-
-    #[inline]
-    pub fn get_mut(&mut self, message: MessageId) -> Option<&mut T> {
-        self.by_action.get_mut(&message.action)?.get_mut(message.ordinal as usize)
-    }
-
-    /// Iterates over all values. Actions come in the order in which they were added.
-    pub fn iter(&self) -> impl Iterator<Item = (MessageId, &T)> {
-        self.by_action.iter().flat_map(|(&action, values)| {
-            (0..).zip(values).map(move |(ordinal, value)| (MessageId { action, ordinal }, value))
-        })
+    /// Applies `change` to the status that `index` stands for.
+    pub fn update<T>(&mut self, index: &mut StatusIndex, change: impl FnOnce(&mut DeliveryStatus) -> T) -> T {
+        let mut status = self.get(*index);
+        let result = change(&mut status);
+        let position = self.0.iter().position(|known| *known == status).unwrap_or_else(|| {
+            self.0.push(status);
+            self.0.len() - 1
+        });
+        index.0 = u16::try_from(position).expect("a protection has few causes of loss");
+        result
     }
 }

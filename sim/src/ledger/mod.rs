@@ -27,6 +27,7 @@ pub mod names;
 pub(crate) mod narrator;
 #[doc(hidden)]
 pub mod observer;
+pub(crate) mod paged_map;
 pub(crate) mod selection;
 #[doc(hidden)]
 pub mod spans;

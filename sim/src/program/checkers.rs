@@ -5,6 +5,7 @@
 
 use super::attacks::forgeries::{Forgery, ForgeryStage};
 use super::drills;
+use super::invariants::is_declaration;
 use super::prelude::*;
 use super::service_events::Finding;
 use super::tested_topics::{TestedTopics, TopicReport};
@@ -12,8 +13,9 @@ use crate::invariants::View;
 use crate::invariants::checker::Checkers;
 use crate::latency::Latency;
 use crate::ledger::Monitor;
-use crate::ledger::deliveries::{DeliveryStatus, PerMessage};
+use crate::ledger::deliveries::{DeliveryStatus, StatusIndex, StatusTable};
 use crate::ledger::loss::LossCause;
+use crate::ledger::paged_map::PagedMap;
 use crate::ledger::totals::RunTotals;
 use crate::outcome::{Outcome, Violation};
 use crate::sorted::SortedSet;
@@ -33,7 +35,8 @@ pub(super) struct ProgramMonitor {
     unreported: Vec<Violation>,
     totals: RunTotals,
     /// Whether each message has been delivered, or why it was lost.
-    statuses: PerMessage<DeliveryStatus>,
+    statuses: PagedMap<MessageId, StatusIndex>,
+    status_table: StatusTable,
     /// The messages that are neither decided nor lost. This reuses the bookkeeping of the [`Explained`]
     /// invariant, and runs whether or not that invariant is selected.
     backlog: Explained,
@@ -59,7 +62,8 @@ impl ProgramMonitor {
             checkers: Checkers::new(invariants),
             unreported: Vec::new(),
             totals: RunTotals::default(),
-            statuses: PerMessage::default(),
+            statuses: PagedMap::default(),
+            status_table: StatusTable::default(),
             backlog: Explained::default(),
             refusals_by_reason: BTreeMap::new(),
             latency: Latency::default(),
@@ -70,7 +74,7 @@ impl ProgramMonitor {
 
     fn record_loss(&mut self, message: MessageId, cause: LossCause) {
         if let Some(status) = self.statuses.get_mut(message) {
-            status.lose(cause);
+            self.status_table.update(status, |status| status.lose(cause));
         }
     }
 
@@ -79,7 +83,9 @@ impl ProgramMonitor {
         match event.seen::<NodeEvent>() {
             Some(NodeEvent::Acted { message, intended_ns, sent_ns, .. }) => {
                 self.totals.arrived += 1;
-                let is_first_delivery = self.statuses.get_mut(message).is_some_and(DeliveryStatus::dispatch);
+                let status = self.statuses.get_mut(message);
+                let is_first_delivery =
+                    status.is_some_and(|status| self.status_table.update(status, DeliveryStatus::dispatch));
                 if is_first_delivery && !self.drills.contains(&message.action) {
                     let SimTime(now_ns) = at;
                     self.latency.record(now_ns - intended_ns, now_ns - sent_ns);
@@ -102,9 +108,10 @@ impl ProgramMonitor {
                 // The response of a service counted as a delivery only until the effects were known.
                 if let Some(Finding { message, fact, .. }) = event.seen()
                     && fact.is_absence()
-                    && let Some(status @ DeliveryStatus::Dispatched) = self.statuses.get_mut(message)
+                    && let Some(status) = self.statuses.get_mut(message)
+                    && self.status_table.get(*status) == DeliveryStatus::Dispatched
                 {
-                    *status = DeliveryStatus::Lost(NO_EFFECT);
+                    self.status_table.update(status, |status| *status = DeliveryStatus::Lost(NO_EFFECT));
                 }
             }
         }
@@ -123,7 +130,10 @@ impl Monitor for ProgramMonitor {
             tested_topics.event(event);
         }
         match *event {
-            Event::Intended { message, .. } => *self.statuses.entry(message) = DeliveryStatus::Unexplained,
+            Event::Intended { message, .. } => {
+                let status = self.statuses.get_or_default(message);
+                self.status_table.update(status, |status| *status = DeliveryStatus::Unexplained);
+            }
             Event::NotSent { message, cause, .. }
             | Event::FrameLost { message: Some(message), cause, .. } => self.record_loss(message, cause),
             _ => self.count_decision(at, event),
@@ -137,6 +147,9 @@ impl Monitor for ProgramMonitor {
     fn observation(&mut self, at: SimTime, node: NodeId, value: &dyn Any, view: &dyn View) {
         match (&mut self.tested_topics, value.downcast_ref::<TopicReport>()) {
             (Some(tested_topics), Some(report)) => tested_topics.report(at, node, report),
+            _ if is_declaration(value) => {
+                self.checkers.observe_all(&(node, value), &(at, view), &mut self.unreported)
+            }
             _ => self.checkers.observe(&(node, value), &(at, view), &mut self.unreported),
         }
     }
@@ -149,7 +162,8 @@ impl Monitor for ProgramMonitor {
         violations: &mut Vec<Violation>,
     ) -> Outcome {
         violations.append(&mut self.unreported);
-        let mut outcome = self.totals.finish(at, self.statuses.iter().map(|(_, status)| *status));
+        let statuses = self.statuses.values().map(|status| self.status_table.get(*status));
+        let mut outcome = self.totals.finish(at, statuses);
         // These two metrics come first in reports.
         let latency = Shape::Latency([("packet", take(&mut self.latency))].into_iter().collect());
         outcome.figures.shift_insert(0, "latency", Figure::new("Latency", "messages", latency));

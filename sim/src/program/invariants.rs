@@ -12,7 +12,7 @@ use crate::invariants::{Effect, EffectCause, Explanation, InvariantKind, View};
 use crate::ledger::mask::EventMask;
 use crate::outcome::Violation;
 use crate::sorted::SortedMap;
-use std::any::Any;
+use std::any::{Any, TypeId};
 
 /// An invariant of a program. Wrap it with [`judged`] and return it from [`Program::invariants`].
 ///
@@ -56,6 +56,10 @@ pub trait Judge: Send + 'static {
     /// The [`EventKind`](crate::ledger::event::EventKind)s that it needs. Naming fewer only saves time.
     #[doc(hidden)]
     const EVENT_KINDS: EventMask = EventMask::ALL;
+
+    /// Whether it implements [`Judge::observation`]. False only saves time.
+    #[doc(hidden)]
+    const READS_OBSERVATIONS: bool = true;
 
     /// Called before the first event.
     fn begin(&mut self, _plan: &Plan) {}
@@ -110,6 +114,12 @@ struct Declarations {
     names: SortedMap<MessageId, String>,
     refused_copies: SortedMap<MessageId, RefusedCopy>,
     node_count: usize,
+}
+
+/// Whether an observation belongs in the [`Declarations`], which every judge has.
+pub(super) fn is_declaration(value: &dyn Any) -> bool {
+    [TypeId::of::<Abilities>(), TypeId::of::<MessageName>(), TypeId::of::<RefusedCopy>()]
+        .contains(&value.type_id())
 }
 
 impl Found<'_> {
@@ -277,6 +287,10 @@ impl<J: Judge> Invariant for Judged<J> {
 
     fn event_kinds(&self) -> EventMask {
         J::EVENT_KINDS
+    }
+
+    fn reads_observations(&self) -> bool {
+        J::READS_OBSERVATIONS
     }
 
     fn begin(&mut self, plan: &Plan) {

@@ -9,6 +9,7 @@ use super::guarantee::{Guarantee, Restarts};
 use super::prelude::*;
 use super::work::{Packet, Tampering};
 use crate::invariants::{EffectCause, View};
+use crate::ledger::paged_map::PagedMap;
 use crate::outcome::Outcome;
 use crate::plan::{Death, DiskProfile};
 use crate::sorted::SortedMap;
@@ -78,7 +79,7 @@ pub(super) struct TestedTopics {
     server: Option<NodeId>,
     nodes: Vec<NodeHistory>,
     /// When a node first accepted each message, and its history at that time.
-    accepted: SortedMap<(NodeId, MessageId), (SimTime, NodeHistory)>,
+    accepted: PagedMap<(NodeId, MessageId), (SimTime, NodeHistory)>,
     /// The numbers of the original packets that were decided, in ascending order, by sender and receiver.
     decided_numbers: SortedMap<(NodeId, NodeId), Vec<u64>>,
     /// For each receiver, the sender of the first genuine packet that it decided.
@@ -108,7 +109,7 @@ impl TestedTopics {
             is_signed: false,
             horizon_ms: Guarantee::of(plan).horizon_ms,
             nodes: vec![NodeHistory::default(); plan.nodes.len()],
-            accepted: SortedMap::new(),
+            accepted: PagedMap::default(),
             decided_numbers: SortedMap::new(),
             first_senders: SortedMap::new(),
             tested,
@@ -142,7 +143,7 @@ impl TestedTopics {
         // A challenge is reported as a refusal, but it only asks the sender to repeat the message.
         why != CHALLENGE
             && self.nodes[node.index()].has_decided_forgery
-            && !self.accepted.contains_key(&(node, message))
+            && !self.accepted.contains_key((node, message))
     }
 
     fn record_crash(&mut self, node: NodeId, kind: Death) {
@@ -191,7 +192,7 @@ impl TestedTopics {
             self.count_genuine(node, packet);
         }
         if is_accepted {
-            self.accepted.entry((node, packet.id())).or_insert((at, self.nodes[node.index()]));
+            self.accepted.get_or_insert_with((node, packet.id()), || (at, self.nodes[node.index()]));
         }
     }
 
@@ -209,7 +210,7 @@ impl TestedTopics {
         self.nodes[node.index()].new_packets += u64::from(packet.copy == 0);
         self.count_if(Topic::SeveralSenders, packet.sent.sender != first_sender);
         self.count_if(Topic::Reordering, !packet.in_order && !message.is_repeat);
-        self.count_if(Topic::Retries, message.is_repeat && self.accepted.contains_key(&(node, message.id)));
+        self.count_if(Topic::Retries, message.is_repeat && self.accepted.contains_key((node, message.id)));
         self.count_if(Topic::NumberGaps, message.skip_to.is_some());
         if packet.copy == 0 {
             self.measure_reordering(node, packet);
@@ -229,7 +230,7 @@ impl TestedTopics {
     /// Counts the topics of a replay. It tests something only if its message has been accepted.
     fn count_replay(&mut self, at: SimTime, node: NodeId, packet: &Packet) {
         let receiver = packet.sent.message.to;
-        let Some((accepted_at, at_accept)) = self.accepted.get(&(receiver, packet.id())).copied() else {
+        let Some((accepted_at, at_accept)) = self.accepted.get((receiver, packet.id())).copied() else {
             return;
         };
         if node != receiver {

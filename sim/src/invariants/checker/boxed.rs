@@ -22,6 +22,10 @@ impl Checker for Box<dyn Invariant> {
         Invariant::event_kinds(&**self)
     }
 
+    fn reads_observations(&self) -> bool {
+        Invariant::reads_observations(&**self)
+    }
+
     fn check(&mut self, event: &Event<'_>, &(at, view): &Self::Context<'_>, violations: &mut Vec<Violation>) {
         self.event(at, event, view, violations);
     }

@@ -3,6 +3,7 @@
 //! The checker records when a node took a packet from its inbox, because that starts the horizon. It records
 //! when the packet arrived too, because that narrows down the cause of a violation.
 
+use crate::ledger::paged_map::PagedMap;
 use crate::program::event::TAKEN;
 use crate::program::guarantee::{Guarantee, HorizonStart, Restarts, Scope};
 use crate::program::prelude::*;
@@ -21,7 +22,7 @@ const CLOCK_RESOLUTION_MS: u64 = 1;
 pub struct ActedOnce {
     guarantee: Guarantee,
     /// The latest act on each message: per node, or under `None` for the whole group.
-    acts: SortedMap<(Option<NodeId>, MessageId), LatestAct>,
+    acts: PagedMap<(Option<NodeId>, MessageId), LatestAct>,
     /// The packets that each node has taken and not decided. Empty unless the guarantee has a horizon.
     undecided: SortedMap<(NodeId, MessageId), Undecided>,
     /// The first arrival of each message that a node has not decided yet.
@@ -164,7 +165,7 @@ impl ActedOnce {
         // Other nodes of a group can refuse the packet without having an entry to renew.
         if horizon_ms > 0
             && horizon_from == HorizonStart::LastSeen
-            && let Some(act) = self.acts.get_mut(&self.act_key(node, message))
+            && let Some(act) = self.acts.get_mut(self.act_key(node, message))
             && act.node == node
             && act.is_within_horizon(horizon_ms, now)
         {

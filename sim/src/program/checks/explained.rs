@@ -48,6 +48,7 @@ impl Explained {
 impl Judge for Explained {
     const ID: &'static str = "program/explained";
     const EVENT_KINDS: EventMask = event_kinds![Intended, NotSent, FrameLost, Seen];
+    const READS_OBSERVATIONS: bool = false;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "Each message is acted on, refused for a reason, or lost for a known cause.";
 

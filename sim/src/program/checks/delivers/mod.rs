@@ -10,6 +10,7 @@ mod routes;
 use super::forgery_log::ForgeryLog;
 use super::server_requests::ServerRequests;
 use crate::ledger::loss::LossCause;
+use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::event::RETRY_REQUESTED;
 use crate::program::peer::NUMBERS_USED_UP;
 use crate::program::prelude::*;
@@ -175,6 +176,7 @@ impl Delivers {
 
 impl Judge for Delivers {
     const ID: &'static str = "recovery/delivers";
+    const EVENT_KINDS: EventMask = event_kinds![Commit, Engine].complement();
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "Once all faults have ended, each sender gets new messages through to each \
          of its receivers, unless the link loses them or the program refuses them for a reason that it has \

@@ -61,6 +61,7 @@ impl ActedOnce {
 impl Judge for ActedOnce {
     const ID: &'static str = "guard/acted-once";
     const EVENT_KINDS: EventMask = History::EVENT_KINDS;
+    const READS_OBSERVATIONS: bool = false;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A node acts on each message from another node at most once, across crashes and restarts, and never on its own messages.";
 

@@ -14,6 +14,7 @@ pub(super) struct BlamesNobody {
 impl Judge for BlamesNobody {
     const ID: &'static str = "guard/blames-nobody";
     const EVENT_KINDS: EventMask = event_kinds![Seen];
+    const READS_OBSERVATIONS: bool = false;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A peer is never penalised for a third party's replay, a slow network, or the receiver's own disk or clock.";
 

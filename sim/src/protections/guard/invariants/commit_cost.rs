@@ -5,6 +5,7 @@
 
 use super::{coverage, journal_layout};
 use crate::invariants::InvariantKind;
+use crate::ledger::mask::{EventMask, event_kinds};
 use crate::plan::DiskOperation;
 use crate::program::prelude::*;
 use crate::protections::guard::Config;
@@ -170,6 +171,8 @@ impl CommitCost {
 
 impl Judge for CommitCost {
     const ID: &'static str = "guard/commit-cost";
+    const EVENT_KINDS: EventMask = event_kinds![Ready, Commit, DiskAnswered, Engine];
+    const READS_OBSERVATIONS: bool = false;
     const STATES: &'static str = "A message is judged as soon as its signature is verified, so concurrent messages share a \
         batch. A batch flushes each of its records once and the directory once, or twice if failed batches have left more than \
         64 files. With a journal, it takes one write and one \

@@ -7,11 +7,11 @@
 use super::records::{GuardRecord, peer_record_names};
 use crate::invariants::{Effect, EffectKind, FileId, FileVersion, RecordImage, View};
 use crate::ledger::mask::{EventMask, event_kinds};
+use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
 use crate::protections::guard::{Config, Observed};
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::units::WallMs;
-use rustc_hash::FxHashMap;
 
 #[derive(Clone, Copy, Debug)]
 struct SignedMessage {
@@ -28,7 +28,7 @@ pub(super) struct DurableFirst {
     /// The name of each node's record in its peers' stores, by node index.
     record_names: Vec<RecordName>,
     config: Config,
-    signed: FxHashMap<MessageId, SignedMessage>,
+    signed: PagedMap<MessageId, SignedMessage>,
 }
 
 impl DurableFirst {
@@ -109,6 +109,7 @@ fn possible_change(
 impl Judge for DurableFirst {
     const ID: &'static str = "guard/durable-first";
     const EVENT_KINDS: EventMask = event_kinds![Seen, Ready];
+    const READS_OBSERVATIONS: bool = false;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A node sends a sequence number only after the lease that contains it is durable. It accepts one only after its record of the sender durably holds that number or a higher one. Once it has opened a store of files, a power failure can change no record that it has read, and separate none from its marker.";
 
@@ -134,7 +135,8 @@ impl Judge for DurableFirst {
             }
         }
         let Some(NodeEvent::Acted { message, node, life, .. }) = event.seen::<NodeEvent>() else { return };
-        let SignedMessage { sender, sequence, stamped, signed_at } = self.signed[&message];
+        let SignedMessage { sender, sequence, stamped, signed_at } =
+            *self.signed.get(message).expect("a message is signed before it arrives");
         // A stale message needs no record. If the commit took so long that the message is stale now, the same
         // batch may already have dropped its sequence.
         let stale_after = WallMs(stamped.0 + self.config.limits.max_age_ms);

@@ -8,6 +8,7 @@ use super::journal_layout;
 use crate::invariants::{EffectCause, FileId, InvariantKind, RecordImage, View};
 use crate::ledger::effects::JournalFile;
 use crate::ledger::effects::journal_reader::JournalReader;
+use crate::ledger::mask::{EventMask, event_kinds};
 use crate::plan::DiskOperation;
 use crate::program::prelude::*;
 use crate::protections::guard::Config;
@@ -241,6 +242,7 @@ impl Journals {
 
 impl Judge for Journals {
     const ID: &'static str = "guard/journal";
+    const EVENT_KINDS: EventMask = event_kinds![Commit, DiskAnswered];
     const STATES: &'static str = "After each commit and each restart, a journal durably holds exactly the acknowledged records, in \
         the documented format. Its marker is durable once it is open, and no earlier release can open its directory as files.";
     const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };

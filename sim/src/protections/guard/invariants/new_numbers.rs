@@ -3,13 +3,13 @@
 
 use super::records::GuardRecord;
 use crate::ledger::mask::{EventMask, event_kinds};
+use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
 use crate::protections::guard::format::CURRENT_VERSION;
 use crate::protections::guard::{Config, Observed};
-use rustc_hash::FxHashMap;
 
 /// The boot in which a sequence was signed, and the time.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 struct SequenceUse {
     life: Life,
     at: SimTime,
@@ -19,12 +19,13 @@ struct SequenceUse {
 pub(super) struct NewNumbers {
     config: Config,
     /// The latest use of each sequence of each node.
-    used: FxHashMap<(NodeId, u64), SequenceUse>,
+    used: PagedMap<(NodeId, u64), SequenceUse>,
 }
 
 impl Judge for NewNumbers {
     const ID: &'static str = "guard/new-numbers";
     const EVENT_KINDS: EventMask = event_kinds![Seen];
+    const READS_OBSERVATIONS: bool = false;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str =
         "A node with a durable counter never reuses a sequence number, even after a crash.";

@@ -105,6 +105,7 @@ impl TrueRefusal {
 impl Judge for TrueRefusal {
     const ID: &'static str = "guard/true-refusal";
     const EVENT_KINDS: EventMask = History::EVENT_KINDS;
+    const READS_OBSERVATIONS: bool = false;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "Every refusal has a true reason. For example, a message is refused as a replay only if it was accepted before, and as stale only if it is too old. After a restart, a sender's floor is not above the highest sequence number that was received from it.";
 

@@ -100,6 +100,7 @@ impl WaitEnds {
 impl Judge for WaitEnds {
     const ID: &'static str = "guard/wait-ends";
     const EVENT_KINDS: EventMask = History::EVENT_KINDS;
+    const READS_OBSERVATIONS: bool = false;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A peer whose record is damaged is quarantined until all its earlier messages are stale, and is then accepted again.";
 

@@ -1,6 +1,7 @@
 //! Checks `receipts/given-up-counted`: a receiver counts the messages that it abandons.
 
 use super::steps::{ReceiverStep, Step, receiver_step};
+use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::sorted::SortedMap;
 use groundhog_engine::receipts::Counters;
@@ -19,6 +20,8 @@ pub struct AbandonedCounted {
 
 impl Judge for AbandonedCounted {
     const ID: &'static str = "receipts/given-up-counted";
+    const EVENT_KINDS: EventMask = event_kinds![Died, Engine, Seen];
+    const READS_OBSERVATIONS: bool = false;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A node counts every message that it abandons after sending the receipt, because the sender is not notified.";
     const POINTS: &'static [&'static str] = &[HELD_AND_HANDLED];

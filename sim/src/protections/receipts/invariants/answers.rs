@@ -2,6 +2,8 @@
 
 use super::steps::{ReceiverStep, Step, receiver_step};
 use super::{SECOND_NS, Timing};
+use crate::ledger::mask::{EventMask, event_kinds};
+use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
 use crate::sorted::SortedMap;
 use crate::words::counted;
@@ -10,7 +12,7 @@ use crate::words::counted;
 #[derive(Debug, Default)]
 pub struct AnsweredFirst {
     timing: Timing,
-    messages: SortedMap<(NodeId, MessageId), CopyCounts>,
+    messages: SortedMap<NodeId, PagedMap<MessageId, CopyCounts>>,
 }
 
 /// Counts for the copies of one message in one boot of a node.
@@ -32,6 +34,8 @@ fn copies_in_words(copies: u32) -> String {
 
 impl Judge for AnsweredFirst {
     const ID: &'static str = "receipts/answered-first";
+    const EVENT_KINDS: EventMask = event_kinds![Died, Seen];
+    const READS_OBSERVATIONS: bool = false;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A node sends one receipt for each copy that it accepts, before it starts the handler. It never sends one for a dropped message.";
 
@@ -42,7 +46,7 @@ impl Judge for AnsweredFirst {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Event::Died { node, .. } = event {
             // A crash loses the messages that were acknowledged but not finished.
-            for (_, copies) in self.messages.remove_matching(|(owner, _), _| owner == node) {
+            for copies in self.messages.remove(node).unwrap_or_default().values() {
                 let answered_but_unfinished = copies.answered.saturating_sub(copies.finished);
                 for _ in 0..answered_but_unfinished {
                     found.tolerated("answered-and-lost");
@@ -51,7 +55,7 @@ impl Judge for AnsweredFirst {
             return;
         }
         let Some(ReceiverStep { step, node, message, .. }) = receiver_step(event) else { return };
-        let copies = self.messages.entry((node, message)).or_default();
+        let copies = self.messages.entry(node).or_default().get_or_default(message);
         let is_violation = match step {
             Step::Accepted => {
                 copies.accepted += 1;
@@ -87,9 +91,9 @@ impl Judge for AnsweredFirst {
     }
 
     fn end(&mut self, found: &mut Found<'_>) {
-        for ((node, message), CopyCounts { accepted, answered, last_accepted_at, finished, .. }) in
-            &self.messages
-        {
+        let messages =
+            self.messages.iter().flat_map(|(node, of_node)| of_node.iter().map(move |entry| (node, entry)));
+        for (node, (message, CopyCounts { accepted, answered, last_accepted_at, finished, .. })) in messages {
             // If the receipt follows the handler, it is due only once the copy is finished.
             let receipts_due = if self.timing.is_receipt_after_handler() { finished } else { accepted };
             // The receipt of a copy from the last second of the run may still be about to be written.
@@ -100,7 +104,7 @@ impl Judge for AnsweredFirst {
                     copies_in_words(*accepted),
                     counted((*answered).into(), "receipt")
                 );
-                found.violation_about(ViolationSubject::message(*node, *message), description);
+                found.violation_about(ViolationSubject::message(*node, message), description);
             }
         }
     }

@@ -5,16 +5,17 @@
 //! has cleared that.
 
 use super::steps::{ReceiverStep, Step, receiver_step};
+use crate::ledger::mask::{EventMask, event_kinds};
+use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::words::counted;
-use rustc_hash::FxHashMap;
 
 /// The coverage point for a duplicate that is acknowledged again.
 pub(super) const COPY_ANSWERED: &str = "receipts/copy-answered-again";
 
-/// A message and the number of one of its attempts, counted from 0.
-type AttemptKey = (MessageId, u32);
+/// The number of an attempt, counted from 0, and its message.
+type AttemptKey = (u32, MessageId);
 
 /// Checks that each attempt is handled once while it is in the seen table.
 #[derive(Debug, Default)]
@@ -22,28 +23,26 @@ pub struct EachAttemptOnce {
     /// The size of the seen table.
     capacity: usize,
     nodes: SortedMap<NodeId, ArrivalOrder>,
-    messages: FxHashMap<(NodeId, MessageId), HandlerRuns>,
+    messages: PagedMap<(NodeId, MessageId), HandlerRuns>,
 }
 
 /// The order in which a node last accepted each attempt, which determines what its seen table must hold.
 #[derive(Debug, Default)]
 struct ArrivalOrder {
-    /// The arrival number of each attempt's latest copy, or [`EARLIER_BOOT`].
-    latest_arrival: SortedMap<AttemptKey, u64>,
-    /// The arrival numbers in `latest_arrival` that belong to this boot.
-    arrivals_this_boot: SortedSet<u64>,
-    /// The number of accepted copies so far. Arrivals are numbered from 1.
+    /// The arrival number of each attempt's latest copy.
+    latest_arrival: PagedMap<AttemptKey, u64>,
+    /// The highest numbers in `latest_arrival` that belong to this boot, as many as the seen table holds.
+    in_seen_table: SortedSet<u64>,
+    /// The number of accepted copies so far.
     arrival_count: u64,
 }
 
-/// Replaces the arrival number of an attempt when its receiver crashes.
-const EARLIER_BOOT: u64 = 0;
-
-/// When a node last accepted a copy of the attempt that has just arrived.
+/// What became of the previous copy of the attempt that has just arrived.
+#[derive(PartialEq, Eq)]
 enum PreviousCopy {
     Absent,
-    InEarlierBoot,
-    InThisBoot { other_attempts_since: usize },
+    Forgotten,
+    Remembered,
 }
 
 /// The handler runs for one message at one node.
@@ -60,24 +59,18 @@ struct HandlerRuns {
 }
 
 impl ArrivalOrder {
-    fn record_arrival(&mut self, attempt: AttemptKey) -> PreviousCopy {
+    fn record_arrival(&mut self, attempt: AttemptKey, capacity: usize) -> PreviousCopy {
         self.arrival_count += 1;
         let previous_copy = match self.latest_arrival.insert(attempt, self.arrival_count) {
             None => PreviousCopy::Absent,
-            Some(EARLIER_BOOT) => PreviousCopy::InEarlierBoot,
-            Some(previous) => {
-                self.arrivals_this_boot.remove(&previous);
-                let other_attempts_since = self.arrivals_this_boot.range(previous + 1..).count();
-                PreviousCopy::InThisBoot { other_attempts_since }
-            }
+            Some(previous) if self.in_seen_table.remove(&previous) => PreviousCopy::Remembered,
+            Some(_) => PreviousCopy::Forgotten,
         };
-        self.arrivals_this_boot.insert(self.arrival_count);
+        self.in_seen_table.insert(self.arrival_count);
+        if self.in_seen_table.len() > capacity {
+            self.in_seen_table.pop_first();
+        }
         previous_copy
-    }
-
-    fn record_crash(&mut self) {
-        self.latest_arrival.values_mut().for_each(|arrival| *arrival = EARLIER_BOOT);
-        self.arrivals_this_boot.clear();
     }
 }
 
@@ -88,15 +81,11 @@ impl EachAttemptOnce {
     }
 
     fn record_accepted(&mut self, node: NodeId, message: MessageId, attempt_number: u32) {
-        let previous_copy = self.nodes.entry(node).or_default().record_arrival((message, attempt_number));
-        let runs = self.messages.entry((node, message)).or_default();
-        let is_new = matches!(previous_copy, PreviousCopy::Absent);
-        let is_forgotten = match previous_copy {
-            PreviousCopy::Absent => false,
-            PreviousCopy::InEarlierBoot => true,
-            // The seen table evicts an attempt once `capacity` others have been seen after it.
-            PreviousCopy::InThisBoot { other_attempts_since } => other_attempts_since >= self.capacity,
-        };
+        let arrivals = self.nodes.entry(node).or_default();
+        let previous_copy = arrivals.record_arrival((attempt_number, message), self.capacity);
+        let runs = self.messages.get_or_default((node, message));
+        let is_new = previous_copy == PreviousCopy::Absent;
+        let is_forgotten = previous_copy == PreviousCopy::Forgotten;
         runs.is_latest_copy_new = is_new;
         if is_new || is_forgotten {
             runs.allowed += 1;
@@ -107,6 +96,8 @@ impl EachAttemptOnce {
 
 impl Judge for EachAttemptOnce {
     const ID: &'static str = "receipts/each-attempt-once";
+    const EVENT_KINDS: EventMask = event_kinds![Died, Seen];
+    const READS_OBSERVATIONS: bool = false;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str =
         "A node handles each attempt that arrives exactly once, as long as the attempt is in its seen table.";
@@ -118,7 +109,8 @@ impl Judge for EachAttemptOnce {
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Event::Died { node, .. } = event {
-            return self.nodes.entry(*node).or_default().record_crash();
+            self.nodes.entry(*node).or_default().in_seen_table = SortedSet::new();
+            return;
         }
         // The field `copy` numbers the attempts of a message, not the copies of an attempt.
         let Some(ReceiverStep { step, node, message, copy: attempt_number }) = receiver_step(event) else {
@@ -127,7 +119,7 @@ impl Judge for EachAttemptOnce {
         if step == Step::Accepted {
             return self.record_accepted(node, message, attempt_number);
         }
-        let runs = self.messages.entry((node, message)).or_default();
+        let runs = self.messages.get_or_default((node, message));
         match step {
             Step::Duplicate => {
                 found.checked();

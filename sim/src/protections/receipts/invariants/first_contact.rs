@@ -1,6 +1,7 @@
 //! Checks `receipts/first-contact`. On first contact, two devices have not been introduced yet, so the sender
 //! cannot prove its identity. The receiver must not drop its message for that reason.
 
+use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::world::network::REPLAYED;
 
@@ -10,6 +11,8 @@ pub struct FirstContact;
 
 impl Judge for FirstContact {
     const ID: &'static str = "receipts/first-contact";
+    const EVENT_KINDS: EventMask = event_kinds![Seen];
+    const READS_OBSERVATIONS: bool = false;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A node never drops a message as unauthenticated if it comes from its real sender, even if the two nodes have not been introduced yet. It may drop an attacker's replay.";
 

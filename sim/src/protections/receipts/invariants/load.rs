@@ -10,10 +10,12 @@
 use super::steps::{ReceiverStep, Step, receiver_step};
 use super::{SECOND_NS, Timing, note};
 use crate::invariants::ClockSpan;
+use crate::ledger::mask::{EventMask, event_kinds};
+use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
 use crate::sorted::SortedMap;
 use crate::units::FrameNumber;
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashMap;
 
 /// The coverage point for a large backlog that has drained.
 pub(super) const LOAD_FELL: &str = "receipts/load-fell";
@@ -40,7 +42,7 @@ pub struct LoadFalls {
     /// The capacity of a receiver's seen table.
     seen_capacity: u64,
     /// Each message that has arrived, with its receiver.
-    accepted_messages: FxHashSet<(NodeId, MessageId)>,
+    accepted_messages: PagedMap<(NodeId, MessageId), ()>,
     nodes: SortedMap<NodeId, NodeLoad>,
     /// The rows of the report's table, by simulated minute.
     minutes: SortedMap<u64, MinuteStats>,
@@ -142,7 +144,7 @@ impl LoadFalls {
             // A duplicate is also accepted at first. Its step `Duplicate` removes it from the backlog again.
             Step::Accepted => {
                 load.backlog += 1;
-                let is_new = u64::from(self.accepted_messages.insert((node, message)));
+                let is_new = u64::from(self.accepted_messages.insert((node, message), ()).is_none());
                 load.new_messages += is_new;
                 minute.new_messages += is_new;
             }
@@ -176,6 +178,8 @@ impl LoadFalls {
 
 impl Judge for LoadFalls {
     const ID: &'static str = "receipts/load-falls";
+    const EVENT_KINDS: EventMask = event_kinds![Quiesced, FrameLost, FrameSent, FrameDelivered, Died, Seen];
+    const READS_OBSERVATIONS: bool = false;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "After all faults have ended, the backlog shrinks at any node that handles messages faster than new ones arrive.";
     const POINTS: &'static [&'static str] = &[LOAD_FELL];

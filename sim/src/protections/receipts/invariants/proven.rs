@@ -3,23 +3,25 @@
 
 use super::deadlines::is_overdue;
 use super::{Timing, note};
+use crate::ledger::mask::{EventMask, event_kinds};
+use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashMap;
 
 /// The coverage point for an acknowledged message with a slow handler.
 pub(super) const SLOW_AND_ACKNOWLEDGED: &str = "receipts/slow-and-acknowledged";
 
-/// A message and its `copy` number.
-type AttemptKey = (MessageId, u32);
+/// A `copy` number and its message.
+type AttemptKey = (u32, MessageId);
 
 /// Checks that an attempt is reported as acknowledged only if it arrived, and within its window.
 #[derive(Debug, Default)]
 pub struct Proven {
     timing: Timing,
-    sent_at: FxHashMap<AttemptKey, SimTime>,
+    sent_at: PagedMap<AttemptKey, SimTime>,
     /// The attempts that count as arrived: the receiver's engine has accepted them (`note::TAKEN`).
-    accepted: FxHashSet<AttemptKey>,
-    acknowledged: FxHashSet<MessageId>,
+    accepted: PagedMap<AttemptKey, ()>,
+    acknowledged: PagedMap<MessageId, ()>,
     /// When each running handler started, by node, message and copy. Only needed for the coverage point.
     handler_starts: FxHashMap<(NodeId, MessageId, u32), SimTime>,
 }
@@ -30,10 +32,10 @@ impl Proven {
         // The arrival and the deadline are one case each.
         found.checked();
         let attempt = copy + 1;
-        let sent_at = self.sent_at.get(&(message, copy)).copied().unwrap_or(now);
+        let sent_at = self.sent_at.get((copy, message)).copied().unwrap_or(now);
         let subject = ViolationSubject::message(node, message);
         let claim = format_args!("reported attempt {attempt} of message {message} as acknowledged");
-        if !self.accepted.contains(&(message, copy)) {
+        if !self.accepted.contains_key((copy, message)) {
             return found.violation_about(subject, format!("{claim}, but it had not arrived"));
         }
         found.checked();
@@ -46,6 +48,8 @@ impl Proven {
 
 impl Judge for Proven {
     const ID: &'static str = "receipts/proven";
+    const EVENT_KINDS: EventMask = event_kinds![FrameSent, Seen];
+    const READS_OBSERVATIONS: bool = false;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "An attempt is reported as acknowledged only if it arrived, and never after the \
         longest receipt window, 10 s by default.";
@@ -58,14 +62,14 @@ impl Judge for Proven {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let now = found.at;
         if let Event::FrameSent { message: Some(message), copy, .. } = *event {
-            self.sent_at.insert((message, copy), now);
+            self.sent_at.insert((copy, message), now);
         }
         match event.seen::<NodeEvent>() {
             Some(NodeEvent::Noted { message, copy, what: note::TAKEN, .. }) => {
-                self.accepted.insert((message, copy));
+                self.accepted.insert((copy, message), ());
             }
             Some(NodeEvent::Noted { message, node, copy, what: note::ACKNOWLEDGED, .. }) => {
-                self.acknowledged.insert(message);
+                self.acknowledged.insert(message, ());
                 self.check_acknowledgement(node, message, copy, found);
             }
             Some(NodeEvent::Acted { message, node, copy, .. }) => {
@@ -75,7 +79,7 @@ impl Judge for Proven {
                 // A handler that outlasts the window shows that the receipt did not wait for it.
                 let handler_ns =
                     self.handler_starts.remove(&(node, message, copy)).map_or(0, |began| now.0 - began.0);
-                if handler_ns > self.timing.longest_window_ns() && self.acknowledged.contains(&message) {
+                if handler_ns > self.timing.longest_window_ns() && self.acknowledged.contains_key(message) {
                     found.reached(SLOW_AND_ACKNOWLEDGED);
                 }
             }

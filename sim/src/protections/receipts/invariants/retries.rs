@@ -4,18 +4,19 @@
 
 use super::deadlines::{MAX_JITTER, RETRY_DELAYS, is_early, is_overdue};
 use super::{Timing, note};
+use crate::ledger::mask::{EventMask, event_kinds};
+use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
 use crate::sorted::SortedMap;
-use rustc_hash::FxHashMap;
 
-/// A message and its `copy` number.
-type AttemptKey = (MessageId, u32);
+/// A `copy` number and its message.
+type AttemptKey = (u32, MessageId);
 
 /// Checks that unacknowledged messages are retried on time and with jitter.
 #[derive(Debug, Default)]
 pub struct Retries {
     timing: Timing,
-    sent_at: FxHashMap<AttemptKey, SimTime>,
+    sent_at: PagedMap<AttemptKey, SimTime>,
     /// How many first retries followed their message's first attempt after each exact gap.
     first_retry_gaps_ns: SortedMap<u64, u32>,
     /// By attempt number, counted from 1.
@@ -90,6 +91,8 @@ impl Retries {
 
 impl Judge for Retries {
     const ID: &'static str = "receipts/retries";
+    const EVENT_KINDS: EventMask = event_kinds![FrameSent, Seen];
+    const READS_OBSERVATIONS: bool = false;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "An unacknowledged message is retried 2 s after its first window closes, and once more 5 s \
          after the second. Each delay has up to 0.2 s of jitter.";
@@ -101,10 +104,10 @@ impl Judge for Retries {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Event::FrameSent { message: Some(message), copy, from, .. } = *event {
             self.stats_by_attempt.entry(u64::from(copy) + 1).or_default().sent += 1;
-            self.sent_at.insert((message, copy), found.at);
+            self.sent_at.insert((copy, message), found.at);
 
             if copy > 0
-                && let Some(&previous_at) = self.sent_at.get(&(message, copy - 1))
+                && let Some(&previous_at) = self.sent_at.get((copy - 1, message))
             {
                 found.checked();
                 if let Some(description) = self.check_retry(found, from, copy, previous_at) {
@@ -115,7 +118,7 @@ impl Judge for Retries {
         }
         // The rest only collects statistics for the report.
         let Some(NodeEvent::Noted { message, copy, what, .. }) = event.seen::<NodeEvent>() else { return };
-        let Some(sent_at) = self.sent_at.get(&(message, copy)) else { return };
+        let Some(sent_at) = self.sent_at.get((copy, message)) else { return };
         let took_ns = found.at.0 - sent_at.0;
         let stats = self.stats_by_attempt.entry(u64::from(copy) + 1).or_default();
         match what {

@@ -2,6 +2,7 @@
 
 use super::deadlines::is_overdue;
 use super::{Timing, note};
+use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::protections::receipts::calls::SendBegan;
 use crate::sorted::{SortedMap, SortedSet};
@@ -47,6 +48,7 @@ impl SendsEnd {
 
 impl Judge for SendsEnd {
     const ID: &'static str = "receipts/sends-end";
+    const EVENT_KINDS: EventMask = event_kinds![Died, Seen];
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "Each send completes within the receipt windows of all its attempts plus \
          the retry delays, at most 37.4 s by default. It is refused only if receipts.waits sends are already \

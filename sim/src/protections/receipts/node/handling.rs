@@ -81,7 +81,13 @@ impl Device {
 
     /// Takes the message's next packet whose handler has not started.
     fn take_packet(&self, from: Did, message: engine::MessageId) -> Option<Packet> {
-        self.state().arrived.get_mut(&(from, message))?.unhandled.pop_front()
+        let mut state = self.state();
+        let packets = state.unhandled.get_mut(&(from, message))?;
+        let packet = packets.pop_front();
+        if packets.is_empty() {
+            state.unhandled.remove(&(from, message));
+        }
+        packet
     }
 
     /// Whether something with a probability of `per_mille` happens. The result is fixed for this message at

@@ -18,6 +18,7 @@ use super::calls::{CopyTag, Instance, ObservedReceipts, Observer};
 use super::faults::FaultInjector;
 use super::invariants::note;
 use super::{Config, probes};
+use crate::ledger::paged_map::PagedMap;
 use crate::program::{Message, Packet, Peer, Work};
 use crate::protections::probes::PROBER;
 use crate::units::{MessageId, NodeId};
@@ -80,20 +81,31 @@ struct Device {
 /// The application's state.
 #[derive(Default)]
 struct AppState {
-    /// Sent messages, by wire id.
-    sent: FxHashMap<engine::MessageId, Message>,
+    /// The workload's id of each message that this boot has begun to send.
+    sent: PagedMap<WireKey, MessageId>,
+    /// The messages whose sends have not ended.
+    sending: FxHashMap<engine::MessageId, Message>,
     /// Received messages, by sender and wire id.
-    arrived: FxHashMap<(Did, engine::MessageId), ArrivedMessage>,
+    arrived: PagedMap<(Did, WireKey), ArrivedMessage>,
+    /// The packets whose handlers have not started, by sender and wire id. No queue is empty.
+    unhandled: FxHashMap<(Did, engine::MessageId), VecDeque<Packet>>,
     /// The peers whose introduction has been handled, and whether it succeeded.
     introductions: FxHashMap<Did, bool>,
 }
 
+#[derive(Clone, Copy)]
 struct ArrivedMessage {
     /// The node that the first packet named as its sender. Receipts go there.
     sender: NodeId,
     workload_id: MessageId,
-    /// The packets whose handlers have not started.
-    unhandled: VecDeque<Packet>,
+}
+
+/// A wire id with its counter last, so that consecutive ids share a page.
+type WireKey = ([u8; 12], u64);
+
+fn wire_key(id: engine::MessageId) -> WireKey {
+    let [first, second, third, fourth, rest @ ..] = id.0;
+    (rest, u32::from_be_bytes([first, second, third, fourth]).into())
 }
 
 impl Device {
@@ -122,10 +134,10 @@ impl engine::Device for Device {
     }
 
     fn opening_arrived(&self, _: Did, message: engine::MessageId) {
-        let sent = self.state().sent.get(&message).copied();
+        let sent = self.state().sent.get(wire_key(message)).copied();
         // After a restart, a device no longer knows the messages that it sent before.
         if let Some(sent) = sent {
-            self.peer.note(sent.id, 0, note::SIGNALLED);
+            self.peer.note(sent, 0, note::SIGNALLED);
         }
     }
 

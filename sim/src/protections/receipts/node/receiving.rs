@@ -1,6 +1,6 @@
 //! The receiving side of a device: passes packets to the engine, and writes the receipts that it asks for.
 
-use super::{ArrivedMessage, Device};
+use super::{ArrivedMessage, Device, wire_key};
 use crate::ledger::alias::AliasKind;
 use crate::program::Packet;
 use crate::protections::receipts::calls::{CopyTag, ObservedReceipts};
@@ -14,7 +14,6 @@ use groundhog_engine::host::Work as CpuWork;
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::frame::Frame;
 use groundhog_engine::receipts::{self as engine, Cause, Kind, Received, Sender};
-use std::collections::VecDeque;
 
 /// The length of the node id at the start of a packet.
 const SENDER_BYTES: usize = 2;
@@ -37,21 +36,19 @@ impl Device {
         let sender =
             if is_proven { Sender::Bound(claimed_account) } else { Sender::Claimed(claimed_account) };
         let id = packet.id();
-        let key = (claimed_account, message.id);
         self.peer.alias(id, AliasKind::WireId, |_| message.id.to_string());
-        self.state().arrived.entry(key).or_insert_with(|| ArrivedMessage {
-            sender: claimed_node,
-            workload_id: id,
-            unhandled: VecDeque::new(),
-        });
+        let arrived = ArrivedMessage { sender: claimed_node, workload_id: id };
+        self.state().arrived.get_or_insert_with((claimed_account, wire_key(message.id)), || arrived);
         match receipts.receive(sender, &frame) {
             Err(dropped) => self.peer.refuse(packet, dropped.id()),
             Ok(received) => {
                 self.peer.note(id, attempt - 1, note::TAKEN);
                 if received == Received::Recorded {
-                    let mut state = self.state();
-                    let arrived = state.arrived.get_mut(&key).expect("the entry was just inserted");
-                    arrived.unhandled.push_back(packet);
+                    self.state()
+                        .unhandled
+                        .entry((claimed_account, message.id))
+                        .or_default()
+                        .push_back(packet);
                 } else {
                     self.peer.refuse(packet, note::DUPLICATE);
                 }
@@ -68,7 +65,9 @@ impl Device {
         copy: u32,
         frame: Bytes,
     ) -> BoxFuture<'static, Result<(), Cause>> {
-        let ArrivedMessage { sender, workload_id, .. } = self.state().arrived[&(to, id)];
+        let arrived = self.state().arrived.get((to, wire_key(id))).copied();
+        let ArrivedMessage { sender, workload_id } =
+            arrived.expect("only a message that has arrived is answered");
         if let Some(failure) = self.faults.failed_write() {
             self.peer.note(workload_id, copy, note::ANSWER_FAILED);
             return failure;

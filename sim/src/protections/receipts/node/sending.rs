@@ -1,7 +1,7 @@
 //! The sending side of a device: passes the workload's messages to the engine, writes their attempts as
 //! packets, and returns the receipts to the engine.
 
-use super::{Device, random_purpose};
+use super::{Device, random_purpose, wire_key};
 use crate::ledger::alias::AliasKind;
 use crate::program::Message;
 use crate::protections::receipts::Config;
@@ -39,6 +39,7 @@ impl Device {
         };
         self.peer.observe(&SendBegan(message.id));
         let result = receipts.send(to, outgoing.clone(), jitter, application_faults).await;
+        self.state().sending.remove(&id);
         self.record_send_result(message, result);
     }
 
@@ -76,8 +77,10 @@ impl Device {
         let mut id = [0; 16];
         id[..4].copy_from_slice(&(state.sent.len() as u32).to_be_bytes());
         id[4..8].copy_from_slice(&self.peer.life().0.to_be_bytes());
-        state.sent.insert(engine::MessageId(id), message);
-        engine::MessageId(id)
+        let id = engine::MessageId(id);
+        state.sent.insert(wire_key(id), message.id);
+        state.sending.insert(id, message);
+        id
     }
 
     /// Sends one attempt of a message as a packet, unless the write is made to fail.
@@ -87,7 +90,7 @@ impl Device {
         copy: u32,
         frame: &[u8],
     ) -> BoxFuture<'static, Result<(), Cause>> {
-        let mut sent = self.state().sent[&id];
+        let mut sent = self.state().sending[&id];
         sent.copy = copy;
         if let Some(failure) = self.faults.failed_write() {
             // Record why this copy never arrives.

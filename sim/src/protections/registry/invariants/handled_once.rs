@@ -5,6 +5,7 @@
 
 use super::coverage::count_coverage;
 use super::history::{Decision, IdState, SharedHistory};
+use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 
 /// Checks that no message is handled twice, and counts the coverage points.
@@ -15,6 +16,8 @@ pub(super) struct HandledOnce {
 
 impl Judge for HandledOnce {
     const ID: &'static str = "registry/handled-once";
+    const EVENT_KINDS: EventMask = event_kinds![Seen];
+    const READS_OBSERVATIONS: bool = false;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str =
         "At most one delivery of a valid message reaches the handler, across all connections.";

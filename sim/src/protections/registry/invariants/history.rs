@@ -3,11 +3,11 @@
 //! The history follows what the servers were seen to do, without reading the engine's reports. Whenever a
 //! server handles or refuses a message, it yields a [`Decision`] with the facts that the invariants need.
 
+use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
 use crate::protections::registry::Config;
 use crate::protections::registry::Observed::{self, Answered, Checked};
 use crate::sorted::{SortedMap, SortedSet};
-use rustc_hash::{FxHashMap, FxHashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// A registry's decision to handle or refuse a message, with the history needed to check it.
@@ -145,11 +145,11 @@ struct RegistryHistory {
     life: Life,
     highest_clock_s: u64,
     /// The latest handling of each message.
-    handled: FxHashMap<MessageId, Handled>,
+    handled: PagedMap<MessageId, Handled>,
     /// The ids that are `Running` or `Reserved` and have not expired, keyed by their expiry in seconds.
     held_ids: SortedSet<(u32, MessageId)>,
     /// Messages that were refused because the registry was full.
-    refused_as_full: FxHashSet<MessageId>,
+    refused_as_full: PagedMap<MessageId, ()>,
     /// The newest certificate number of each author.
     newest_certificates: SortedMap<NodeId, u64>,
 }
@@ -220,8 +220,8 @@ impl History {
             author,
             certificate,
             newest_certificate: history.newest_certificates.get(&author).copied(),
-            previous_handling: history.handled.get(&message).copied(),
-            was_refused_as_full: history.refused_as_full.contains(&message),
+            previous_handling: history.handled.get(message).copied(),
+            was_refused_as_full: history.refused_as_full.contains_key(message),
             other_held_ids: history.held_ids.len() - usize::from(is_held),
             highest_clock_s: history.highest_clock_s,
             entry_limit: self.config.entry_limit(),
@@ -233,7 +233,7 @@ impl History {
             let newest_certificate = history.newest_certificates.entry(author).or_default();
             *newest_certificate = certificate.max(*newest_certificate);
         } else if refusal == Some("full") {
-            history.refused_as_full.insert(message);
+            history.refused_as_full.insert(message, ());
         }
         decision
     }
@@ -241,7 +241,7 @@ impl History {
     /// Updates the state of an id when its handler ends. Answers that are refusals change nothing.
     fn record_answer(&mut self, registry: RegistryKey, message: MessageId, answer: &str) {
         let Some(history) = self.registries.get_mut(&registry) else { return };
-        let Some(handled) = history.handled.get_mut(&message) else { return };
+        let Some(handled) = history.handled.get_mut(message) else { return };
         match answer {
             // A cancelled handler may have had an effect, so its id stays reserved.
             "accept" | "cancelled" => handled.state = IdState::Reserved,

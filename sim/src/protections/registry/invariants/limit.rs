@@ -4,12 +4,14 @@
 //! full, a table in the report therefore compares its busiest client with the rest.
 
 use super::history::{Decision, SharedHistory};
+use crate::ledger::mask::{EventMask, event_kinds};
+use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
 use crate::sorted::SortedMap;
 use crate::words::counted;
 
 /// For each message, whether it was handled (`true`) or only refused as `full` (`false`).
-type Outcomes = SortedMap<MessageId, bool>;
+type Outcomes = PagedMap<MessageId, bool>;
 
 /// Numbers of messages.
 #[derive(Default)]
@@ -41,7 +43,7 @@ impl Limit {
             let of_author =
                 self.outcomes.entry(decision.node).or_default().entry(decision.author).or_default();
             // A message counts as handled if any of its attempts was.
-            *of_author.entry(decision.message).or_default() |= is_handled;
+            *of_author.get_or_default(decision.message) |= is_handled;
             self.was_ever_full |= !is_handled;
         }
     }
@@ -67,6 +69,8 @@ impl Limit {
 
 impl Judge for Limit {
     const ID: &'static str = "registry/limit";
+    const EVENT_KINDS: EventMask = event_kinds![Seen];
+    const READS_OBSERVATIONS: bool = false;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str =
         "A registry never exceeds its limit, and never evicts a valid id to make room.";

@@ -3,6 +3,8 @@
 //!
 //! The server decides at once whether to handle or refuse a submission, and answers later.
 
+use crate::ledger::mask::{EventMask, event_kinds};
+use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
 use crate::protections::registry::{Config, Observed};
 use crate::sorted::SortedMap;
@@ -10,12 +12,12 @@ use crate::sorted::SortedMap;
 /// Checks that each submission gets exactly one answer.
 #[derive(Debug, Default)]
 pub(super) struct OneAnswer {
-    /// By server and message, the decision time of each submission that has no answer yet.
+    /// By server and message, the decision time of each submission that has no answer yet. No list is empty.
     unanswered: SortedMap<(NodeId, MessageId), Vec<SimTime>>,
     /// The longest time that a handler sleeps.
     handler_ns: u64,
     /// The handler results, by server and message.
-    results: SortedMap<(NodeId, MessageId), ResultsByPolicy>,
+    results: PagedMap<(NodeId, MessageId), ResultsByPolicy>,
 }
 
 /// The results for one message in the registry that keeps rejected ids, and in the one that releases them.
@@ -29,15 +31,15 @@ impl ResultsByPolicy {
     /// Counts an answer if it is the result of a handler. `releases` selects the registry.
     fn count(&mut self, releases: bool, answer: &str) {
         let results = if releases { &mut self.releasing } else { &mut self.keeping };
-        results.accepted += u64::from(answer == "accept");
-        results.rejected += u64::from(answer == "rejected");
+        results.accepted += u32::from(answer == "accept");
+        results.rejected += u32::from(answer == "rejected");
     }
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 struct HandlerResults {
-    accepted: u64,
-    rejected: u64,
+    accepted: u32,
+    rejected: u32,
 }
 
 /// How much longer a handler may take than it sleeps.
@@ -48,16 +50,21 @@ impl OneAnswer {
     /// server are not told apart, so the answer is assigned to the latest.
     fn check_answer(&mut self, node: NodeId, message: MessageId, answer: &str, found: &mut Found<'_>) {
         found.checked();
-        let answered_submission = self.unanswered.get_mut(&(node, message)).and_then(Vec::pop);
-        if answered_submission.is_none() {
+        let Some(submissions) = self.unanswered.get_mut(&(node, message)) else {
             let description = format!("gave an extra answer, {answer}, to message {message}");
-            found.violation_about(ViolationSubject::message(node, message), description);
+            return found.violation_about(ViolationSubject::message(node, message), description);
+        };
+        submissions.pop();
+        if submissions.is_empty() {
+            self.unanswered.remove(&(node, message));
         }
     }
 }
 
 impl Judge for OneAnswer {
     const ID: &'static str = "registry/one-answer";
+    const EVENT_KINDS: EventMask = event_kinds![Died, Seen];
+    const READS_OBSERVATIONS: bool = false;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "Each submission gets exactly one answer, unless its server crashes first.";
 
@@ -77,7 +84,7 @@ impl Judge for OneAnswer {
         }
         if let Some(Observed::Answered { message, node, releases, answer, .. }) = event.seen::<Observed>() {
             self.check_answer(node, message, answer, found);
-            self.results.entry((node, message)).or_default().count(releases, answer);
+            self.results.get_or_default((node, message)).count(releases, answer);
         }
     }
 
@@ -121,7 +128,11 @@ impl Judge for OneAnswer {
             if runs_if_kept > 0 && runs_if_released > 0 {
                 let row = [1, keeping.accepted, releasing.accepted, runs_if_kept, runs_if_released];
                 // Rows with the same number of rejections are added up.
-                add_row(&mut rows, releasing.rejected, row.map(Cell::Count).to_vec());
+                add_row(
+                    &mut rows,
+                    releasing.rejected.into(),
+                    row.map(|count| Cell::Count(count.into())).to_vec(),
+                );
             }
         }
         if rows.is_empty() {

@@ -11,6 +11,7 @@ mod model;
 mod tests;
 
 use crate::invariants::InvariantKind;
+use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::protections::registry::Config;
 use crate::protections::registry::calls::{Call, RegistryId};
@@ -41,6 +42,7 @@ pub struct MatchesModel {
 
 impl Judge for MatchesModel {
     const ID: &'static str = "registry/matches-model";
+    const EVENT_KINDS: EventMask = event_kinds![Died, Engine];
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "Every verdict, every reported expiry and the number of stored ids match a reference \
          model. A message is authenticated only if its lifetime is valid on arrival. A submission waits for nothing but its \

@@ -2,6 +2,7 @@
 //! refusal.
 
 use super::history::{Decision, SharedHistory};
+use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 
 /// Checks that the reason for each refusal is true.
@@ -12,6 +13,8 @@ pub(super) struct TrueRefusal {
 
 impl Judge for TrueRefusal {
     const ID: &'static str = "registry/true-refusal";
+    const EVENT_KINDS: EventMask = event_kinds![Seen];
+    const READS_OBSERVATIONS: bool = false;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "Every refusal has a true reason. For example, a message is refused as a duplicate only if its id was reserved before, and for lack of room only if the registry is at its limit. A forged or refused message never causes the refusal of another message.";
 

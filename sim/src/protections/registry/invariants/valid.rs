@@ -1,6 +1,7 @@
 //! Checks `registry/valid`, by the server's wall clock at the time that the handler starts.
 
 use super::history::{Decision, SharedHistory};
+use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 
 /// Checks that only authentic messages with a valid lifetime are handled.
@@ -11,6 +12,8 @@ pub(super) struct Valid {
 
 impl Judge for Valid {
     const ID: &'static str = "registry/valid";
+    const EVENT_KINDS: EventMask = event_kinds![Seen];
+    const READS_OBSERVATIONS: bool = false;
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "A message reaches the handler only if it is authentic, has not expired, and does not expire too far in the future.";
 

@@ -1,21 +1,14 @@
 //! The client side of a node. It signs and submits messages, and retries after temporary refusals.
 
 use super::submission::{IdWord, Submission};
+use crate::ledger::paged_map::PagedMap;
 use crate::program::{Message, Peer};
 use crate::protections::registry::{Config, LATE_COPY_INTERVAL_MS};
-use crate::sorted::SortedSet;
 use groundhog_engine::host::Work;
 use groundhog_engine::identity::signing::{KeyPair, Signature};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-
-/// Identifies the submission of one message to one registry.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct SubmissionKey {
-    number: u64,
-    releases_rejected: bool,
-}
 
 pub(crate) struct Client {
     peer: Peer,
@@ -23,8 +16,8 @@ pub(crate) struct Client {
     keys: KeyPair,
     /// The number of the next message.
     next_number: AtomicU64,
-    /// The submissions that have a final answer.
-    settled: Mutex<SortedSet<SubmissionKey>>,
+    /// The submissions that have a final answer, by `releases_rejected` and number.
+    settled: Mutex<PagedMap<(bool, u64), ()>>,
 }
 
 impl Client {
@@ -45,11 +38,8 @@ impl Client {
                 after_number.split_first().expect("an answer names its registry");
             // A message refused as `full` or `rejected` may be accepted later. Every other answer is final.
             if !matches!(verdict, b"full" | b"rejected") {
-                let submission = SubmissionKey {
-                    number: u64::from_be_bytes(*number),
-                    releases_rejected: *releases_rejected == 1,
-                };
-                self.settled.lock().expect("no task panics while holding the lock").insert(submission);
+                let submission = (*releases_rejected == 1, u64::from_be_bytes(*number));
+                self.settled.lock().expect("no task panics while holding the lock").insert(submission, ());
             }
         }
     }
@@ -66,7 +56,7 @@ impl Client {
         self.settled
             .lock()
             .expect("no task panics while holding the lock")
-            .contains(&SubmissionKey { number, releases_rejected })
+            .contains_key((releases_rejected, number))
     }
 
     /// Signs a message and submits it to one registry, until the answer is final or the tries are used up.

@@ -43,7 +43,7 @@ pub(crate) struct Server {
 struct Application {
     peer: Peer,
     config: Config,
-    /// The number of handler runs, by message and `releases_rejected`.
+    /// The number of handler runs for each message that is rejected at first, by its id and `releases_rejected`.
     handler_runs: Arc<Mutex<SortedMap<(MessageId, bool), u64>>>,
 }
 
@@ -203,8 +203,7 @@ impl Application {
         let one_or_two = 1 + (random / 1_000) % 2;
         let rejections = if is_rejected { one_or_two } else { 0 };
         let panics = (random / 2_000) % 1_000 < panics_per_mille;
-        let earlier_runs = self.count_handler_run(submission);
-        if earlier_runs >= rejections {
+        if rejections == 0 || self.count_handler_run(submission) >= rejections {
             return Ok(());
         }
         if panics {

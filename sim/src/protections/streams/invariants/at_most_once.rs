@@ -10,6 +10,7 @@
 use super::excuses;
 use super::prelude::*;
 use crate::protections::streams::model::stored_records::record_refuses;
+use std::mem::replace;
 
 /// The answer for mail that is dispatched again from custody.
 const REDELIVERED: Answer = Answer::Verdict(VerdictKind::Redelivered);
@@ -24,8 +25,10 @@ pub const CLEARED_RECEIVER: &str = "cleared-receiver";
 /// The dispatch history of one transaction at its destination.
 #[derive(Default)]
 pub struct Dispatches {
-    /// The time and boot of the latest dispatch.
-    last_dispatch: Option<(SimTime, Life)>,
+    /// An `Option` of the next two fields would double the size, and a run keeps one for each transaction.
+    was_dispatched: bool,
+    last_dispatch_at: SimTime,
+    last_dispatch_life: Life,
     /// Whether it arrived after the clock had passed its spent time and had been set back before that time.
     had_clock_excursion: bool,
 }
@@ -45,9 +48,11 @@ impl Dispatches {
         findings: &mut Found,
     ) {
         findings.checked();
-        let Some((previous_time, previous_life)) = self.last_dispatch.replace((now.at, life)) else {
+        let previous_time = replace(&mut self.last_dispatch_at, now.at);
+        let previous_life = replace(&mut self.last_dispatch_life, life);
+        if !replace(&mut self.was_dispatched, true) {
             return;
-        };
+        }
         if self.had_clock_excursion {
             return findings.tolerated(CLOCK_EXCURSION);
         }

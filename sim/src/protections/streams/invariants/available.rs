@@ -11,6 +11,7 @@
 use super::excuses;
 use super::prelude::*;
 use crate::invariants::EffectKind;
+use crate::ledger::paged_map::PagedMap;
 use crate::protections::streams::model::fair_claim::fair_share;
 use crate::protections::streams::model::stores::changed_record;
 use crate::sorted::SortedSet;
@@ -33,7 +34,7 @@ pub struct Available {
     /// The earliest spent time of all transactions that have arrived at each node.
     earliest_spent: PerNode<Option<WallMs>>,
     /// The clock at the first arrival of each transaction.
-    clock_at_arrival: DenseMap<TransactionNumber, Option<WallMs>>,
+    clock_at_arrival: PagedMap<TransactionNumber, WallMs>,
 }
 
 impl Available {
@@ -55,7 +56,7 @@ impl Available {
         let is_anything_spent = earliest_spent.is_some_and(|spent_at| spent_at < highest_clock);
         // Only arrivals raise `highest_clock`. If it is above the reading at which the refused transaction
         // arrived, there has been another admission, which may have come later.
-        let refused_arrival = *self.clock_at_arrival.at(now.transaction());
+        let refused_arrival = self.clock_at_arrival.get(now.transaction()).copied();
         let had_later_admission = refused_arrival.is_some_and(|arrived_at| arrived_at < highest_clock);
         is_anything_spent && had_later_admission
     }
@@ -146,7 +147,7 @@ impl Monitor for Available {
         let capacity = u64::from(now.plan.config.stream_capacity);
         match event {
             Event::Seen(Observed::Arrived { node, wall, transaction, .. }) => {
-                self.clock_at_arrival.at(now.transaction()).get_or_insert(*wall);
+                self.clock_at_arrival.get_or_insert_with(now.transaction(), || *wall);
                 let earliest_spent = self.earliest_spent.at(*node).get_or_insert(spent(transaction));
                 *earliest_spent = spent(transaction).min(*earliest_spent);
                 let highest_clock = self.highest_clock.at(*node);

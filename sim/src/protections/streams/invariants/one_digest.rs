@@ -3,11 +3,11 @@
 
 use super::excuses;
 use super::prelude::*;
+use crate::ledger::paged_map::PagedMap;
 
 #[derive(Clone, Copy)]
 struct Exposure {
-    sequence: u64,
-    digest: DigestKey,
+    digest_word: u64,
     at: SimTime,
     /// The boot that reserved its sequence.
     reserved_in: Life,
@@ -16,8 +16,7 @@ struct Exposure {
 /// Remembers the latest transaction that was exposed with each sequence.
 #[derive(Default)]
 pub struct OneDigest {
-    /// Sorted by sequence. Sequences nearly always rise, so this grows at its end.
-    exposed: DenseMap<StreamNumber, Vec<Exposure>>,
+    exposed: PagedMap<(StreamNumber, u64), Exposure>,
 }
 
 impl Monitor for OneDigest {
@@ -25,20 +24,15 @@ impl Monitor for OneDigest {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         let Event::Seen(Observed::Exposed { node, transaction, .. }) = event else { return };
-        let sequence = transaction.sequence.0;
-        let digest = DigestKey::of(&transaction.digest);
+        let digest_word = DigestKey::word(&transaction.digest);
         // The shared model `signers` knows which boot reserved the current transaction's sequence.
-        let new = Exposure { sequence, digest, at: now.at, reserved_in: now.signers.reserved_in };
-        let exposed = self.exposed.at(now.numbers.stream());
+        let new = Exposure { digest_word, at: now.at, reserved_in: now.signers.reserved_in };
         findings.checked();
-        if exposed.last().is_none_or(|highest| highest.sequence < sequence) {
-            return exposed.push(new);
+        let latest = self.exposed.get_or_insert_with((now.numbers.stream(), transaction.sequence.0), || new);
+        if latest.digest_word == digest_word {
+            return;
         }
-        let old = match exposed.binary_search_by_key(&sequence, |exposure| exposure.sequence) {
-            Ok(index) if exposed[index].digest == digest => return,
-            Ok(index) => std::mem::replace(&mut exposed[index], new),
-            Err(index) => return exposed.insert(index, new),
-        };
+        let old = std::mem::replace(latest, new);
         // The sequence now has two digests.
         // The reuse is excused if a second node signs with the same account, or if a fault since the earlier
         // reservation has lost a lease that covered the sequence.

@@ -17,7 +17,8 @@ pub use crate::compat::renamed::streams::deliveries::*;
 pub use crate::ledger::deliveries::{DeliveryStatus, STILL_HELD};
 
 use super::prelude::*;
-use crate::ledger::deliveries::{PerMessage, tally};
+use crate::ledger::deliveries::{StatusIndex, StatusTable, tally};
+use crate::ledger::paged_map::PagedMap;
 use crate::protections::streams::event::link::{CHUNK_AFTER_COMPLETION, CHUNK_COMPLETES};
 use crate::protections::streams::event::transaction::MailGone;
 use crate::sorted::SortedMap;
@@ -50,7 +51,7 @@ struct MessageState {
     /// Whether one of its own chunks completed it.
     reassembled: bool,
     /// The dispatches and losses that events have shown. A loss in a crash has no event.
-    observed: DeliveryStatus,
+    observed: StatusIndex,
     /// The node that holds it at the stages `Sender` and `Receiver`, or that first dispatched it at
     /// `Dispatched`.
     node: NodeId,
@@ -61,7 +62,8 @@ struct MessageState {
 /// The delivery state of every message of one plan.
 #[derive(Clone, Debug)]
 pub struct Deliveries {
-    messages: PerMessage<MessageState>,
+    messages: PagedMap<MessageId, MessageState>,
+    status_table: StatusTable,
     /// Each node's current incarnation, or `None` while it is down.
     incarnations: PerNode<Option<Life>>,
     /// The message of each transaction, if the plan has chunks.
@@ -71,17 +73,17 @@ pub struct Deliveries {
 impl Deliveries {
     /// Creates an entry for each message in the bursts of `plan`.
     pub fn new(plan: &Plan) -> Self {
-        let mut messages = PerMessage::default();
+        let mut messages = PagedMap::default();
         for action in &plan.actions {
-            if let Act::Send(burst) = &action.act
-                && let Some(last) = burst.count.checked_sub(1)
-            {
-                // Creating the last entry of a burst also creates the earlier ones.
-                messages.entry(MessageId { action: action.id, ordinal: last });
+            if let Act::Send(burst) = &action.act {
+                for ordinal in 0..burst.count {
+                    messages.get_or_default(MessageId { action: action.id, ordinal });
+                }
             }
         }
         Self {
             messages,
+            status_table: StatusTable::default(),
             incarnations: PerNode::default(),
             message_by_digest: plan.config.links.chunks.map(|_| SortedMap::new()),
         }
@@ -97,7 +99,7 @@ impl Deliveries {
             Event::World(World::Intended { message, node, .. }) => {
                 // The workload requests a message. Its entry may not exist yet, because traffic in a closed
                 // loop sends more messages than its action's `count`.
-                self.messages.entry(message);
+                self.messages.get_or_default(message);
                 self.advance(Some(message), Stage::Sender, node, self.life(node));
             }
             Event::Seen(Observed::ReserveAnswered { message, node, life, .. })
@@ -130,7 +132,7 @@ impl Deliveries {
             Event::Seen(Observed::Mail { message, step, .. }) => self.note_mail_step(message, step),
             Event::Seen(Observed::Dispatched { message, node, life, .. }) => {
                 self.advance(message, Stage::Dispatched, node, Some(life));
-                return self.state_mut(message).is_some_and(|state| state.observed.dispatch());
+                return self.update_observed(message, DeliveryStatus::dispatch) == Some(true);
             }
             _ => {}
         }
@@ -196,7 +198,7 @@ impl Deliveries {
             Stage::Receiver if node_crashed() => DeliveryStatus::Lost(LossCause::RECEIVER_CRASH),
             Stage::Sender | Stage::Receiver | Stage::Network => DeliveryStatus::Unexplained,
         };
-        if let DeliveryStatus::Lost(cause) = state.observed {
+        if let DeliveryStatus::Lost(cause) = self.status_table.get(state.observed) {
             // A crash and an observed loss may both apply. `lose` keeps the cause that `LossCause::strength`
             // ranks higher, or the crash if they rank equally.
             status.lose(cause);
@@ -301,9 +303,16 @@ impl Deliveries {
     }
 
     fn note_loss(&mut self, message: Option<MessageId>, cause: LossCause) {
-        if let Some(state) = self.state_mut(message) {
-            state.observed.lose(cause);
-        }
+        self.update_observed(message, |status| status.lose(cause));
+    }
+
+    fn update_observed<T>(
+        &mut self,
+        message: Option<MessageId>,
+        change: impl FnOnce(&mut DeliveryStatus) -> T,
+    ) -> Option<T> {
+        let state = self.messages.get_mut(message?)?;
+        Some(self.status_table.update(&mut state.observed, change))
     }
 }
 

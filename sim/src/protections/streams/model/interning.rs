@@ -11,6 +11,8 @@
 pub use crate::compat::renamed::streams::interning::*;
 
 use super::prelude::*;
+use super::transactions::TransactionTable;
+use crate::ledger::paged_map::PagedKey;
 use groundhog_engine::streams::events::Decision;
 use indexmap::IndexSet;
 use std::marker::PhantomData;
@@ -48,6 +50,17 @@ numbers! {
     RecordNumber,
     /// A transaction at the node that receives it.
     TransactionNumber,
+}
+
+impl PagedKey for TransactionNumber {
+    fn split(self) -> (Self, u32) {
+        let (_, offset) = u64::from(self.0).split();
+        (Self(self.0 - offset), offset)
+    }
+
+    fn plus(self, offset: u32) -> Self {
+        Self(self.0 + offset)
+    }
 }
 
 impl Number for NodeId {
@@ -109,8 +122,9 @@ pub struct Interner {
     /// Each node's receiver records, with their streams.
     receiver_records: PerNode<Vec<(RecordNumber, StreamNumber)>>,
     records_by_name: FxHashMap<(NodeId, RecordName), RecordNumber>,
-    /// The numbers for each transaction, by its receiver and digest.
-    transactions: FxHashMap<(NodeId, DigestKey), (StreamNumber, RecordNumber, TransactionNumber)>,
+    /// The node of each record, by its number.
+    record_nodes: Vec<NodeId>,
+    pub(super) transactions: TransactionTable,
     /// What the current event refers to.
     current: EventNumbers,
 }
@@ -157,13 +171,12 @@ impl Interner {
 
     /// Returns the numbers of a transaction that `node` has received, and assigns them if it is new.
     fn intern_transaction_event(&mut self, node: NodeId, transaction: &Transaction) -> EventNumbers {
-        let key = (node, DigestKey::of(&transaction.digest));
-        let (stream, record, number) = self.transactions.get(&key).copied().unwrap_or_else(|| {
-            let (stream, record) = self.intern_record(node, Table::Receiver, &transaction.stream);
-            let numbers = (stream, record, TransactionNumber::nth(self.transactions.len()));
-            self.transactions.insert(key, numbers);
-            numbers
+        let number = self.transaction_with_digest(node, &transaction.digest).unwrap_or_else(|| {
+            let (_, record) = self.intern_record(node, Table::Receiver, &transaction.stream);
+            self.transactions.add(DigestKey::of(&transaction.digest), record)
         });
+        let record = self.transactions.record(number);
+        let (_, stream) = self.identity(record);
         EventNumbers { stream: Some(stream), record: Some(record), transaction: Some(number) }
     }
 
@@ -187,6 +200,7 @@ impl Interner {
             let record = RecordNumber::nth(self.record_names.len());
             let name = record_name_of(table, key);
             self.record_names.push(name);
+            self.record_nodes.push(node);
             self.record_identities.push((table, stream));
             self.records_by_name.insert((node, name), record);
             if table == Table::Receiver {
@@ -240,7 +254,7 @@ impl Interner {
         node: NodeId,
         digest: &[u8; 32],
     ) -> Option<TransactionNumber> {
-        self.transactions.get(&(node, DigestKey::of(digest))).map(|(.., transaction)| *transaction)
+        self.transactions.find(DigestKey::of(digest), |record| self.record_nodes[record.index()] == node)
     }
 
     /// The key of a stream.

@@ -5,6 +5,7 @@
 //! transaction that the stream admitted could be delivered.
 
 use super::prelude::*;
+use crate::ledger::paged_map::PagedMap;
 
 /// How far a clock may be behind another, in milliseconds.
 pub const CLOCK_TOLERANCE_MS: u64 = 3_000;
@@ -37,7 +38,7 @@ pub struct Lifespans {
     spent_times: DenseMap<RecordNumber, Option<WallMs>>,
     /// The spent time of each transaction's record when the transaction arrived. By the time of a slow
     /// answer, the stream may have been retired and started again, with another spent time.
-    spent_at_arrival: DenseMap<TransactionNumber, Option<WallMs>>,
+    spent_at_arrival: PagedMap<TransactionNumber, WallMs>,
 }
 
 impl Lifespans {
@@ -74,14 +75,14 @@ impl Lifespans {
     /// Remembers the record's current spent time for `transaction`. If it arrives several times, the first
     /// arrival at which the record had a spent time counts.
     pub(crate) fn note_arrival(&mut self, transaction: TransactionNumber, record: RecordNumber) {
-        let spent = self.of(record);
-        let first_noted = self.spent_at_arrival.at(transaction);
-        *first_noted = first_noted.or(spent);
+        if let Some(spent) = self.of(record) {
+            self.spent_at_arrival.get_or_insert_with(transaction, || spent);
+        }
     }
 
     /// When the transaction's record was due to be spent at the transaction's arrival.
     pub(crate) fn spent_at_arrival(&self, transaction: TransactionNumber) -> Option<WallMs> {
-        self.spent_at_arrival.get(transaction).copied().flatten()
+        self.spent_at_arrival.get(transaction).copied()
     }
 
     /// The node's highest wall clock reading at any admission.

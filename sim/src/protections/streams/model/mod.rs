@@ -26,6 +26,7 @@ pub mod store_acts;
 pub(super) mod store_budget;
 pub mod stored_records;
 pub(super) mod stores;
+mod transactions;
 mod updates;
 
 #[doc(hidden)]
@@ -103,8 +104,6 @@ pub struct SharedModel {
     pub(super) signers: Signers,
     /// What each node found when it last opened its store.
     stores: PerNode<Store>,
-    /// The number of arrivals of each transaction, by its [`DigestKey::word`].
-    arrivals: FxHashMap<u64, u32>,
 }
 
 impl SharedModel {
@@ -132,7 +131,6 @@ impl SharedModel {
             budget: StoreBudget::default(),
             signers: Signers::default(),
             stores: PerNode::default(),
-            arrivals: FxHashMap::default(),
             plan,
             names,
         }
@@ -191,7 +189,7 @@ impl SharedModel {
 
     /// How often the transaction with this [`DigestKey::word`] has arrived, at any node.
     pub fn arrivals(&self, word: u64) -> u32 {
-        self.arrivals.get(&word).copied().unwrap_or(0)
+        self.numbers.transactions.arrivals(word)
     }
 
     /// The record that the event names.

@@ -74,6 +74,11 @@ impl DigestKey {
     /// This is enough to compare the digests at one sequence of one stream.
     #[inline]
     pub fn word(digest: &[u8; 32]) -> u64 {
-        Self::of(digest).0.max(1)
+        Self::of(digest).first_word()
+    }
+
+    /// The [`Self::word`] of the digest that this key was made from.
+    pub(super) fn first_word(self) -> u64 {
+        self.0.max(1)
     }
 }

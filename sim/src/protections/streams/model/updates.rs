@@ -72,15 +72,14 @@ impl SharedModel {
                 self.stores.at(*node).became_ready(at);
             }
             Event::World(World::Died { node, .. }) => _ = self.ready.remove(node),
-            Event::Seen(Observed::Arrived { node, wall, transaction, .. }) => {
+            Event::Seen(Observed::Arrived { node, wall, .. }) => {
                 // Note the clock even for a link-local transaction, since any admission retires streams.
                 self.lifespans.arrived(*node, *wall);
                 self.slots.at(*node).saw_clock(*wall);
                 if self.link.is_none() {
                     // Remember the record's spent time before this transaction can extend it.
                     self.lifespans.note_arrival(self.numbers.transaction(), self.numbers.record());
-                    let short_digest = DigestKey::word(&transaction.digest);
-                    *self.arrivals.entry(short_digest).or_default() += 1;
+                    self.numbers.transactions.count_arrival(self.numbers.transaction());
                 }
             }
             Event::World(World::Booted { node, .. }) => self.lifespans.booted(*node),

@@ -76,12 +76,15 @@ pub(super) struct RunState {
     pub submitted: FxHashSet<SubmittedTransaction>,
 }
 
-/// Identifies a transaction that was submitted for admission.
+/// Identifies a transaction that was submitted for admission, in 64 bits.
 #[derive(PartialEq, Eq, Hash)]
-pub(super) struct SubmittedTransaction {
-    pub sequence: u64,
-    /// The first 64 bits of its digest.
-    pub digest_prefix: u64,
+pub(super) struct SubmittedTransaction(u64);
+
+impl SubmittedTransaction {
+    /// `digest_word` is the first 64 bits of its digest. They are random, so the sum is unique too.
+    pub const fn new(sequence: u64, digest_word: u64) -> Self {
+        Self(sequence.wrapping_add(digest_word))
+    }
 }
 
 /// The state of one node. All fields except `volatile` survive a crash.

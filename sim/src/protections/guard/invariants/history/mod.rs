@@ -16,6 +16,7 @@ use super::records::{GuardRecord, peer_record_names};
 use crate::accounts::account;
 use crate::invariants::{RecordImage, View};
 use crate::ledger::mask::{EventMask, event_kinds};
+use crate::ledger::paged_map::PagedMap;
 use crate::program::event::EventContext;
 use crate::program::prelude::*;
 use crate::protections::guard::format::{decode, regime_tag, storage_keys};
@@ -37,7 +38,7 @@ pub(super) const FILTER_CAPACITY: usize = 8_000;
 pub struct History {
     config: Config,
     seed: u64,
-    signed: FxHashMap<MessageId, Signed>,
+    signed: PagedMap<MessageId, Signed>,
     receivers: FxHashMap<NodeId, Receiver>,
     /// The name of each node's record in its peers' stores, by node index.
     record_names: Vec<RecordName>,
@@ -69,6 +70,10 @@ impl History {
             _ => return None,
         };
         Some(self.record_decision(at, &node_event, refusal, view))
+    }
+
+    fn signed(&self, message: MessageId) -> Signed {
+        *self.signed.get(message).expect("a message is signed before it arrives")
     }
 
     /// Records a boot, a crash or a fault.
@@ -103,7 +108,7 @@ impl History {
                 self.signed.insert(message, signed);
             }
             Observed::Arrived { message, node, life, copy, now } => {
-                let signed = self.signed[&message];
+                let signed = self.signed(message);
                 let is_legacy = self.config.is_legacy(node, life);
                 let receiver = self.receivers.entry(node).or_default();
                 // A copy that an attacker has altered does not count as an arrival.
@@ -123,7 +128,7 @@ impl History {
         view: &dyn View,
     ) -> Decision {
         let EventContext { message, node, life, copy } = node_event.context();
-        let signed = self.signed[&message];
+        let signed = self.signed(message);
         let record = GuardRecord::of_peer(node, signed.sender, self.record_names[signed.sender.index()]);
         let is_replayed = copy == REPLAYED;
         let verdict = Verdict { at, node, life, message, signed, record, refusal, is_replayed };

@@ -4,12 +4,12 @@ use super::decision::{Acceptance, Decision, Signed};
 use super::quarantines::{BootQuarantineEnd, UpgradeQuarantines};
 use super::sequences::Sequences;
 use crate::invariants::View;
+use crate::ledger::paged_map::PagedMap;
 use crate::protections::guard::Config;
 use crate::protections::guard::invariants::records::{GuardRecord, has_journal_fault_effect};
 use crate::sorted::SortedMap;
 use crate::units::{Life, MessageId, NodeId, SimTime};
 use groundhog_engine::host::observe::RecordName;
-use rustc_hash::FxHashMap;
 
 /// A node's acceptance or refusal of one copy at the time `at`. The other fields are as in [`Decision`].
 #[derive(Clone, Copy)]
@@ -60,7 +60,7 @@ pub(super) struct Receiver {
     /// Whether a fault has left the journal incomplete, and no message has been accepted since. Each boot then
     /// quarantines all peers.
     is_journal_incomplete: bool,
-    messages: FxHashMap<MessageId, Copies>,
+    messages: PagedMap<MessageId, Copies>,
     /// For each sender, its arrivals that were not refused because the table was full.
     arrivals_by_sender: SortedMap<NodeId, u64>,
 }
@@ -146,7 +146,7 @@ impl Receiver {
     ) {
         let sequences = self.counters.entry((signed.sender, signed.legacy_boot)).or_default();
         sequences.record_arrival(signed.sequence, is_legacy);
-        let copies = self.messages.entry(message).or_default();
+        let copies = self.messages.get_or_default(message);
         copies.arrived += 1;
         copies.undecided += 1;
         copies.arrived_ms = now_ms;
@@ -169,7 +169,7 @@ impl Receiver {
 
     /// When the earliest undecided copy of the verdict's message arrived.
     fn arrival_time(&self, verdict: &Verdict) -> SimTime {
-        self.messages.get(&verdict.message).map_or(verdict.at, |copies| copies.arrived_at)
+        self.messages.get(verdict.message).map_or(verdict.at, |copies| copies.arrived_at)
     }
 
     /// Records the copy's declaration of a durable counter, if that can have started a migration.
@@ -192,7 +192,7 @@ impl Receiver {
         let may_be_evicted = self.may_have_evicted_peers(node, config);
         let overlaps_other_counter = self.overlaps_other_counter(verdict, config);
         let sequences = self.counters.entry((signed.sender, signed.legacy_boot)).or_default();
-        let copies = self.messages.entry(message).or_default();
+        let copies = self.messages.get_or_default(message);
         copies.undecided = copies.undecided.saturating_sub(1);
         Decision {
             node,
@@ -287,14 +287,14 @@ impl Receiver {
             .entry((signed.sender, signed.legacy_boot))
             .or_default()
             .record_accepted(signed.sequence);
-        let copies = self.messages.entry(message).or_default();
+        let copies = self.messages.get_or_default(message);
         copies.is_accepted = true;
         copies.last_acceptance = Some(Acceptance { at, life, arrived_at: copies.arrived_at });
     }
 
     fn record_refusal(&mut self, decision: &Decision, reason: &str) {
         let Signed { sender, sequence, legacy_boot, .. } = decision.signed;
-        let copies = self.messages.entry(decision.message).or_default();
+        let copies = self.messages.get_or_default(decision.message);
         // This copy is the first to be decided if all others still wait.
         let is_first_decided = copies.arrived == copies.undecided + 1;
         copies.was_refused_as_replay |= reason == "replay" && is_first_decided;

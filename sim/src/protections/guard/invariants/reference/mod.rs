@@ -22,6 +22,7 @@ mod tables;
 use super::coverage::{DEFAULT_TABLE_FULL, ROOM_BESIDE_DORMANT};
 use crate::accounts::account;
 use crate::invariants::{EffectKind, InvariantKind};
+use crate::ledger::mask::{EventMask, event_kinds};
 use crate::plan::DiskOperation;
 use crate::program::prelude::*;
 use crate::protections::guard::calls::{Step, Verdict};
@@ -208,6 +209,7 @@ impl Verdicts {
 
 impl Judge for Verdicts {
     const ID: &'static str = "guard/verdict";
+    const EVENT_KINDS: EventMask = event_kinds![Booted, DiskAnswered, Commit, Engine];
     const STATES: &'static str = "Every verdict, reserved sequence, restored peer and removal of an idle peer matches a \
         reference model. A batch writes exactly the changed records with their current values, and a failed batch restores the previous state.";
     const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };

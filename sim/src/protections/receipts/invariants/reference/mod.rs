@@ -12,6 +12,7 @@ mod sending;
 #[cfg(test)]
 mod tests;
 
+use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::protections::receipts::Config;
 use crate::protections::receipts::calls::{Instance, ObservedCall};
@@ -58,6 +59,7 @@ pub struct MatchesModel {
 
 impl Judge for MatchesModel {
     const ID: &'static str = "receipts/matches-model";
+    const EVENT_KINDS: EventMask = event_kinds![Died];
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "Every verdict, written frame, handler call, deadline and failure counter matches a \
          reference model. No limit is exceeded or enforced early.";

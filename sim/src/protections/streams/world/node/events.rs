@@ -106,12 +106,11 @@ impl Process {
         {
             // The oracle is the simulator's independent implementation of verification.
             self.oracle().check_evidence(evidence, refused, &self.evidence_auditor);
-            // A fork needs an earlier transaction with the same sequence and another digest. Submissions are
-            // remembered by the first 64 bits of their digest.
-            let accepted = SubmittedTransaction {
-                sequence: refused.transaction().sequence.0,
-                digest_prefix: DigestKey::word(evidence.accepted()),
-            };
+            // A fork needs an earlier transaction with the same sequence and another digest.
+            let accepted = SubmittedTransaction::new(
+                refused.transaction().sequence.0,
+                DigestKey::word(evidence.accepted()),
+            );
             let is_real_fork = evidence.accepted() != refused.digest()
                 && self.with_world(|world| world.streams().submitted.contains(&accepted));
             self.evidence_auditor
@@ -163,10 +162,7 @@ impl Process {
 
 /// Remembers that a transaction reached admission, so that `check_refusal` can check later fork evidence.
 fn remember_submission(world: &mut StreamsWorld<'_>, transaction: &Transaction) {
-    let submitted = SubmittedTransaction {
-        sequence: transaction.sequence.0,
-        digest_prefix: DigestKey::word(&transaction.digest),
-    };
+    let submitted = SubmittedTransaction::new(transaction.sequence.0, DigestKey::word(&transaction.digest));
     world.streams_mut().submitted.insert(submitted);
 }
 
