@@ -65,6 +65,17 @@ CONFIDENCE_SEARCHES = 200
 
 JOURNAL_SECONDS = 3
 
+# Each scenario has its rate per second, and the settings that keep its live state constant.
+STEADY_SCENARIOS = {
+    "steady-streams": (100, ()),
+    "steady-guard": (100, ()),
+    "steady-registry": (5, ("--set", "registry.valid_for_s=60")),
+    "steady-receipts": (5, ()),
+}
+STEADY_FEW_MESSAGES = 10_000
+STEADY_MANY_MESSAGES = 80_000
+STEADY_ROUNDS = 3
+
 
 @dataclass(frozen=True)
 class Measurement:
@@ -120,6 +131,26 @@ def benchmark_catalogue(options: argparse.Namespace) -> Iterator[Row]:
         for index, binary in enumerate(options.binaries):
             seconds[index] += measure(binary, "run", file, "--seeds", seeds).cpu_seconds
     yield "catalogue, seeds/h", [total_seeds * 3600 / elapsed for elapsed in seconds]
+
+
+def steady_costs(binary: Path, scenario: str) -> tuple[float, float]:
+    """The messages per second of a long run, and the bytes by which each message raises the peak memory."""
+    rate, settings = STEADY_SCENARIOS[scenario]
+    short, long = (
+        measure(binary, "run", scenario, *settings, "--set", f"traffic.duration_ms={messages // rate}s")
+        for messages in (STEADY_FEW_MESSAGES, STEADY_MANY_MESSAGES)
+    )
+    added_bytes = (long.peak_mib - short.peak_mib) * 2**20
+    return STEADY_MANY_MESSAGES / long.cpu_seconds, added_bytes / (STEADY_MANY_MESSAGES - STEADY_FEW_MESSAGES)
+
+
+def benchmark_steady(options: argparse.Namespace) -> Iterator[Row]:
+    """The cost of one message, as the median of several rounds in which the binaries take turns."""
+    for scenario in STEADY_SCENARIOS:
+        rounds = [[steady_costs(binary, scenario) for binary in options.binaries] for _ in range(STEADY_ROUNDS)]
+        by_binary = list(zip(*rounds, strict=True))
+        yield f"{scenario}, messages/s", [statistics.median(rate for rate, _ in costs) for costs in by_binary]
+        yield f"{scenario}, bytes/message", [statistics.median(size for _, size in costs) for costs in by_binary]
 
 
 def benchmark_world(options: argparse.Namespace) -> Iterator[Row]:
@@ -261,6 +292,7 @@ def benchmark_journal(_options: argparse.Namespace) -> Iterator[Row]:
 BENCHMARKS = {
     "seed": benchmark_seed,
     "catalogue": benchmark_catalogue,
+    "steady": benchmark_steady,
     "world": benchmark_world,
     "peers": benchmark_peers,
     "scale": benchmark_scale,
