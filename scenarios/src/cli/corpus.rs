@@ -83,7 +83,15 @@ fn run(arguments: &Run) -> Result<Exit> {
         || print_failures(&[skipped_failure(corpus.cases.len() as u64)], /* json */ false);
     let run_settings = RunSettings::stopped_by(&monitor.stop);
     let no_progress_report = || {};
-    let check = || corpus::check_all(&corpus, arguments.jobs.threads(), &run_settings, no_progress_report);
+    let check = || {
+        corpus::check_all(
+            &corpus,
+            arguments.jobs.threads(),
+            &run_settings,
+            /* is_detected */ None,
+            no_progress_report,
+        )
+    };
     let mut results = monitor.enforce_limits(&on_forced_exit, check);
     results.print_notes();
     let totals = results.part();

@@ -217,7 +217,13 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         if let Some(corpus) = &corpus {
             // Regression cases ignore the other options.
             let run_settings = RunSettings::stopped_by(campaign_stop);
-            results.add_corpus(corpus::check_all(corpus, campaign.jobs, &run_settings, || {}));
+            results.add_corpus(corpus::check_all(
+                corpus,
+                campaign.jobs,
+                &run_settings,
+                /* is_detected */ None,
+                || {},
+            ));
         }
         // A mistyped requirement should not cost a whole campaign. `check_requirements` reports it.
         let has_unknown_metric = OnceLock::new();

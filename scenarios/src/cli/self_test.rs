@@ -48,7 +48,7 @@ pub struct Arguments {
     #[arg(long, hide = true)]
     swarm: bool,
     /// Write each minimal case to this folder.
-    #[arg(long, value_name = "DIR", hide = true, conflicts_with_all = ["quick", "no_shrink"])]
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["quick", "no_shrink"])]
     out: Option<PathBuf>,
     #[command(flatten)]
     jobs: Jobs,

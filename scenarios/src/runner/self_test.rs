@@ -126,6 +126,10 @@ impl Case {
 /// The distance between the first seeds of two searches.
 pub const SEARCH_SPACING: u64 = 1_000_000;
 
+/// The number of seeds within which a search from any first seed detects each injected bug. The rarest shows in
+/// about one seed of 100, so the 200 that `self-test` uses by default would often miss it by chance.
+pub const SEEDS_FOR_RAREST_BUG: u64 = 2_000;
+
 /// The options of the self-test.
 pub struct SelfTestConfig<'a> {
     /// The number of seeds within which each search must detect the bug.

@@ -76,10 +76,13 @@ fn a_case_that_no_longer_detects_its_bug_fails_and_so_does_its_repeat_command() 
     let failed = groundhog(&["corpus", "run", "x", "--corpus", &corpus_path]);
     assert_eq!(failed.status.code(), Some(exit::FAILED), "{}", stdout(&failed));
     let text = stdout(&failed);
-    assert!(text.contains("FAILED   commit/release") && text.contains("listing-error-skipped"), "{text}");
+    assert!(
+        text.contains("FAILED   stale case   x violates nothing") && text.contains("listing-error-skipped"),
+        "{text}"
+    );
     let again = run_in_shell(repeat_command(&text));
     assert_eq!(again.status.code(), Some(exit::FAILED), "{}", stderr(&again));
-    assert!(stdout(&again).contains("FAILED   commit/release"), "{}", stdout(&again));
+    assert!(stdout(&again).contains("FAILED   stale case"), "{}", stdout(&again));
 }
 
 #[test]

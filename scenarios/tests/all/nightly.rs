@@ -5,8 +5,8 @@
 //! it. The summary's `parts` are the run's phases, of which the first is the regression cases.
 
 use crate::common::{
-    TERMINATE, command, exit, groundhog_in, repeat_command, run_in_shell_at, send_signal, stderr, stdout,
-    stdout_json,
+    TERMINATE, assert_exit, command, exit, groundhog_in, repeat_command, run_in_shell_at, send_signal,
+    single_spaced, stderr, stdout, stdout_json,
 };
 use crate::corpus::built_in_case_count;
 use serde_json::Value;
@@ -107,14 +107,43 @@ fn assert_bug_was_shrunk(folder: &Path, output: &Output) {
     assert_eq!(again.status.code(), Some(exit::FAILED), "{line}: {}", stderr(&again));
 }
 
-/// Creates `corpus/` with a case of [`SMALL_SCENARIO`] that does not show its injected bug.
+/// Creates `corpus/` with a case of [`SMALL_SCENARIO`] that has more restarts than the scenario tolerates.
 fn write_failing_corpus(folder: &Path) {
+    let plan = groundhog_in(
+        folder,
+        &["plan", SMALL_SCENARIO, "--set", "crashes.at_time=8", "--set", "crypto=keyed-hash"],
+    );
+    std::fs::write(folder.join("plan.json"), plan.stdout).expect("a file");
+    let add = ["corpus", "add", "plan.json", "--corpus", "corpus", "--reason", "a test"];
+    assert_exit(&groundhog_in(folder, &add), exit::SUCCESS, "added");
+}
+
+#[test]
+fn a_stale_case_passes_with_a_command_that_renews_it_if_the_self_test_detects_its_bug() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let folder = folder.path();
     let corpus = folder.join("corpus");
     std::fs::create_dir(&corpus).expect("a folder");
     let case = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus/panic-keeps-id.json");
     let case = std::fs::read_to_string(case).expect("a regression case");
-    std::fs::write(corpus.join("x.json"), case.replace("panic-keeps-id", "zero-is-unlimited"))
-        .expect("a file");
+    // The plan never fills the registry, so this bug cannot show.
+    std::fs::write(corpus.join("x.json"), case.replace("panic-keeps-id", "evicts-oldest")).expect("a file");
+    let output =
+        groundhog_in(folder, &[NIGHTLY, &[SMALL_SCENARIO, "--seeds", "1", "--corpus", "corpus"]].concat());
+    let text = single_spaced(&assert_exit(&output, exit::SUCCESS, "PASSED"));
+    assert!(
+        text.contains("case x violates nothing, but no longer shows the injected bug evicts-oldest"),
+        "{text}"
+    );
+
+    let notes = stderr(&output);
+    let renewal = notes.lines().find(|line| line.contains(" corpus add ")).expect("a command");
+    assert_exit(&run_in_shell_at(folder, renewal), exit::SUCCESS, "added");
+    assert_exit(
+        &groundhog_in(folder, &["corpus", "run", "x", "--corpus", "corpus"]),
+        exit::SUCCESS,
+        "PASSED",
+    );
 }
 
 #[test]

@@ -7,20 +7,18 @@
 use super::costs::{self, Item, Pace};
 use super::phases::{Turn, Worker};
 use crate::cli::self_test;
+use crate::runner::campaign::monitor::OnForcedExit;
 use crate::runner::corpus::{self, Corpus, CorpusResults};
-use crate::runner::self_test::{Case, SelfTestConfig};
+use crate::runner::self_test::{Case, Controls, SEEDS_FOR_RAREST_BUG, SelfTestConfig, test_bug};
 use crate::runner::slowdowns::{self, FixedSeeds, Measurements};
 use crate::support::invocation::command;
 use crate::support::print::progress::Progress;
 use crate::support::simulate::RunSettings;
+use crate::support::target::parse_bug;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure, Part, exit, first_of};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-
-/// The number of seeds within which each injected bug must be detected. The rarest shows in about one seed of
-/// 100, and each nightly run uses new seeds, so the 200 that `self-test` uses would often miss it by chance.
-const SELF_TEST_SEEDS: u64 = 2_000;
 
 /// The name of the self-test among the parts of a nightly report.
 const SELF_TEST_PART: &str = "injected bugs detected";
@@ -75,8 +73,17 @@ impl RegressionCases {
         let began = Instant::now();
         let run_settings = RunSettings::default();
         let progress = Progress::new(Some(corpus.cases.len() as u64), "regression cases");
+        // The self-test phase may leave the bug of a stale case to another shard or run, so test it here.
+        let on_forced_exit = || worker.results.finish_early(worker.monitor);
+        let stop = Arc::clone(&run_settings.stop);
+        let config = SelfTestConfig { stop, ..self_test_config(worker, &on_forced_exit) };
+        let controls = Controls::default();
+        let is_detected = |id: &str| {
+            let result = parse_bug(id).ok().and_then(|bug| test_bug(bug, &config, &controls).ok()?);
+            result.is_some_and(|result| result.is_passed())
+        };
         let check = || {
-            corpus::check_all(&corpus, worker.jobs(), &run_settings, || {
+            corpus::check_all(&corpus, worker.jobs(), &run_settings, Some(&is_detected), || {
                 progress.step(/* failures */ || 0)
             })
         };
@@ -183,6 +190,20 @@ impl BaselineChecks {
     }
 }
 
+fn self_test_config<'a>(worker: &Worker<'_>, on_forced_exit: OnForcedExit<'a>) -> SelfTestConfig<'a> {
+    SelfTestConfig {
+        seeds: SEEDS_FOR_RAREST_BUG,
+        from: worker.spec.first_seed,
+        searches: 1,
+        swarm: false,
+        shrinks: false,
+        out: None,
+        jobs: worker.jobs(),
+        stop: Arc::default(),
+        on_forced_exit,
+    }
+}
+
 /// Searches once for each injected bug, without shrinking.
 #[derive(Default)]
 pub struct SelfTest {
@@ -209,17 +230,7 @@ impl SelfTest {
         }
         let began = Instant::now();
         let on_forced_exit = || worker.results.finish_early(worker.monitor);
-        let config = SelfTestConfig {
-            seeds: SELF_TEST_SEEDS,
-            from: worker.spec.first_seed,
-            searches: 1,
-            swarm: false,
-            shrinks: false,
-            out: None,
-            jobs: worker.jobs(),
-            stop: Arc::default(),
-            on_forced_exit: &on_forced_exit,
-        };
+        let config = self_test_config(worker, &on_forced_exit);
         match worker.run_until(turn.deadline, &config.stop, || self_test::check_all(&bugs, &config, |_| {})) {
             Ok(results) => self.results.extend(results),
             Err(error) => self.error = Some(error.to_string()),
@@ -234,7 +245,7 @@ impl SelfTest {
             return Some(Duration::ZERO);
         }
         let from = worker.spec.first_seed.to_string();
-        let seeds = SELF_TEST_SEEDS.to_string();
+        let seeds = SEEDS_FOR_RAREST_BUG.to_string();
         let mut failures = self_test::failures(&results, &|result| {
             command(["self-test", result.bug, "--quick", "--from", &from, "--seeds", &seeds])
         });

@@ -3,17 +3,21 @@
 //! With its injected bugs, a case must violate an invariant. Without them it must satisfy every invariant,
 //! which includes that no node panics. Whether a bug appears can depend on the order in which tasks run, so
 //! each case is tried under several schedule seeds.
+//!
+//! A case is *stale* if it violates nothing with its injected bugs. A harmless change of the order of work can
+//! cause that, but so can a checker that no longer sees the bug.
 
 use super::{Corpus, RegressionCase};
 use crate::runner::campaign::pool;
 use crate::runner::diagnosis;
 use crate::runner::explanation::explained;
 use crate::runner::recording::{Recording, simulate_or_record};
+use crate::runner::self_test::SEEDS_FOR_RAREST_BUG;
 use crate::support::external::with_program;
 use crate::support::invocation::command;
 use crate::support::print::text;
 use crate::support::simulate::RunSettings;
-use groundhog_reports::{Exit, Failure, Part, counted, exit};
+use groundhog_reports::{Exit, Failure, Part, counted, exit, file_stem};
 use groundhog_sim::explore::{SCHEDULE_SEEDS, schedule_seeds};
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::Plan;
@@ -21,6 +25,12 @@ use std::sync::atomic::Ordering;
 
 /// The name of the regression cases in a report.
 pub const PART: &str = "regression cases";
+
+/// The folder to which the suggested command writes the replacement of a stale case.
+const RENEWAL_FOLDER: &str = "out/renewed";
+
+/// Returns whether the injected bug with this id is known to be detected without its stale case.
+pub type IsDetected<'a> = &'a (dyn Fn(&str) -> bool + Sync);
 
 /// The results of the regression cases.
 #[derive(Debug, Default)]
@@ -33,7 +43,15 @@ pub struct CorpusResults {
     pub runs: u64,
     pub failures: Vec<Failure>,
     /// Remarks about cases that have passed.
-    notes: Vec<String>,
+    notes: Vec<Note>,
+}
+
+/// A remark about a case that has passed.
+#[derive(Debug)]
+struct Note {
+    text: String,
+    /// The command that replaces the case, if it is stale.
+    renewal: Option<String>,
 }
 
 impl CorpusResults {
@@ -49,7 +67,11 @@ impl CorpusResults {
 
     pub fn print_notes(&self) {
         for note in &self.notes {
-            text::err(text::wrapped(&format!("note: {note}"), text::width(), 2) + "\n");
+            text::err(text::wrapped(&format!("note: {}", note.text), text::width(), 2) + "\n");
+            // Commands are not wrapped, so that they can be pasted.
+            if let Some(renewal) = &note.renewal {
+                text::err(format_args!("  {renewal}\n"));
+            }
         }
     }
 
@@ -68,15 +90,17 @@ pub fn skipped_failure(cases: u64, why: &str) -> Failure {
     Failure::new(Exit::Incomplete, PART, format!("{why} {}", counted(cases, "case")))
 }
 
-/// Runs every case, calling `progress` after each.
+/// Runs every case, calling `progress` after each. A stale case fails unless `is_detected` vouches for all its
+/// injected bugs.
 pub fn check_all(
     corpus: &Corpus,
     jobs: usize,
     run_settings: &RunSettings,
+    is_detected: Option<IsDetected<'_>>,
     progress: impl Fn() + Sync,
 ) -> CorpusResults {
     let mut results = CorpusResults { total: corpus.cases.len() as u64, ..CorpusResults::default() };
-    let work = |_, case: &&RegressionCase| check_case(case, run_settings);
+    let work = |_, case: &&RegressionCase| check_case(case, run_settings, is_detected);
     pool::run(jobs, corpus.cases.iter(), work, |case, checked| {
         match checked.verdict {
             Ok(note) => {
@@ -112,6 +136,13 @@ enum Expectation {
     NoViolation,
 }
 
+/// What the injected bugs of a case violate.
+enum Shown {
+    OwnInvariant,
+    OtherInvariant(&'static str),
+    Nothing,
+}
+
 /// Why a case did not pass.
 enum NotPassed {
     Failed(Box<Failure>),
@@ -129,21 +160,38 @@ impl From<Failure> for NotPassed {
 struct CaseResult {
     runs: u64,
     /// A pass can come with a note.
-    verdict: Result<Option<String>, NotPassed>,
+    verdict: Result<Option<Note>, NotPassed>,
 }
 
-fn check_case(case: &RegressionCase, run_settings: &RunSettings) -> CaseResult {
+fn check_case(
+    case: &RegressionCase,
+    run_settings: &RunSettings,
+    is_detected: Option<IsDetected<'_>>,
+) -> CaseResult {
     let mut checker = CaseChecker { case, run_settings, repeat_command: repeat_command(case), runs: 0 };
-    let verdict = checker.check();
+    let verdict = checker.check(is_detected);
     CaseResult { runs: checker.runs, verdict }
 }
 
 /// The command that runs only this case.
 fn repeat_command(case: &RegressionCase) -> String {
-    let corpus_option =
-        case.folder.iter().flat_map(|folder| ["--corpus".to_owned(), folder.display().to_string()]);
-    let arguments = ["corpus", "run", &case.name].map(str::to_owned).into_iter().chain(corpus_option);
-    with_program(command(arguments))
+    corpus_command(case, &["run", &case.name])
+}
+
+/// The command that replaces a stale case with a new minimal case of `bug`.
+fn renewal_command(case: &RegressionCase, bug: &str) -> String {
+    let seeds = SEEDS_FOR_RAREST_BUG.to_string();
+    let search = command(["self-test", bug, "--starts", "1", "--seeds", &seeds, "--out", RENEWAL_FOLDER]);
+    let plan = format!("{RENEWAL_FOLDER}/{}.json", file_stem(bug));
+    let add = ["add", &plan, "--name", &case.name, "--replace", "--reason", &case.regression.reason];
+    format!("{} && {}", with_program(search), corpus_command(case, &add))
+}
+
+/// A subcommand of `corpus` for the folder of `case`.
+fn corpus_command(case: &RegressionCase, arguments: &[&str]) -> String {
+    let folder = case.folder.as_ref().map(|folder| folder.display().to_string());
+    let corpus_option = folder.iter().flat_map(|folder| ["--corpus", folder]);
+    with_program(command(["corpus"].into_iter().chain(arguments.iter().copied()).chain(corpus_option)))
 }
 
 /// Runs one case and counts its runs.
@@ -156,41 +204,61 @@ struct CaseChecker<'a> {
 
 impl CaseChecker<'_> {
     /// Checks the case with its injected bugs, and then without them.
-    fn check(&mut self) -> Result<Option<String>, NotPassed> {
-        let case = self.case;
+    fn check(&mut self, is_detected: Option<IsDetected<'_>>) -> Result<Option<Note>, NotPassed> {
+        let RegressionCase { name, plan, invariant, .. } = self.case;
         // A case without injected bugs comes from a real bug that has been fixed, so it only has to pass.
-        let note = if case.plan.bugs.is_empty() { None } else { self.check_bugs_are_detected()? };
-        let without_bugs = Plan { bugs: Vec::new(), ..case.plan.clone() };
+        let shown = if plan.bugs.is_empty() { None } else { Some(self.run_with_bugs()?) };
+        let without_bugs = Plan { bugs: Vec::new(), ..plan.clone() };
         for schedule_seed in schedule_seeds(without_bugs.schedule_seed).take(SCHEDULE_SEEDS) {
             self.run_schedule(&without_bugs, schedule_seed, Expectation::NoViolation)?;
         }
         self.check_not_stopped()?;
-        Ok(note)
+        match shown {
+            None | Some(Shown::OwnInvariant) => Ok(None),
+            Some(Shown::OtherInvariant(other)) => {
+                let text = format!(
+                    "regression case {name} now shows its bug through {other} instead of {invariant}"
+                );
+                Ok(Some(Note { text, renewal: None }))
+            }
+            Some(Shown::Nothing) => self.judge_stale(is_detected).map(Some),
+        }
     }
 
-    /// Tries one schedule after another, until one violates the case's invariant. Returns a note if the bugs
-    /// violate only others.
-    fn check_bugs_are_detected(&mut self) -> Result<Option<String>, NotPassed> {
-        let RegressionCase { name, plan, invariant, .. } = self.case;
+    /// Tries one schedule after another, until one violates the case's invariant.
+    fn run_with_bugs(&mut self) -> Result<Shown, NotPassed> {
+        let RegressionCase { plan, invariant, .. } = self.case;
         let mut other_invariant = None;
         for schedule_seed in schedule_seeds(plan.schedule_seed).take(SCHEDULE_SEEDS) {
             let violated = self.run_schedule(plan, schedule_seed, Expectation::Violation)?;
             if violated == Some(invariant) {
-                return Ok(None);
+                return Ok(Shown::OwnInvariant);
             }
             other_invariant = other_invariant.or(violated);
         }
         self.check_not_stopped()?;
+        Ok(other_invariant.map_or(Shown::Nothing, Shown::OtherInvariant))
+    }
+
+    /// The verdict on a stale case that has passed without its injected bugs.
+    fn judge_stale(&self, is_detected: Option<IsDetected<'_>>) -> Result<Note, NotPassed> {
+        let RegressionCase { name, plan, .. } = self.case;
         let bugs = plan.bugs.join(", ");
-        if let Some(other) = other_invariant {
-            return Ok(Some(format!(
-                "regression case {name} now shows its bug through {other} instead of {invariant}"
-            )));
-        }
-        let schedules = format!("under any of {SCHEDULE_SEEDS} schedule seeds");
-        let description = format!("no longer detects {bugs} in regression case {name}, {schedules}");
+        let finding = format!(
+            "{name} violates nothing, but no longer shows the injected bug {bugs} under any of {SCHEDULE_SEEDS} schedule seeds"
+        );
+        let renewal = Some(renewal_command(self.case, &plan.bugs[0]));
+        let description = match is_detected {
+            Some(is_detected) if plan.bugs.iter().all(|bug| is_detected(bug)) => {
+                let advice = "The self-test still detects the bug. Renew the case with:";
+                return Ok(Note { text: format!("regression case {finding}. {advice}"), renewal });
+            }
+            Some(_) => format!("{finding}; the self-test of the bug does not pass either"),
+            None => format!("{finding}; the command under `keep` renews the case"),
+        };
+        self.check_not_stopped()?;
         // A missed bug gets the same verdict as a violated invariant.
-        Err(self.failure(Exit::Broken, invariant, description).into())
+        Err(Failure { keep: renewal, ..self.failure(Exit::Broken, "stale case", description) }.into())
     }
 
     /// Runs `plan` under one schedule seed, and returns a violated invariant, if possible the case's. An
@@ -258,10 +326,21 @@ mod tests {
     #[test]
     fn without_any_case_nothing_was_checked() {
         let empty_corpus = Corpus { cases: Vec::new(), empty: Vec::new() };
-        let results = check_all(&empty_corpus, 1, &RunSettings::default(), || {});
+        let results = check_all(&empty_corpus, 1, &RunSettings::default(), None, || {});
         assert_eq!(
             (results.part().verdict, exit(&results.failures)),
             (Exit::NothingChecked, Exit::NothingChecked)
         );
+    }
+
+    #[test]
+    fn a_stale_case_fails_if_nothing_else_detects_its_bug() {
+        let mut corpus = super::super::all(&[]).expect("the built-in cases are valid");
+        corpus.cases.retain(|case| case.name == "panic-keeps-id");
+        corpus.cases[0].plan.bugs = vec!["evicts-oldest".to_owned()];
+        for (is_detected, verdict) in [(true, Exit::Passed), (false, Exit::Broken)] {
+            let results = check_all(&corpus, 1, &RunSettings::default(), Some(&|_| is_detected), || {});
+            assert_eq!(results.part().verdict, verdict);
+        }
     }
 }
