@@ -12,8 +12,16 @@ const BUG_SEPARATOR: &str = " with ";
 
 /// The names under which a nightly run reports work that it did not finish. History files store no other mark
 /// of it.
-const UNFINISHED_WORK_NAMES: [&str; 7] =
-    ["regression cases", "baselines", "self-test", "random settings", "seeds", "night", "interrupted"];
+const UNFINISHED_WORK_NAMES: [&str; 8] = [
+    "regression cases",
+    "baselines",
+    "self-test",
+    "error sweeps",
+    "random settings",
+    "seeds",
+    "night",
+    "interrupted",
+];
 
 impl RecordedFailure {
     /// Marks this as a failure of a run with an injected bug, which keeps it apart from real failures.

@@ -164,7 +164,7 @@ fn a_failing_regression_case_fails_and_running_out_of_time_is_incomplete() {
     assert_eq!(summary["parts"][0]["of"], 2);
 
     // A second run in the same folder takes the whole catalogue, and has no time to check anything.
-    let short = groundhog_in(folder.path(), &[NIGHTLY, &["--for", "1ms"]].concat());
+    let short = groundhog_in(folder.path(), &[NIGHTLY, &["--for", "1ms", "--history", "history"]].concat());
     assert_verdict(folder.path(), &short, exit::INCOMPLETE, "INCOMPLETE");
     assert_eq!(read_summary(&folder.path().join("out/nightly"))["parts"][0]["of"], built_in_case_count());
     let text = stdout(&short);
@@ -173,6 +173,9 @@ fn a_failing_regression_case_fails_and_running_out_of_time_is_incomplete() {
     let html = std::fs::read_to_string(folder.path().join("out/nightly/report.html")).expect("a report");
     assert_eq!(html.matches("<h2>INCOMPLETE").count(), 1, "the unfinished phases share one box");
     assert!(html.contains("No seed completed") && !html.contains("NOTHING CHECKED"));
+    let history = stdout(&groundhog_in(folder.path(), &["history", "history"]));
+    let trend = std::fs::read_to_string(folder.path().join("out/nightly/nightly.html")).expect("a report");
+    assert!(!history.contains("first bad commit") && !trend.contains("first bad commit"), "{history}");
     let earlier =
         std::fs::read_dir(folder.path().join("out/nightly/earlier")).expect("the first run was archived");
     assert_eq!(earlier.count(), 1, "the first run must be archived in one folder");

@@ -104,8 +104,9 @@ fn first_failure(name: &str, findings: &Findings) -> Option<Failure> {
     let violation = findings.broken.iter().next();
     let violation = violation.map(|(invariant, example)| (Exit::Broken, invariant.as_str(), example));
     let unfinished = findings.failed.as_ref().or(findings.cut.as_ref());
-    let (verdict, subject, example) =
-        violation.or(unfinished.map(|example| (Exit::Incomplete, SWEEPS, example)))?;
+    // Unlike skipped work, a run that cannot finish is a finding, so it must not have the phase's name.
+    let unfinished = unfinished.map(|example| (Exit::Incomplete, "error sweep", example));
+    let (verdict, subject, example) = violation.or(unfinished)?;
     let repeat = command(["sweep", name, "--errors", "1", "--node", &RECEIVER.0.to_string(), "--first"]);
     Some(Failure::new(verdict, subject, format!("{name}: {}", example.saw)).repeat(repeat))
 }
