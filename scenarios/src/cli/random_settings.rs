@@ -172,6 +172,7 @@ impl NightlyPhase {
         runs.run(seeds, |seed, _repeat_command, verdict| {
             results.with_random(|tally| tally.record(seed, verdict));
             progress.step(|| results.with_random(|tally| tally.failed_runs()));
+            results.announce_new_failures(&progress);
             results.write_so_far();
         });
         progress.finish();

@@ -37,6 +37,11 @@ impl Backlog {
         self.0.iter().any(|item| item.phase == phase && item.name == name)
     }
 
+    /// The items that `phase` has skipped, in the order in which they are due.
+    pub fn names(&self, phase: &str) -> Vec<&str> {
+        self.0.iter().filter(|item| item.phase == phase).map(|item| item.name.as_str()).collect()
+    }
+
     /// The queue, divided wherever the phase changes. Each piece is a phase and the names of its items.
     pub fn by_phase(&self) -> impl Iterator<Item = (&str, Vec<&str>)> {
         let pieces = self.0.chunk_by(|one, next| one.phase == next.phase);

@@ -30,6 +30,26 @@ fn random_settings_find_an_injected_bug_and_the_repeat_command_shows_it() {
 }
 
 #[test]
+fn a_nightly_run_prints_failures_when_it_finds_them_and_shrinks_those_of_random_settings() {
+    let folder = tempdir().expect("a folder");
+    let line = "nightly same-id-everywhere --from 0 --seeds 1 --random-runs 4 --bug no-registry --json";
+    let output = run_expecting(folder.path(), line, exit::FAILED);
+    let log = stderr(&output);
+    let found = log.lines().next().and_then(|line| line.strip_prefix("found        registry/handled-once, "));
+    assert!(found.is_some_and(|rest| rest.contains(" run same-id-everywhere --seed 0 ")), "{log}");
+
+    let summary = stdout_json(&output);
+    let in_seeds = |failure: &serde_json::Value| failure["details"]["in_seeds"].as_str().map(str::to_owned);
+    let is_random = |failure: &&_| in_seeds(failure).is_some_and(|runs| runs.ends_with("random settings"));
+    let failure =
+        summary["failures"].as_array().expect("failures").iter().find(is_random).expect("a failure");
+    assert!(!in_seeds(failure).expect("a count").contains(" of "), "only the phase's row has a total");
+    assert!(failure["details"]["smallest_case"].is_string(), "{failure:#}");
+    let minimal_case = failure["see"].as_str().expect("a path");
+    run_expecting(folder.path(), &format!("replay {minimal_case}"), exit::FAILED);
+}
+
+#[test]
 fn shards_of_the_random_phase_add_up_to_the_whole() {
     let folder = tempdir().expect("a folder");
     let nightly = "nightly handler-rejects --from 0 --seeds 2 --random-runs 5";

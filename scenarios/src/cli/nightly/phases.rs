@@ -56,6 +56,19 @@ impl Turn<'_> {
     }
 }
 
+/// The turns of the backlog, each with its phase, its items and the share of the time limit by which it must end.
+///
+/// The scenarios that got no seed are the last work that a run gives up, so the queue has them behind that of
+/// all other phases. They get an extra turn at the start, which leaves time for the rest of the queue.
+fn backlog_turns(backlog: &Backlog) -> Vec<(&str, Vec<&str>, u32)> {
+    let mut turns = Vec::new();
+    if backlog.skipped(FIRST_SEEDS) > 0 {
+        turns.push((FIRST_SEEDS, backlog.names(FIRST_SEEDS), FIRST_SEEDS_END));
+    }
+    turns.extend(backlog.by_phase().map(|(phase, names)| (phase, names, SELF_TEST_END)));
+    turns
+}
+
 /// Runs one shard of a nightly run.
 pub struct Worker<'a> {
     pub arguments: &'a Arguments,
@@ -78,8 +91,8 @@ impl Worker<'_> {
 
         let checks_end = self.deadline(SELF_TEST_END);
         let mut pace = self.pace_for_backlog(baselines.items());
-        for (phase, names) in self.backlog.by_phase() {
-            let turn = Turn { names: Some(&names), deadline: checks_end };
+        for (phase, names, end_per_mille) in backlog_turns(&self.backlog) {
+            let turn = Turn { names: Some(&names), deadline: self.deadline(end_per_mille) };
             match phase {
                 corpus::PART => cases.run(self, turn),
                 FIRST_SEEDS => self.run_skipped_first_seeds(turn, &mut pace),
@@ -178,5 +191,20 @@ impl Worker<'_> {
     /// to force the process to exit, it first writes the results so far.
     pub fn run_until<T>(&self, deadline: Instant, stop: &AtomicBool, work: impl FnOnce() -> T) -> T {
         self.monitor.run_until(deadline, stop, &|| self.results.finish_early(self.monitor), work)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn skipped_scenarios_come_first_and_leave_time_for_the_other_phases() {
+        let mut backlog = Backlog::default();
+        backlog.set(SELF_TEST, vec!["bug".to_owned()]);
+        backlog.set(FIRST_SEEDS, vec!["scenario".to_owned()]);
+        let turns = backlog_turns(&backlog);
+        assert_eq!(turns[0], (FIRST_SEEDS, vec!["scenario"], FIRST_SEEDS_END));
+        assert_eq!(turns[1], (SELF_TEST, vec!["bug"], SELF_TEST_END));
     }
 }

@@ -118,18 +118,28 @@ impl Worker<'_> {
             // The result is not needed, because the monitor reports why runs were skipped or stopped.
             campaign.run(runs, &results.tally, self.monitor, || {
                 progress.step(|| results.tally().failed_runs());
+                results.announce_new_failures(progress);
                 results.write_so_far();
             })
         });
     }
 
-    /// Runs random settings until `deadline`, continuing after the runs that are done.
-    fn run_random_settings_until(&self, deadline: Instant) {
+    /// Runs random settings until `deadline`, continuing after the runs that are done. Then shrinks their
+    /// failures until `shrink_deadline`.
+    fn run_random_settings_until(&self, deadline: Instant, shrink_deadline: Instant) {
         let requested = self.requested_random_run_count();
         let first_seed = self.spec.first_seed;
         let phase =
             NightlyPhase { requested, first_seed, shard: self.arguments.shard, jobs: self.jobs(), deadline };
         phase.run(self.results, self.monitor);
+        if !self.monitor.is_stopped() {
+            let on_forced_exit = || self.results.finish_early(self.monitor);
+            self.results.shrink_random_failures(
+                shrink_deadline,
+                &self.arguments.jobs.budget(),
+                &on_forced_exit,
+            );
+        }
     }
 
     /// The number of runs with random settings, if the command line fixes it.
@@ -147,7 +157,7 @@ impl Worker<'_> {
     pub fn run_requested_random_settings(&self, deadline: Instant) {
         if self.requested_random_run_count().is_some() {
             let now = Instant::now();
-            self.run_random_settings_until(now + deadline.saturating_duration_since(now) * 4 / 5);
+            self.run_random_settings_until(now + deadline.saturating_duration_since(now) * 4 / 5, deadline);
         }
     }
 
@@ -200,7 +210,7 @@ impl Worker<'_> {
     fn start_round(&self, deadline: Instant) -> Instant {
         let now = Instant::now();
         let round = deadline.saturating_duration_since(now).min(ROUND);
-        self.run_random_settings_until(now + round / 5);
+        self.run_random_settings_until(now + round / 5, deadline);
         now + round
     }
 

@@ -88,18 +88,10 @@ impl RandomRuns<'_> {
 
     /// Chooses a scenario and settings for `seed` and runs them. Returns the repeat command and the verdict.
     fn run_seed(&self, seed: u64) -> (String, Verdict) {
-        // Choose the scenario with a probability proportional to its share of seeds.
-        let shares = self.targets.iter().map(|target| (target, target.seeds_per_thousand() as u32));
-        let base_target = Dice::new(seed, "random scenario", 0).weighted(&shares.collect::<Vec<_>>());
+        let base_target = choose_target(self.targets, seed);
         // The settings are kept outside the closure, so that the repeat command has them even after a panic.
         let mut settings = Vec::new();
-        let plan = catch_unwind(AssertUnwindSafe(|| {
-            if let Source::Scenario(scenario) = &base_target.source {
-                sample::sample(scenario, seed, &mut settings);
-            }
-            // Read the settings as `run --set` does, so that the repeat command gives the same plan.
-            target::find(&base_target.argument, &settings).map(|targets| targets[0].plan(seed, self.bugs))
-        }));
+        let plan = catch_unwind(AssertUnwindSafe(|| generate(base_target, self.bugs, seed, &mut settings)));
         let mut verdict = match plan {
             Ok(Ok(plan)) => self.run_plan(plan),
             // Each setting is legal alone, but together they do not form a valid scenario.
@@ -168,6 +160,33 @@ impl RandomRuns<'_> {
         }
         (self.command)(arguments)
     }
+}
+
+/// Chooses a scenario with a probability proportional to its share of seeds.
+fn choose_target(targets: &[Target], seed: u64) -> &Target {
+    let shares = targets.iter().map(|target| (target, target.seeds_per_thousand() as u32));
+    Dice::new(seed, "random scenario", 0).weighted(&shares.collect::<Vec<_>>())
+}
+
+/// Samples `settings` for a scenario, and generates the plan. Fails if they contradict each other.
+fn generate(
+    base_target: &Target,
+    bugs: &[Bug],
+    seed: u64,
+    settings: &mut Vec<Setting>,
+) -> Result<Plan, String> {
+    if let Source::Scenario(scenario) = &base_target.source {
+        sample::sample(scenario, seed, settings);
+    }
+    // Read the settings as `run --set` does, so that the repeat command gives the same plan.
+    target::find(&base_target.argument, settings).map(|targets| targets[0].plan(seed, bugs))
+}
+
+/// The plan that [`RandomRuns`] runs for `seed`, which has no ceilings on deviations.
+pub fn plan_of_run(targets: &[Target], bugs: &[Bug], seed: u64) -> Result<Plan, String> {
+    let mut plan = generate(choose_target(targets, seed), bugs, seed, &mut Vec::new())?;
+    plan.deviations.clear();
+    Ok(plan)
 }
 
 fn incomplete(subject: &str, description: &str) -> Verdict {

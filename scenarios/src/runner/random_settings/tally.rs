@@ -3,7 +3,8 @@
 //! Some settings contradict each other or leave nothing to check, so a run has more possible results than
 //! passing and failing.
 
-use groundhog_reports::{Exit, Failure, Part, count, exit, table};
+use crate::runner::explanation::MINIMAL_CASE;
+use groundhog_reports::{Exit, Failure, Part, count, counted, exit, table};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -68,10 +69,23 @@ impl RandomTally {
             Verdict::Contradictory(_) => self.contradictory += 1,
             Verdict::TooLong => self.stopped_at_work_limit += 1,
             Verdict::ExceedsGuarantee(id) => *self.exceeds_guarantee.entry(id).or_default() += 1,
-            Verdict::Failed(failure) => {
-                self.failed.entry(failure.what.clone()).or_default().insert(seed, *failure);
-            }
+            Verdict::Failed(failure) => self.set_failure(seed, *failure),
         }
+    }
+
+    /// Stores or replaces the failure of a run.
+    pub fn set_failure(&mut self, seed: u64, failure: Failure) {
+        self.failed.entry(failure.what.clone()).or_default().insert(seed, failure);
+    }
+
+    /// The violations among [`Self::failures`] that shrinking has not been tried on, each with its seed.
+    pub fn unshrunk_violations(&self) -> Vec<(u64, Failure)> {
+        let is_unshrunk = |failure: &Failure| failure.details.iter().all(|(label, _)| *label != MINIMAL_CASE);
+        let reported = self.failed.values().filter_map(BTreeMap::first_key_value);
+        reported
+            .filter(|(_, failure)| failure.exit == Exit::Broken && is_unshrunk(failure))
+            .map(|(seed, failure)| (*seed, failure.clone()))
+            .collect()
     }
 
     /// Adds the tally of another shard.
@@ -101,17 +115,16 @@ impl RandomTally {
     }
 
     /// The failure with the lowest seed for each violated invariant, and one more if some runs were not done.
+    /// They give no total, because that of [`Self::part`] leaves out the runs that tested nothing.
     pub fn failures(&self) -> Vec<Failure> {
         let first_failure = |by_seed: &BTreeMap<u64, Failure>| {
-            let runs =
-                format!("{} of {} with random settings", count(by_seed.len() as u64), count(self.runs));
+            let runs = format!("{} with random settings", count(by_seed.len() as u64));
             let first = by_seed.values().next()?;
             Some(first.clone().detail("in seeds", runs))
         };
         let mut failures: Vec<Failure> = self.failed.values().filter_map(first_failure).collect();
         if self.not_run > 0 {
-            let description =
-                format!("stopped after {} of {} runs", count(self.runs), count(self.runs + self.not_run));
+            let description = format!("stopped with {} left", counted(self.not_run, "run"));
             failures.push(Failure::new(Exit::Incomplete, super::PHASE, description));
         }
         failures

@@ -7,6 +7,7 @@
 //! results of the phase that runs the targets' seeds, and a [`Part`] is the result of any other phase, such
 //! as the regression cases.
 
+mod announcements;
 pub mod causes;
 pub mod failures;
 mod first_violation;
@@ -49,7 +50,7 @@ use groundhog_sim::plan::Plan;
 use history::HistoryTarget;
 use run_identity::ShardSet;
 use saved::{MinimalCases, TrendMetrics};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
@@ -141,6 +142,8 @@ pub struct OtherResults {
     trace: Option<String>,
     /// The HTML report of each failing run, by target and seed.
     report_paths: BTreeMap<(usize, u64), PathBuf>,
+    /// The subjects of the failures that were printed when they were found.
+    announced: BTreeSet<String>,
     last_write: LastWrite,
     write_errors: WriteErrors,
 }

@@ -37,13 +37,18 @@ impl Results<'_> {
     /// Returns the folder for the files of the run of `plan`. A single run uses the output folder itself. Any
     /// other run gets its own folder, which is locked at its first use.
     pub(super) fn folder(&self, plan: &Plan) -> Result<PathBuf> {
+        self.folder_with_prefix("", plan)
+    }
+
+    /// Like [`Self::folder`], for a run that could have the scenario and seed of another.
+    pub(super) fn folder_with_prefix(&self, prefix: &str, plan: &Plan) -> Result<PathBuf> {
         let parent = match &self.out {
             Some(folder) if self.is_single_run => return Ok(folder.path().to_owned()),
             Some(folder) => folder.path(),
             None => Path::new("out"),
         };
         let stem = stem_among(&plan.scenario, self.targets.iter().map(Target::scenario_name));
-        let path = parent.join(format!("{stem}-{}", plan.seed));
+        let path = parent.join(format!("{prefix}{stem}-{}", plan.seed));
         let locked_folders = &mut self.other_results().locked_folders;
         if !locked_folders.contains_key(&path) {
             locked_folders.insert(path.clone(), RunFolder::begin(&path, &folder_timestamp(), None)?);

@@ -133,7 +133,7 @@ impl Results<'_> {
 
     /// All failures of the command: violations, runs that did not finish, missed coverage, the failures of
     /// the other phases, and work that was not done.
-    fn all_failures(&self, scenarios: &[ScenarioFacts], state: State<'_>) -> Vec<Failure> {
+    pub(super) fn all_failures(&self, scenarios: &[ScenarioFacts], state: State<'_>) -> Vec<Failure> {
         let causes = self.causes();
         let tally = self.tally();
         let other_results = self.other_results();
