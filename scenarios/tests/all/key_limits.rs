@@ -4,29 +4,38 @@
 
 use crate::common::{exit, stderr};
 use groundhog_sim::protection;
-use std::process::{Command, Stdio};
+use std::process::{Command, Output, Stdio};
 
 /// The command in the tests is only partly optimised, and takes several times as long as the installed one.
 const CPU_SECONDS: u64 = if cfg!(debug_assertions) { 20 } else { 5 };
 
 const MEMORY_KIB: u64 = 1 << 20;
 
-/// What went wrong when `scenario` was planned with `setting`, if anything did.
-fn problem(scenario: &str, setting: &str) -> Option<String> {
+fn plan_within_limits(scenario: &str, setting: &str) -> Output {
     let script = format!("ulimit -t {CPU_SECONDS}; ulimit -d {MEMORY_KIB}; exec \"$0\" \"$@\"");
     let mut shell = Command::new("sh");
     shell.args(["-c", &script, env!("CARGO_BIN_EXE_groundhog"), "plan", scenario, "--set", setting]);
-    let output = shell.stdout(Stdio::null()).output().expect("the shell starts");
+    shell.stdout(Stdio::null()).output().expect("the shell starts")
+}
+
+/// Whether the command ended with an error that names the key of `setting`.
+fn is_refused(output: &Output, setting: &str) -> bool {
     let (key, _) = setting.split_once('=').expect("a setting");
-    let is_refused = output.status.code() == Some(exit::ERROR) && stderr(&output).contains(key);
-    let is_fine = output.status.success() || is_refused;
+    output.status.code() == Some(exit::ERROR) && stderr(output).contains(key)
+}
+
+/// What went wrong when `scenario` was planned with `setting`, if anything did.
+fn problem(scenario: &str, setting: &str) -> Option<String> {
+    let output = plan_within_limits(scenario, setting);
+    let is_fine = output.status.success() || is_refused(&output, setting);
     (!is_fine).then(|| format!("{scenario} {setting}: {} {}", output.status, stderr(&output)))
 }
 
 #[test]
 fn a_million_stalls_or_crashes_are_refused() {
     for setting in ["mail.stalls=1000000", "crashes.in_commit=1000000"] {
-        assert_eq!(problem("starter", setting), None);
+        let output = plan_within_limits("starter", setting);
+        assert!(is_refused(&output, setting), "{setting}: {} {}", output.status, stderr(&output));
     }
 }
 
