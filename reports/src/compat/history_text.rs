@@ -12,11 +12,12 @@ const BUG_SEPARATOR: &str = " with ";
 
 /// The names under which a nightly run reports work that it did not finish. History files store no other mark
 /// of it.
-const UNFINISHED_WORK_NAMES: [&str; 8] = [
+const UNFINISHED_WORK_NAMES: [&str; 9] = [
     "regression cases",
     "baselines",
     "self-test",
     "error sweeps",
+    "real costs",
     "random settings",
     "seeds",
     "night",

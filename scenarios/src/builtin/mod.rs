@@ -5,6 +5,7 @@ mod codec_fuzz_tests;
 pub mod guard;
 #[cfg(test)]
 mod judge_fuzz_tests;
+pub mod real_cost;
 pub mod receipts;
 pub mod registry;
 pub mod store;

@@ -1,4 +1,5 @@
-//! `groundhog nightly`: runs regression cases, baselines, the self-test, sweeps, random settings and new seeds.
+//! `groundhog nightly`: runs regression cases, baselines, the self-test, sweeps, real costs, random settings and
+//! new seeds.
 //!
 //! Every phase stops at its deadline, and required work that is left over is reported as incomplete. The
 //! worst phase determines the exit code.
@@ -9,7 +10,9 @@
 mod checks;
 mod costs;
 mod list;
+mod named_checks;
 mod phases;
+mod real_costs;
 mod resume;
 mod seeds;
 mod sweeps;
@@ -237,11 +240,12 @@ fn time_limit(arguments: &Arguments, list: Option<&List>) -> Duration {
     arguments.time.or(listed).unwrap_or(DEFAULT_TIME)
 }
 
-/// This shard's part of the regression cases, the self-test and the sweeps.
+/// This shard's part of the regression cases, the self-test, the sweeps and the real costs.
 struct ShardWork {
     corpus: Corpus,
     self_test_bugs: Vec<Bug>,
     swept_plans: Vec<&'static str>,
+    measured_protections: Vec<&'static str>,
 }
 
 /// Selects the regression cases and injected bugs that belong to the scenarios in `targets` and to this
@@ -258,7 +262,13 @@ fn select_shard_work(arguments: &Arguments, targets: &[Target]) -> Result<ShardW
     let mut self_test_bugs = protection::bugs();
     // Keep bugs without a scenario, so that the self-test reports them.
     self_test_bugs.retain(|bug| scenario_of(*bug).ok().is_none_or(is_in_scope));
-    let has_plans = runs_whole_catalogue && !plans().is_empty();
-    let swept_plans = if has_plans { shard.select(&sweeps::PLANS) } else { Vec::new() };
-    Ok(ShardWork { corpus, self_test_bugs: shard.select(&self_test_bugs), swept_plans })
+    // Only the command with the built-in protections has plans.
+    let tests_whole_engine = runs_whole_catalogue && !plans().is_empty();
+    let select = |names: &[&'static str]| if tests_whole_engine { shard.select(names) } else { Vec::new() };
+    Ok(ShardWork {
+        corpus,
+        self_test_bugs: shard.select(&self_test_bugs),
+        swept_plans: select(&sweeps::PLANS),
+        measured_protections: select(&real_costs::PROTECTIONS),
+    })
 }

@@ -1,12 +1,10 @@
 //! The phase of a nightly run that sweeps the smallest plans of the stores with one disk error.
 
-use super::checks::{record_skipped, time_for_all};
-use super::phases::{Turn, Worker};
+use super::named_checks::{NamedPhase, Stopped};
 use crate::runner::campaign::pool;
 use crate::support::invocation::command;
-use crate::support::print::progress::Progress;
 use crate::support::target::read_plan;
-use groundhog_reports::{Exit, Failure, Part, exit};
+use groundhog_reports::{Exit, Failure};
 use groundhog_sim::explore::sweep::errors::{ErrorJob, ErrorSweep};
 use groundhog_sim::explore::sweep::history::Findings;
 use groundhog_sim::explore::sweep::{Settings, Survey, SweepError};
@@ -15,7 +13,6 @@ use groundhog_sim::run::RunOptions;
 use groundhog_sim::units::NodeId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
 
 /// The name of the phase in the report, in failures and in the backlog.
 pub const SWEEPS: &str = "error sweeps";
@@ -26,58 +23,11 @@ pub const PLANS: [&str; 2] = ["guard-files", "new-record"];
 /// The node whose store these plans change.
 const RECEIVER: NodeId = NodeId(1);
 
-#[derive(Default)]
-pub struct Sweeps {
-    total: usize,
-    waiting: Vec<&'static str>,
-    skipped: Vec<String>,
-    /// At most one for each plan.
-    failures: Vec<Failure>,
-    spent: Duration,
-}
+pub const PHASE: NamedPhase = NamedPhase { name: SWEEPS, plural_noun: "plans", check };
 
-impl Sweeps {
-    pub fn new(worker: &Worker<'_>, plans: Vec<&'static str>) -> Self {
-        if worker.results.has_part(SWEEPS) {
-            return Self::default();
-        }
-        Self { total: plans.len(), waiting: plans, ..Self::default() }
-    }
-
-    pub fn run(&mut self, worker: &Worker<'_>, turn: Turn<'_>) {
-        let plans = turn.take(&mut self.waiting, |name| name);
-        if plans.is_empty() {
-            return;
-        }
-        let began = Instant::now();
-        let stop = Arc::default();
-        let progress = Progress::new(Some(plans.len() as u64), SWEEPS);
-        worker.run_until(turn.deadline, &stop, || {
-            for name in plans {
-                match sweep(name, worker.jobs(), &stop) {
-                    Ok(findings) => self.failures.extend(first_failure(name, &findings)),
-                    Err(_) => self.skipped.push(name.to_owned()),
-                }
-                progress.step(/* failures */ || 0);
-            }
-        });
-        progress.finish();
-        self.spent += began.elapsed();
-    }
-
-    /// Adds the phase's row to the report, and estimates the time that all sweeps need.
-    pub fn report(self, worker: &Worker<'_>) -> Option<Duration> {
-        let Self { total, skipped, mut failures, spent, .. } = self;
-        if total == 0 {
-            return Some(Duration::ZERO);
-        }
-        let finished = total - skipped.len();
-        let passed = (finished - failures.len()) as u64;
-        failures.extend(record_skipped(worker, SWEEPS, "plans", skipped, total));
-        let part = Part { what: SWEEPS, passed, of: total as u64, verdict: exit(&failures) };
-        worker.results.add_part(part, failures);
-        time_for_all(spent, finished, total)
-    }
+fn check(name: &str, threads: usize, stop: &Arc<AtomicBool>) -> Result<Vec<Failure>, Stopped> {
+    let findings = sweep(name, threads, stop).map_err(|_| Stopped)?;
+    Ok(Vec::from_iter(first_failure(name, &findings)))
 }
 
 fn sweep(name: &str, threads: usize, stop: &Arc<AtomicBool>) -> Result<Findings, SweepError> {

@@ -5,6 +5,7 @@
 //! Each sample is the difference between two runs, one with twice the admissions, so setup costs cancel out.
 
 use super::world::timed_run;
+use crate::builtin::real_cost;
 use crate::runner::exit::{exit_on_interrupt, print_failures};
 use crate::support::Result;
 use crate::support::invocation::current_command_line;
@@ -49,6 +50,9 @@ pub struct Arguments {
     /// The larger number of retained streams.
     #[arg(long, value_name = "N", default_value_t = 16_000, value_parser = clap::value_parser!(u32).range(1..=16_000))]
     many: u32,
+    /// Instead, check the memory and CPU time of this protection's production code, as a nightly run does.
+    #[arg(long, value_name = "NAME", value_parser = real_cost::PROTECTIONS, conflicts_with_all = ["repeat", "admissions", "few", "many"])]
+    protection: Option<String>,
     /// Print JSON.
     #[arg(long)]
     json: bool,
@@ -63,6 +67,9 @@ struct AdmissionCost {
 
 /// Runs the benchmark.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
+    if let Some(protection) = &arguments.protection {
+        return real_cost::main(protection, arguments.json);
+    }
     let costs = match exit_on_interrupt(&current_command_line(), || arguments.median_costs())? {
         Ok(costs) => costs,
         Err(failure) => return Ok(print_failures(&[failure.repeat(current_command_line())], arguments.json)),

@@ -8,7 +8,7 @@ mod comparison;
 pub mod kill;
 mod lanes;
 mod load;
-mod node;
+pub mod node;
 mod predict;
 
 pub use predict::time_admission;

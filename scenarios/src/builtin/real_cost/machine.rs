@@ -1,0 +1,84 @@
+//! The machine of a measured node. Its time passes only on request, and its disk discards all writes, so that
+//! nearly all memory and processor time are the node's own.
+
+use crate::support::Result;
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, ready};
+use groundhog_engine::host::disk::{
+    DiskAnswer, DiskError, DiskErrorKind, DiskRequest, FileHandle, FileRequest,
+};
+use groundhog_engine::host::memory::MemoryMachine;
+use groundhog_engine::host::{Host, Machine, Unscheduled};
+use groundhog_engine::units::{MonotonicNs, WallMs};
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+#[derive(Clone, Default)]
+pub(super) struct DisklessMachine(Arc<MemoryMachine>);
+
+impl DisklessMachine {
+    pub fn host(&self) -> Host {
+        Host::new(Arc::new(self.clone()))
+    }
+
+    /// Runs the node's tasks while `duration` passes.
+    pub fn pass(&self, duration: Duration) {
+        self.0.pass(duration);
+    }
+
+    /// Runs `work` and the node's tasks. The disk takes no time, so no time has to pass.
+    pub fn finish<T>(&self, work: impl Future<Output = T>) -> Result<T> {
+        const MAX_POLLS: usize = 100;
+        let mut work = pin!(work);
+        for _ in 0..MAX_POLLS {
+            if let Some(result) = work.as_mut().now_or_never() {
+                return Ok(result);
+            }
+            self.0.settle();
+        }
+        Err("the node did not answer".into())
+    }
+}
+
+impl Machine for DisklessMachine {
+    fn wall_now(&self) -> WallMs {
+        self.0.wall_now()
+    }
+
+    fn monotonic_now(&self) -> MonotonicNs {
+        self.0.monotonic_now()
+    }
+
+    fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
+        self.0.sleep(duration)
+    }
+
+    fn spawn(&self, name: &'static str, task: BoxFuture<'static, ()>) -> Result<(), Unscheduled> {
+        self.0.spawn(name, task)
+    }
+
+    fn disk(&self, request: DiskRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
+        let answer = match request {
+            DiskRequest::Open { path } => {
+                Err(DiskError { kind: DiskErrorKind::NotFound, operation: "open", path })
+            }
+            DiskRequest::Create { .. } | DiskRequest::LockDirectory { .. } => {
+                Ok(DiskAnswer::File(FileHandle(1)))
+            }
+            DiskRequest::List { .. } => Ok(DiskAnswer::Entries(Vec::new())),
+            _ => Ok(DiskAnswer::Done),
+        };
+        Box::pin(ready(answer))
+    }
+
+    fn file_operation(&self, request: FileRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
+        let answer = match request {
+            FileRequest::OpenWith { .. } => DiskAnswer::File(FileHandle(1)),
+            _ => DiskAnswer::Done,
+        };
+        Box::pin(ready(Ok(answer)))
+    }
+
+    fn close(&self, _: FileHandle) {}
+}

@@ -1,0 +1,242 @@
+//! Measures whether a node's memory grows with its messages, and whether a message costs more with a full table.
+//!
+//! Each verdict compares two measurements of one process, so it does not depend on the machine's speed.
+
+use crate::runner::calibration::percentile_of;
+use crate::support::Result;
+use groundhog_reports::{Exit, Failure, count, duration, labelled};
+use serde::Serialize;
+
+/// Messages arrive in bursts, so that the fixed cost of a commit does not hide that of a scan.
+pub(super) const BURST_MESSAGES: u64 = 16;
+
+/// Memory is compared after N messages and after this many times as many.
+const LONG_RUN_FACTOR: u64 = 10;
+
+/// Fragmentation, and freed memory that the allocator has not returned yet, stay below this.
+const MAX_GROWTH_BYTES: u64 = 1_536 * 1_024;
+
+/// The width of the label column, including its indent.
+const LABEL_WIDTH: usize = 12;
+
+/// A node that receives an endless series of honest messages, which keep its table nearly full.
+pub(super) trait Subject {
+    type Message;
+
+    /// Creates the message with this number, from 0. That work is not measured.
+    fn message(&self, number: u64) -> Self::Message;
+
+    /// Takes the next [`BURST_MESSAGES`] messages. Fails if the node does not accept one.
+    fn receive(&mut self, burst: Vec<Self::Message>) -> Result<()>;
+
+    /// The number of entries in the table.
+    fn entries(&self) -> u64;
+}
+
+/// Reads what the nodes have used so far.
+pub(super) trait Meter {
+    fn memory_bytes(&self) -> Result<u64>;
+    fn time_ns(&self) -> u64;
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Settings {
+    /// The capacity of the table whose time is measured.
+    pub capacity: u64,
+    /// The capacity of the table whose memory is measured. It is small, so that it soon stops growing.
+    pub small_capacity: u64,
+    /// The N after which memory is first read. Every bounded cache must be full by then.
+    pub messages: u64,
+    /// The number of times that both tables are timed.
+    pub rounds: u64,
+    pub bursts_per_round: u64,
+    /// The limit on the time with a full table, which has deeper trees, more cache misses and evictions.
+    pub max_time_percent: u64,
+}
+
+impl Settings {
+    /// For a protection that verifies and stores each message.
+    pub const fn with_store(capacity: u64) -> Self {
+        Self {
+            capacity,
+            small_capacity: 256,
+            messages: 4_000,
+            rounds: 15,
+            bursts_per_round: 16,
+            max_time_percent: 300,
+        }
+    }
+
+    /// For a protection that does little but update its table. More messages are affordable and show smaller
+    /// leaks, and both cache misses and a scan raise its time by a larger factor.
+    pub const fn in_memory(capacity: u64) -> Self {
+        Self { messages: 20_000, max_time_percent: 500, ..Self::with_store(capacity) }
+    }
+}
+
+#[derive(Serialize)]
+pub(super) struct Costs {
+    memory: Memory,
+    time: Time,
+}
+
+#[derive(Serialize)]
+struct Memory {
+    messages: u64,
+    bytes: u64,
+    later_messages: u64,
+    later_bytes: u64,
+}
+
+/// Medians over the rounds.
+#[derive(Serialize)]
+struct Time {
+    full_entries: u64,
+    empty_ns: u64,
+    full_ns: u64,
+    /// The time of a message with the full table, relative to that with the nearly empty one in the same round.
+    full_percent: u64,
+    max_percent: u64,
+}
+
+impl Costs {
+    /// `open` creates a node whose table has the given capacity.
+    pub fn measure<S: Subject>(
+        open: impl Fn(u64) -> Result<S>,
+        settings: Settings,
+        meter: &impl Meter,
+    ) -> Result<Self> {
+        // Memory comes first, because the other measurement leaves much free memory behind.
+        let memory = measure_memory(open(settings.small_capacity)?, settings.messages, meter)?;
+        let time = measure_time(|| open(settings.capacity), settings, meter)?;
+        Ok(Self { memory, time })
+    }
+
+    pub fn failures(&self, protection: &str) -> Vec<Failure> {
+        let mut failures = Vec::new();
+        if self.memory.growth_bytes() > MAX_GROWTH_BYTES {
+            failures.push(Failure::new(
+                Exit::Slow,
+                format!("memory of {protection}"),
+                self.memory.describe(),
+            ));
+        }
+        if self.time.full_percent > self.time.max_percent {
+            failures.push(Failure::new(
+                Exit::Slow,
+                format!("CPU time of {protection}"),
+                self.time.describe(),
+            ));
+        }
+        failures
+    }
+
+    pub fn describe(&self, width: usize) -> String {
+        labelled("memory", &self.memory.describe(), LABEL_WIDTH, width)
+            + &labelled("CPU time", &self.time.describe(), LABEL_WIDTH, width)
+    }
+}
+
+impl Memory {
+    const fn growth_bytes(&self) -> u64 {
+        self.later_bytes.saturating_sub(self.bytes)
+    }
+
+    fn describe(&self) -> String {
+        format!(
+            "grew by {} KiB between {} and {} messages; the limit is {} KiB",
+            count(self.growth_bytes() / 1_024),
+            count(self.messages),
+            count(self.later_messages),
+            count(MAX_GROWTH_BYTES / 1_024),
+        )
+    }
+}
+
+impl Time {
+    fn describe(&self) -> String {
+        format!(
+            "is {} per message with {} entries, or {} % of that with a nearly empty table; the limit is {} %",
+            duration(self.full_ns),
+            count(self.full_entries),
+            count(self.full_percent),
+            self.max_percent,
+        )
+    }
+}
+
+/// A subject, and the number of its next message.
+struct Driver<S> {
+    subject: S,
+    next: u64,
+}
+
+impl<S: Subject> Driver<S> {
+    const fn new(subject: S) -> Self {
+        Self { subject, next: 0 }
+    }
+
+    fn next_burst(&mut self) -> Vec<S::Message> {
+        let first = self.next;
+        self.next += BURST_MESSAGES;
+        (first..self.next).map(|number| self.subject.message(number)).collect()
+    }
+
+    fn run_until(&mut self, total_messages: u64) -> Result<()> {
+        while self.next < total_messages {
+            let burst = self.next_burst();
+            self.subject.receive(burst)?;
+        }
+        Ok(())
+    }
+
+    /// The mean time of a message in the next `bursts` bursts.
+    fn mean_ns(&mut self, bursts: u64, meter: &impl Meter) -> Result<u64> {
+        let prepared: Vec<_> = (0..bursts).map(|_| self.next_burst()).collect();
+        let started_ns = meter.time_ns();
+        for burst in prepared {
+            self.subject.receive(burst)?;
+        }
+        Ok((meter.time_ns() - started_ns) / (bursts * BURST_MESSAGES))
+    }
+}
+
+fn measure_memory(subject: impl Subject, messages: u64, meter: &impl Meter) -> Result<Memory> {
+    let mut driver = Driver::new(subject);
+    driver.run_until(messages)?;
+    let bytes = meter.memory_bytes()?;
+    let later_messages = LONG_RUN_FACTOR * messages;
+    driver.run_until(later_messages)?;
+    Ok(Memory { messages, bytes, later_messages, later_bytes: meter.memory_bytes()? })
+}
+
+/// Times a full node and a new one in turn, so that a slow period of the machine affects both alike.
+fn measure_time<S: Subject>(
+    open: impl Fn() -> Result<S>,
+    settings: Settings,
+    meter: &impl Meter,
+) -> Result<Time> {
+    let mut full = Driver::new(open()?);
+    // At least every second message adds an entry, so entries are being evicted by then.
+    full.run_until(2 * settings.capacity)?;
+    let full_entries = full.subject.entries();
+    if full_entries < settings.capacity * 3 / 4 {
+        return Err(
+            format!("the table filled to only {full_entries} of {} entries", settings.capacity).into()
+        );
+    }
+    let mut empty_ns = Vec::new();
+    let mut full_ns = Vec::new();
+    for _ in 0..settings.rounds {
+        empty_ns.push(Driver::new(open()?).mean_ns(settings.bursts_per_round, meter)?);
+        full_ns.push(full.mean_ns(settings.bursts_per_round, meter)?);
+    }
+    let percents = full_ns.iter().zip(&empty_ns).map(|(full_ns, empty_ns)| 100 * full_ns / empty_ns.max(&1));
+    Ok(Time {
+        full_entries,
+        empty_ns: percentile_of(&empty_ns, 50),
+        full_ns: percentile_of(&full_ns, 50),
+        full_percent: percentile_of(&Vec::from_iter(percents), 50),
+        max_percent: settings.max_time_percent,
+    })
+}
