@@ -75,9 +75,14 @@ fn a_failure_keeps_its_profile_in_the_repeat_command_and_the_plan() {
 fn calibrate_writes_a_usable_profile_and_nothing_else() {
     let folder = tempfile::tempdir().unwrap();
     let printed =
-        stdout(&run_expecting(folder.path(), "calibrate --dir . --rounds 1 --out here.toml", exit::SUCCESS));
+        stdout(&run_expecting(folder.path(), "calibrate --dir . --rounds 2 --out here.toml", exit::SUCCESS));
     assert_eq!(fs::read_to_string(folder.path().join("here.toml")).unwrap(), printed);
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
+    for probe in ["signature_ns", "durable write"] {
+        let is_spread =
+            |line: &str| line.starts_with(&format!("#   {probe} ")) && line.ends_with(" in 2 samples");
+        assert!(printed.lines().any(is_spread), "{printed}");
+    }
     for scenario in ["retirement", "registry-full"] {
         let plan = stdout_json(&run_expecting(
             folder.path(),

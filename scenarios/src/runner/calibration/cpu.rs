@@ -10,27 +10,23 @@ use rustix::time::{ClockId, clock_gettime};
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 
-const BATCHES: usize = 31;
-const CALLS_PER_BATCH: u32 = 16;
-
-/// Adds the number of cores and the costs that are measured once to a profile.
-pub(super) fn measure(profile: &mut MachineProfile) {
-    let (key, statement) = key_and_statement();
-    let one_kib = [0x5a; 1_024];
-    let max_cores = MACHINES.cores.range.end().cast_unsigned();
-    profile.set("cores", max_cores.min(cores() as u64));
-    profile.set("signature_ns", median_ns(|| key.sign(Crypto::Ed25519, black_box(&statement))));
-    profile.set("hash_kib_ns", median_ns(|| sha256(&[black_box(&one_kib)])));
-    // Wire formats store payloads verbatim, so encoding one is an allocation and a copy.
-    profile.set("code_kib_ns", median_ns(|| black_box(&one_kib).to_vec()));
-}
+/// The batches of one sample of a calibration, which has many samples.
+const BATCHES_PER_ROUND: usize = 21;
+/// The batches of a measurement that is taken once.
+const BATCHES_ALONE: usize = 125;
+/// A batch must be much shorter than a time slice of the scheduler, so that most are not preempted.
+const CALLS_PER_BATCH: u32 = 4;
 
 /// The time to verify one signature while all cores do so. Cores that share hardware are slower then.
 pub fn verification_ns() -> u64 {
+    time_verification(BATCHES_ALONE)
+}
+
+fn time_verification(batches: usize) -> u64 {
     let (key, statement) = key_and_statement();
     let signature = key.sign(Crypto::Ed25519, &statement);
     let verify = || key.public().verifies(Crypto::Ed25519, black_box(&statement), &signature);
-    sum_over_cores(|| median_ns(verify)) / cores() as u64
+    sum_over_cores(|| median_ns(batches, verify)) / cores() as u64
 }
 
 /// Both are arbitrary: only their sizes affect the times.
@@ -38,18 +34,32 @@ fn key_and_statement() -> (KeyPair, Statement) {
     (KeyPair::from_seed(&[1; 32]), Statement::new(Purpose::Transaction, NetworkId(1), &[2; 32], [3, 4]))
 }
 
-/// The costs that are sampled throughout a calibration, because the speed of a virtual core varies from second to
-/// second. Those of disk operations count all threads of this process.
+/// Processor costs. They are sampled throughout a calibration, because the speed of a virtual core varies from
+/// second to second. Those of disk operations count all threads of this process.
 #[derive(Default)]
 pub(super) struct CostSamples {
     verification_ns: Vec<u64>,
+    signature_ns: Vec<u64>,
+    hash_kib_ns: Vec<u64>,
+    code_kib_ns: Vec<u64>,
     operation_ns: Vec<u64>,
     durable_write_ns: Vec<u64>,
+    pub admission_ns: Vec<u64>,
 }
 
 impl CostSamples {
-    pub async fn sample(&mut self, probe: &mut DiskProbe) -> Result<()> {
-        self.verification_ns.push(verification_ns());
+    pub fn sample_computation(&mut self) {
+        let (key, statement) = key_and_statement();
+        let one_kib = [0x5a; 1_024];
+        self.verification_ns.push(time_verification(BATCHES_PER_ROUND));
+        self.signature_ns
+            .push(median_ns(BATCHES_PER_ROUND, || key.sign(Crypto::Ed25519, black_box(&statement))));
+        self.hash_kib_ns.push(median_ns(BATCHES_PER_ROUND, || sha256(&[black_box(&one_kib)])));
+        // Wire formats store payloads verbatim, so encoding one is an allocation and a copy.
+        self.code_kib_ns.push(median_ns(BATCHES_PER_ROUND, || black_box(&one_kib).to_vec()));
+    }
+
+    pub async fn sample_files(&mut self, probe: &mut DiskProbe) -> Result<()> {
         let started_ns = cpu_time_ns(ClockId::ProcessCPUTime);
         let operations = probe.change_names().await?;
         let renamed_ns = cpu_time_ns(ClockId::ProcessCPUTime);
@@ -60,13 +70,26 @@ impl CostSamples {
         Ok(())
     }
 
+    /// Adds the number of cores, and the median and spread of each cost.
     pub fn add_to(&self, profile: &mut MachineProfile) {
-        profile.set("verification_ns", percentile_of(&self.verification_ns, 50));
-        let operation_ns = percentile_of(&self.operation_ns, 50);
-        profile.set("file_cpu_ns", operation_ns);
+        let max_cores = MACHINES.cores.range.end().cast_unsigned();
+        profile.set("cores", max_cores.min(cores() as u64));
+        for (key, samples) in [
+            ("verification_ns", &self.verification_ns),
+            ("signature_ns", &self.signature_ns),
+            ("hash_kib_ns", &self.hash_kib_ns),
+            ("code_kib_ns", &self.code_kib_ns),
+            ("admission_ns", &self.admission_ns),
+            ("file_cpu_ns", &self.operation_ns),
+        ] {
+            profile.set(key, percentile_of(samples, 50));
+            profile.add_spread(key, samples);
+        }
         // A durable write also creates and writes its file.
+        let operation_ns = percentile_of(&self.operation_ns, 50);
         profile
             .set("flush_cpu_ns", percentile_of(&self.durable_write_ns, 50).saturating_sub(2 * operation_ns));
+        profile.add_spread("CPU of a durable write", &self.durable_write_ns);
     }
 }
 
@@ -103,7 +126,7 @@ fn sum_over_cores(measure: impl Fn() -> u64 + Sync) -> u64 {
 }
 
 /// The time of one call. The median over batches discards those in which the thread was preempted.
-fn median_ns<T>(call: impl Fn() -> T) -> u64 {
+fn median_ns<T>(batches: usize, call: impl Fn() -> T) -> u64 {
     let batch_ns = |_| {
         let started = Instant::now();
         for _ in 0..CALLS_PER_BATCH {
@@ -111,7 +134,7 @@ fn median_ns<T>(call: impl Fn() -> T) -> u64 {
         }
         u64::try_from((started.elapsed() / CALLS_PER_BATCH).as_nanos()).unwrap_or(u64::MAX)
     };
-    percentile_of(&(0..BATCHES).map(batch_ns).collect::<Vec<_>>(), 50)
+    percentile_of(&(0..batches).map(batch_ns).collect::<Vec<_>>(), 50)
 }
 
 #[cfg(test)]

@@ -24,8 +24,7 @@ const MAX_MERGED_FLUSH_US: u64 = 1_000_000;
 pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
     let create_ns = median(&samples.create_ns);
     // A write is always timed with its flush, so the time per block comes from writes of two lengths.
-    let short_overwrite_ns = mean(&samples.short_overwrite_ns);
-    let extra_ns = mean(&samples.long_overwrite_ns).saturating_sub(short_overwrite_ns);
+    let extra_ns = median(&samples.long_overwrite_ns).saturating_sub(median(&samples.short_overwrite_ns));
     let write_ns = extra_ns / (LONG_WRITE_BLOCKS as u64 - 1);
     let rename_ns = median_of_batches(samples, |batch| batch.rename_ns);
     let mut profile = MachineProfile::default();
@@ -46,7 +45,7 @@ pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
     let mut profile = with_flush_queue(profile, median(&flush_ns), samples)?;
     profile.set_us("flush_directory_us", median(&flush_directory_ns));
 
-    let flush_data_ns = short_overwrite_ns.saturating_sub(write_ns);
+    let flush_data_ns = mean(&samples.short_overwrite_ns).saturating_sub(write_ns);
     profile.set("flush_data_per_mille", (1_000 * flush_data_ns / mean(&flush_ns).max(1)).clamp(1, 1_000));
 
     // The disk model charges a directory flush a fixed time, plus a time for each changed name. The samples
@@ -59,7 +58,7 @@ pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
     set_percentiles(&mut profile, "flush_directory", &fixed_flush_directory_ns);
 
     // So far, a replacement takes as long as any other rename. It gets all the time that is missing.
-    let replace_ns = (rename_ns + samples.replace_ns).saturating_sub(simulate_replace_ns(&profile)?);
+    let replace_ns = (rename_ns + median(&samples.replace_ns)).saturating_sub(simulate_replace_ns(&profile)?);
     profile.set_us("replace_us", replace_ns);
     Ok(profile)
 }
@@ -217,13 +216,19 @@ mod tests {
         let samples = machine.run(SEED, &Arc::default(), |host, directory| async move {
             let mut probe = DiskProbe::new(host, directory);
             let mut samples = DiskSamples::default();
-            probe.round(&mut samples).await?;
-            samples.replace_ns = probe.replace(1).await?;
+            for _ in 0..3 {
+                probe.round(&mut samples).await?;
+                samples.replace_ns.push(probe.replace(1).await?);
+            }
             Ok(samples)
         });
-        let fitted = disk_profile(&samples.unwrap()).unwrap();
-        for (key, value) in &actual.0 {
-            assert_eq!(fitted.0[key], *value, "{key} in {fitted:?}");
+        let mut samples = samples.unwrap();
+        // A stall in one round must change nothing.
+        samples.long_overwrite_ns[0] *= 10;
+        samples.replace_ns[1] *= 10;
+        let fitted = disk_profile(&samples).unwrap();
+        for (key, value) in &actual.values {
+            assert_eq!(fitted.values[key], *value, "{key} in {fitted:?}");
         }
     }
 }

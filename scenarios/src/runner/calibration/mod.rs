@@ -4,12 +4,13 @@
 //! the profile.
 //!
 //! `probe` times disk operations, `fit` derives the disk's keys from those times with the help of a
-//! `simulated` machine, and `cpu` times the processor's work.
+//! `simulated` machine, and `cpu` times the processor's work. `spread` describes how much the rounds differ.
 
 mod cpu;
 mod fit;
 mod probe;
 mod simulated;
+mod spread;
 
 pub use cpu::{thread_time_ns, verification_ns};
 pub use simulated::SimulatedMachine;
@@ -20,6 +21,7 @@ use crate::support::scenario_file::Setting;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::native::NativeMachine;
 use groundhog_sim::world::disk::SECTOR_BYTES;
+use spread::Spread;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write;
@@ -35,8 +37,14 @@ type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>
 /// of each kind of flush, which is enough for a p99.
 pub const DEFAULT_ROUNDS: u32 = 32;
 
-/// Processor time varies much less than latency, so it needs fewer samples.
-const ROUNDS_PER_COST_SAMPLE: u32 = 4;
+/// The processor time of file operations varies much less than their latency, so it needs fewer samples.
+const ROUNDS_PER_FILE_COST_SAMPLE: u32 = 4;
+
+/// Timing admissions takes as long as several rounds. By default this gives three samples, of which one may be wrong.
+const ROUNDS_PER_ADMISSION_SAMPLE: u32 = 11;
+
+const ROUNDS_PER_REPLACE_SAMPLE: u32 = 4;
+const BATCHES_PER_REPLACE_SAMPLE: u32 = 8;
 
 /// Above this share of the processor for other work, the machine counts as busy.
 const MAX_OTHER_WORK_PERCENT: u64 = 15;
@@ -47,13 +55,22 @@ const WATCH_TIME: Duration = Duration::from_millis(250);
 /// Times one admission with a store in a new directory. Only a protection can do that.
 pub type AdmissionProbe = fn(&Path) -> Result<u64>;
 
-/// Values of keys in `[machines]`.
+/// Values of keys in `[machines]`, and how much the measurements behind them varied.
 #[derive(Clone, Debug, Default, serde::Serialize)]
-pub struct MachineProfile(BTreeMap<String, u64>);
+#[serde(transparent)]
+pub struct MachineProfile {
+    values: BTreeMap<String, u64>,
+    #[serde(skip)]
+    spreads: Vec<Spread>,
+}
 
 impl MachineProfile {
     fn set(&mut self, key: &str, value: u64) {
-        self.0.insert(key.to_owned(), value);
+        self.values.insert(key.to_owned(), value);
+    }
+
+    fn add_spread(&mut self, name: &'static str, samples: &[u64]) {
+        self.spreads.extend(Spread::of(name, samples));
     }
 
     /// Sets a key whose unit is microseconds from a time in nanoseconds. It rounds to the nearest value, but
@@ -64,17 +81,18 @@ impl MachineProfile {
 
     /// The profile as settings of a scenario.
     pub fn settings(&self) -> Vec<Setting> {
-        self.0
+        self.values
             .iter()
             .map(|(key, value)| Setting { key: format!("machines.{key}"), value: value.to_string() })
             .collect()
     }
 
-    /// The profile as a file that starts with a one-line comment.
+    /// The profile as a file that starts with a one-line comment, and ends with the spreads as comments.
     pub fn to_toml(&self, comment: &str) -> String {
         let comment = comment.replace(char::is_control, " ");
-        let keys: String = self.0.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
-        format!("# {comment}\nformat = 1\n\n[machines]\n{keys}")
+        let keys: String = self.values.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
+        let spreads = spread::to_comments(&self.spreads);
+        format!("# {comment}\nformat = 1\n\n[machines]\n{keys}\n{spreads}")
     }
 }
 
@@ -89,37 +107,13 @@ pub fn calibrate(
     stop: &Arc<AtomicBool>,
 ) -> Result<MachineProfile> {
     let other_work_before = cpu::other_work_percent(WATCH_TIME);
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    let host = runtime.block_on(async { NativeMachine::new(directory) })?.host();
-    let progress = Progress::new(Some(rounds.into()), "rounds");
-    let stop = Arc::clone(stop);
-    // Measure on a worker thread, as an engine would run. The thread that calls `block_on` is woken
-    // differently, so its times would not be representative.
-    let measuring = runtime.spawn(async move {
-        let mut probe = probe::DiskProbe::new(host, DiskPath::root());
-        let mut samples = probe::DiskSamples::default();
-        let mut costs = cpu::CostSamples::default();
-        for round in 0..rounds {
-            if stop.load(Ordering::Relaxed) {
-                return Result::Err("the calibration was interrupted".into());
-            }
-            probe.round(&mut samples).await?;
-            if round % ROUNDS_PER_COST_SAMPLE == 0 {
-                costs.sample(&mut probe).await?;
-            }
-            progress.step(|| 0);
-        }
-        // Replacing files is timed last, because it frees inodes and blocks, which slows later operations on
-        // some file systems.
-        samples.replace_ns = probe.replace(2 * rounds).await?;
-        Ok((samples, costs))
-    });
-    let (samples, costs) = runtime.block_on(measuring)??;
+    let (samples, costs) = take_samples(directory, rounds, time_admission, stop)?;
     let mut profile = fit::disk_profile(&samples)?;
     profile.set("block_bytes", allocation_unit_bytes(directory)?);
-    cpu::measure(&mut profile);
     costs.add_to(&mut profile);
-    profile.set("admission_ns", time_admission(&directory.join("admissions"))?);
+    for (name, times_ns) in samples.by_round() {
+        profile.add_spread(name, &times_ns);
+    }
     let other_work = other_work_before.max(cpu::other_work_percent(WATCH_TIME));
     if other_work > MAX_OTHER_WORK_PERCENT {
         let warning = format!(
@@ -131,6 +125,51 @@ pub fn calibrate(
     SimulatedMachine::new(&profile.settings())
         .map_err(|error| format!("this machine is too slow to simulate: {error}"))?;
     Ok(profile)
+}
+
+/// Runs the rounds. They interleave the probes, so that a slow period of the machine spoils only a few samples
+/// of each.
+fn take_samples(
+    directory: &Path,
+    rounds: u32,
+    time_admission: AdmissionProbe,
+    stop: &Arc<AtomicBool>,
+) -> Result<(probe::DiskSamples, cpu::CostSamples)> {
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    let host = runtime.block_on(async { NativeMachine::new(directory) })?.host();
+    let progress = Progress::new(Some(rounds.into()), "rounds");
+    let stop = Arc::clone(stop);
+    let directory = directory.to_owned();
+    // Measure on a worker thread, as an engine would run. The thread that calls `block_on` is woken
+    // differently, so its times would not be representative.
+    let measuring = runtime.spawn(async move {
+        let mut probe = probe::DiskProbe::new(host, DiskPath::root());
+        let mut samples = probe::DiskSamples::default();
+        let mut costs = cpu::CostSamples::default();
+        for round in 0..rounds {
+            if stop.load(Ordering::Relaxed) {
+                return Result::Err("the calibration was interrupted".into());
+            }
+            probe.round(&mut samples).await?;
+            costs.sample_computation();
+            if round % ROUNDS_PER_FILE_COST_SAMPLE == 0 {
+                costs.sample_files(&mut probe).await?;
+            }
+            if round % ROUNDS_PER_ADMISSION_SAMPLE == 0 {
+                let store = directory.join(format!("admissions-{round}"));
+                // This probe has a runtime of its own, which cannot run inside a task.
+                costs.admission_ns.push(tokio::task::spawn_blocking(move || time_admission(&store)).await??);
+            }
+            progress.step(|| 0);
+        }
+        // Replacing files is timed last, because it frees inodes and blocks, which slows later operations on
+        // some file systems.
+        for _ in 0..rounds.div_ceil(ROUNDS_PER_REPLACE_SAMPLE) {
+            samples.replace_ns.push(probe.replace(BATCHES_PER_REPLACE_SAMPLE).await?);
+        }
+        Ok((samples, costs))
+    });
+    runtime.block_on(measuring)?
 }
 
 /// The space that the file system in `directory` allocates to a file of one sector.

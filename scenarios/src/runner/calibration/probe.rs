@@ -7,6 +7,7 @@
 //! directory flush, and creates a marker for each. A *name* is a directory entry that such a flush makes
 //! durable. A *round* samples commits, bursts, unflushed operations, the writes of a journal and one batch.
 
+use super::percentile_of;
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use groundhog_engine::host::Host;
@@ -52,8 +53,8 @@ pub(super) struct DiskSamples {
     pub long_overwrite_ns: Vec<u64>,
     /// Opening and closing an existing file.
     pub open_ns: Vec<u64>,
-    /// The result of [`DiskProbe::replace`]. A round does not measure it.
-    pub replace_ns: u64,
+    /// The results of [`DiskProbe::replace`]. A round does not measure it.
+    pub replace_ns: Vec<u64>,
     /// Every sample of create, write and flush on an idle disk.
     pub durable_write_ns: Vec<u64>,
     /// Every sample of rename and directory flush on an idle disk.
@@ -61,6 +62,22 @@ pub(super) struct DiskSamples {
     /// A durable write, if a few start together on an idle disk.
     pub burst_ns: Vec<u64>,
     pub batches: Vec<BatchTimes>,
+}
+
+impl DiskSamples {
+    /// The main measurements by name, with one time for each round.
+    pub fn by_round(&self) -> [(&'static str, Vec<u64>); 6] {
+        let medians =
+            |all_ns: &[u64]| all_ns.chunks(SERIAL_FILES).map(|round| percentile_of(round, 50)).collect();
+        [
+            ("create", self.create_ns.clone()),
+            ("durable write", medians(&self.durable_write_ns)),
+            ("durable rename", medians(&self.durable_rename_ns)),
+            ("durable overwrite", self.short_overwrite_ns.clone()),
+            ("batch of new records", self.batches.iter().map(|batch| batch.total_ns).collect()),
+            ("batch of replacements", self.replace_ns.clone()),
+        ]
+    }
 }
 
 /// The times of one batch. All but the total are per file.

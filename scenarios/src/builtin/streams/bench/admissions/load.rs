@@ -168,16 +168,16 @@ pub fn prepare_transactions<T: Send>(
     convert: impl Fn(Payload) -> T + Sync,
 ) -> Vec<T> {
     let streams = u64::from(streams.unwrap_or(STREAMS_MAX));
+    // Each origin has one stream per class, and signs through its first delegated key.
+    let classes = Class::ALL.len() as u64;
+    let origins: Vec<_> = (0..streams.div_ceil(classes)).map(|account| signer(account, 0, crypto)).collect();
     let prepare = |_worker, number: &u64| {
         let stream = number % streams;
         let sequence = Sequence(number / streams);
-        // Each origin has one stream per class.
-        let classes = Class::ALL.len() as u64;
         let class = Class::ALL[(stream % classes) as usize];
-        // Every account signs through its first delegated key.
-        let origin = signer(stream / classes, 0, crypto);
+        let origin = &origins[(stream / classes) as usize];
         let transaction_id = u128::from(*number);
-        convert(sign_payload(&origin, class, sequence, transaction_id, now, crypto))
+        convert(sign_payload(origin, class, sequence, transaction_id, now, crypto))
     };
     let mut transactions = Vec::new();
     // Prepare them on all cores. The results arrive in order.
