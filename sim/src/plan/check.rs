@@ -2,9 +2,10 @@
 
 mod faults;
 
-use super::{FORMAT, LinkPlan, MAX_NODES, NodePlan, Plan, traffic};
+use super::lines::Item;
+use super::{Action, FORMAT, LinkPlan, MAX_NODES, NodePlan, Plan, traffic};
 use crate::sorted::SortedSet;
-use crate::units::{MAX_DRIFT_PPM, NodeId};
+use crate::units::{ActionId, FaultId, MAX_DRIFT_PPM, NodeId};
 use std::fmt::Display;
 
 /// The most actions that a plan may hold.
@@ -24,6 +25,7 @@ pub struct PlanError {
     /// The location and a colon, or nothing.
     prefix: String,
     pub(super) problem: String,
+    item: Option<Item>,
 }
 
 /// The longest run, in microseconds: a hundred days.
@@ -45,11 +47,29 @@ pub(crate) const SHARE_TOO_HIGH: &str = "a value in thousandths is above 1,000";
 impl PlanError {
     /// Creates an error from a location in the plan and a description.
     pub fn wrong(location: impl Display, problem: impl Display) -> Self {
-        Self { prefix: format!("{location}: "), problem: problem.to_string() }
+        Self { prefix: format!("{location}: "), problem: problem.to_string(), item: None }
     }
 
     pub(super) const fn without_location(problem: String) -> Self {
-        Self { prefix: String::new(), problem }
+        Self { prefix: String::new(), problem, item: None }
+    }
+
+    /// Records the action that is wrong, so that its line can be found.
+    pub(crate) fn in_action(self, id: ActionId) -> Self {
+        Self { item: Some(Item::Action(id)), ..self }
+    }
+
+    /// Like [`in_action`](Self::in_action), for a fault.
+    pub(crate) fn in_fault(self, id: FaultId) -> Self {
+        Self { item: Some(Item::Fault(id)), ..self }
+    }
+
+    /// Adds the line of its action or fault in `text`, from which `plan` was read.
+    pub(super) fn with_line(mut self, plan: &Plan, text: &str) -> Self {
+        if let Some(line) = self.item.and_then(|item| item.line(plan, text)) {
+            self.prefix.insert_str(0, &format!("line {line}: "));
+        }
+        self
     }
 }
 
@@ -196,16 +216,20 @@ impl Plan {
     }
 
     fn check_actions(&self) -> Result<(), PlanError> {
-        let in_order = self.actions.is_sorted_by_key(|action| action.id);
-        ensure(in_order, "plan", "its actions are not in order of id")?;
-        let mut ids = SortedSet::new();
+        let mut previous = None;
         for action in &self.actions {
-            let location = format_args!("action {}", action.id.0);
-            ensure(ids.insert(action.id), location, "another action has the same id")?;
-            ensure(action.at_us <= self.end_us, location, "it comes after end_us")?;
-            self.node_exists(action.node, location)?;
+            self.check_action(action, previous).map_err(|error| error.in_action(action.id))?;
+            previous = Some(action.id);
         }
         Ok(())
+    }
+
+    fn check_action(&self, action: &Action, previous: Option<ActionId>) -> Result<(), PlanError> {
+        let location = format_args!("action {}", action.id.0);
+        ensure(previous <= Some(action.id), "plan", "its actions are not in order of id")?;
+        ensure(previous != Some(action.id), location, "another action has the same id")?;
+        ensure(action.at_us <= self.end_us, location, "it comes after end_us")?;
+        self.node_exists(action.node, location)
     }
 
     pub(crate) fn node_exists(&self, node: NodeId, location: impl Display) -> Result<(), PlanError> {

@@ -20,6 +20,7 @@ mod hardware;
 mod json_text;
 #[doc(hidden)]
 pub mod keys;
+mod lines;
 pub(crate) mod message_limits;
 mod notation;
 mod outline;

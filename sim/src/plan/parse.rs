@@ -22,7 +22,8 @@ impl Plan {
     /// # Errors
     /// If the text is not a plan in a supported format, or the plan is invalid.
     pub fn from_json_of(text: &str, protections: &[Protected]) -> Result<Self, PlanError> {
-        let mut plan = parse(text.trim_start_matches(BYTE_ORDER_MARK))?;
+        let text = text.trim_start_matches(BYTE_ORDER_MARK);
+        let mut plan = parse(text)?;
         // Protections are equal if their ids are, so this substitutes the caller's implementation.
         if let Some(supplied) = protections.iter().find(|candidate| **candidate == plan.protection) {
             plan.protection = *supplied;
@@ -30,7 +31,7 @@ impl Plan {
         // Only a plan that was edited omits fields, and looking for them is slow.
         if plan.check().is_err() {
             plan.fill_defaults();
-            plan.check()?;
+            plan.check().map_err(|error| error.with_line(&plan, text))?;
         }
         Ok(plan)
     }

@@ -55,6 +55,26 @@ fn a_typing_error_is_reported_at_its_line() {
 }
 
 #[test]
+fn an_invalid_action_or_fault_is_reported_at_its_line() {
+    for keys in ["", "protection = 'guard'"] {
+        for (list, field, value) in [
+            ("actions", "cuont", json!(1)),
+            ("actions", "to", json!(9)),
+            ("actions", "node", json!(9)),
+            ("faults", "node", json!(9)),
+        ] {
+            let folder = edited(keys, &[SEND, SEND, CRASH, CRASH], |plan| {
+                plan[list][1]["id"] = json!(77);
+                plan[list][1][field] = value;
+            });
+            // The opening brace precedes the id, so the index of this line is the number of that one.
+            let line = folder.read("plan.json").lines().position(|line| line.contains("\"id\": 77")).unwrap();
+            folder.assert("run plan.json", exit::ERROR, &format!("plan.json: line {line}: "));
+        }
+    }
+}
+
+#[test]
 fn the_output_of_a_plan_has_no_advice_about_scenario_keys() {
     let folder = edited("links.spokes = 9", &[SEND, FLOOD], |_| ());
     folder.assert("run test.toml", exit::SUCCESS, "links.spokes");

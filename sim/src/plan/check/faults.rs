@@ -10,14 +10,19 @@ impl Plan {
     pub(super) fn check_faults(&self) -> Result<(), PlanError> {
         let mut ids = SortedSet::new();
         for fault in &self.faults {
-            let location = format_args!("fault {}", fault.id.0);
-            ensure(ids.insert(fault.id), location, "another fault has the same id")?;
-            let ends_in_time = fault.until_us.is_none_or(|until_us| until_us <= self.quiesce_us);
-            ensure(ends_in_time, location, "it ends after quiesce_us")?;
-            self.check_fault_start(fault, location)?;
-            self.check_fault_effect(&fault.kind, location)?;
+            let is_id_new = ids.insert(fault.id);
+            self.check_fault(fault, is_id_new).map_err(|error| error.in_fault(fault.id))?;
         }
         Ok(())
+    }
+
+    fn check_fault(&self, fault: &Fault, is_id_new: bool) -> Result<(), PlanError> {
+        let location = format_args!("fault {}", fault.id.0);
+        ensure(is_id_new, location, "another fault has the same id")?;
+        let ends_in_time = fault.until_us.is_none_or(|until_us| until_us <= self.quiesce_us);
+        ensure(ends_in_time, location, "it ends after quiesce_us")?;
+        self.check_fault_start(fault, location)?;
+        self.check_fault_effect(&fault.kind, location)
     }
 
     fn check_fault_effect(&self, kind: &FaultKind, location: Arguments<'_>) -> Result<(), PlanError> {

@@ -19,7 +19,7 @@ pub(crate) fn check_fault_kind(id: FaultId, fault: &Entry, own_kinds: &[&str]) -
     }
     let known = [own_kinds, &BUILT_IN_KINDS].concat().join("`, `");
     let problem = format!("unknown kind `{kind}`, expected one of `{known}`");
-    Err(PlanError::wrong(format_args!("fault {}", id.0), problem))
+    Err(PlanError::wrong(format_args!("fault {}", id.0), problem).in_fault(id))
 }
 
 /// The `kind` values of the built-in faults. Any other value belongs to the protection.

@@ -85,7 +85,10 @@ pub(in crate::program) fn parse_actions(plan: &Plan) -> Result<Vec<ParsedAction>
         messages: MessageTotal::default(),
         has_server: PlanFields::of(plan).server.is_some(),
     };
-    plan.actions.iter().map(|action| validator.parse(action)).collect()
+    plan.actions
+        .iter()
+        .map(|action| validator.parse(action).map_err(|error| error.in_action(action.id)))
+        .collect()
 }
 
 struct Validator {

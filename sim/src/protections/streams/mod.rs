@@ -185,7 +185,8 @@ impl Plan {
 
 fn parse_actions(plan: &crate::plan::Plan) -> Result<Vec<Action>, PlanError> {
     let actions = plan.actions.iter().map(|action| {
-        let to_plan_error = |error| PlanError::wrong(format_args!("action {}", action.id.0), error);
+        let to_plan_error =
+            |error| PlanError::wrong(format_args!("action {}", action.id.0), error).in_action(action.id);
         let act = action.act.read_cached().map_err(to_plan_error)?;
         Ok::<_, PlanError>(Action { id: action.id, at_us: action.at_us, node: action.node, act })
     });
@@ -202,7 +203,7 @@ fn parse_own_faults(plan: &crate::plan::Plan) -> Result<SortedMap<FaultId, OwnFa
         let kinds = [&[Shutdown::KIND][..], &OwnFault::KINDS].concat();
         // If parsing fails because the kind is unknown, report that instead, with the list of valid kinds.
         let to_plan_error = |error| match check_fault_kind(fault.id, entry, &kinds) {
-            Ok(()) => PlanError::wrong(format_args!("fault {}", fault.id.0), error),
+            Ok(()) => PlanError::wrong(format_args!("fault {}", fault.id.0), error).in_fault(fault.id),
             Err(unknown_kind) => unknown_kind,
         };
         Some(entry.read_cached().map(|parsed| (fault.id, parsed)).map_err(to_plan_error))

@@ -116,8 +116,9 @@ impl Plan {
         let links = self.links.iter().map(|link| (link.a, link.b)).collect();
         let mut messages = MessageTotal::default();
         for action in &self.actions {
-            action.act.check(&ActionContext { plan: self, action, links: &links })?;
-            messages.add(action.id, action.act.min_frames())?;
+            let locate = |error: PlanError| error.in_action(action.id);
+            action.act.check(&ActionContext { plan: self, action, links: &links }).map_err(locate)?;
+            messages.add(action.id, action.act.min_frames()).map_err(locate)?;
         }
         Ok(())
     }
