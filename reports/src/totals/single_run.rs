@@ -94,9 +94,7 @@ fn run_adjustments(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
     let mut adjustments = plan.adjustments();
     let mut effective_faults: BTreeSet<_> = outcome.fault_spans.iter().map(|span| span.fault).collect();
     let ran_to_end = outcome.cut.is_none();
-    if ran_to_end {
-        adjustments.extend(plan.missed_entries(outcome));
-    }
+    adjustments.extend(plan.missed_entries(outcome));
     // The faults of a script have just been reported one by one.
     let scripted = plan.scripted_faults();
     effective_faults.retain(|id| !scripted.contains(id));
@@ -110,10 +108,10 @@ fn run_adjustments(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
         adjustment.harmless = applied > 0 || traffic::receiver(plan).is_some();
         adjustments.push(adjustment);
     }
-    // The metric has a note only if the plan asks for a stall.
+    // The metric has a note only if a planned stall did not happen. Of random stalls, one is enough.
     if let Some(Figure { shape: Shape::Spans(stalls), note, .. }) = outcome.figures.get(CUSTODY_STALLS)
         && ran_to_end
-        && stalls.is_empty()
+        && (stalls.is_empty() || plan.has_scripted("custody-stall"))
         && !note.is_empty()
     {
         let mut adjustment = Adjustment::new("custody stalls", 1, Some(0), note);

@@ -29,7 +29,7 @@ use crate::support::{Result, target};
 use clap::Args;
 use filter::{Filter, Traffic};
 use groundhog_reports::timeline::{Diagram, MessageNames, Until, picture};
-use groundhog_reports::{Exit, Failure, SequenceDiagram, count, counted, hex};
+use groundhog_reports::{Exit, Failure, SequenceDiagram, adjustment_lines, count, counted, hex};
 use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Plan;
@@ -188,7 +188,7 @@ fn replay(
         } else {
             unprinted_diagram = Some(diagram);
         }
-        print_diagram_summary(&outcome, arguments.all);
+        print_diagram_summary(plan, &outcome, arguments.all);
         (outcome, explanations)
     } else {
         let printer = Printer::new(filter, names, until, arguments.max_listed_events(plan), arguments.json);
@@ -254,12 +254,12 @@ fn draw_diagram(
     Ok((outcome, explanations, diagram.story(&outcome_in_window, text::width())))
 }
 
-fn print_diagram_summary(outcome: &Outcome, is_whole_run: bool) {
+fn print_diagram_summary(plan: &Plan, outcome: &Outcome, is_whole_run: bool) {
     // A run that was cut short has no verdict.
     let verdict = if outcome.has_passed() { "No invariant was violated. " } else { "" };
     let advice = if is_whole_run { "" } else { ", or --columns --all for the whole run" };
     let hint = wrapped(&format!("{verdict}Use --list for one line per event{advice}."), text::width(), 0);
-    text::out(&format!("{hint}\n{}", footer(outcome)));
+    text::out(&format!("{hint}\n{}", footer(plan, outcome)));
 }
 
 fn print_listing(
@@ -272,10 +272,10 @@ fn print_listing(
         gather_and_explain(plan, run_settings, printer, Printer::on_event)?;
     printer.finish(outcome.events, &outcome.violations);
     if arguments.json {
-        text::out(&final_json_line(&outcome));
+        text::out(&final_json_line(plan, &outcome));
     } else {
         let summary = listing_summary(&outcome, &printer);
-        text::out(&format!("\n{}\n{}", wrapped(&summary, text::width(), 0), footer(&outcome)));
+        text::out(&format!("\n{}\n{}", wrapped(&summary, text::width(), 0), footer(plan, &outcome)));
     }
     Ok((outcome, explanations))
 }
@@ -304,17 +304,20 @@ fn listing_summary(outcome: &Outcome, printer: &Printer) -> String {
     )
 }
 
-/// The number of events, the tolerated deviations and the fingerprint.
-fn footer(outcome: &Outcome) -> String {
+/// The number of events, the tolerated deviations, the missed entries of a script and the fingerprint.
+fn footer(plan: &Plan, outcome: &Outcome) -> String {
     let mut lines = vec![counted(outcome.events, "event")];
     for (deviation, times) in outcome.deviations.iter().filter(|(_, times)| **times > 0) {
         lines.push(format!("excused {} as {deviation}", counted(*times, "violation")));
+    }
+    for line in adjustment_lines(&plan.missed_entries(outcome)) {
+        lines.push(wrapped(&format!("adjusted {line}"), text::width(), 0));
     }
     format!("{}\nfingerprint {}\n", lines.join("\n"), hex(&outcome.fingerprint))
 }
 
 /// The last line of `--json`. Its `cut` field names the limit that stopped the run early, if any.
-fn final_json_line(outcome: &Outcome) -> String {
+fn final_json_line(plan: &Plan, outcome: &Outcome) -> String {
     let violation = |violation: &Violation| {
         serde_json::json!({
             "invariant": violation.invariant,
@@ -323,11 +326,15 @@ fn final_json_line(outcome: &Outcome) -> String {
             "saw": violation.saw,
         })
     };
-    let last = serde_json::json!({
+    let mut last = serde_json::json!({
         "events": outcome.events,
         "fingerprint": hex(&outcome.fingerprint),
         "violations": outcome.violations.iter().map(violation).collect::<Vec<_>>(),
         "cut": outcome.cut.as_ref().map(groundhog_reports::cut_id),
     });
+    let missed_entries = plan.missed_entries(outcome);
+    if !missed_entries.is_empty() {
+        last["adjusted"] = serde_json::json!(missed_entries);
+    }
     last.to_string() + "\n"
 }

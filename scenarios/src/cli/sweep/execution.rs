@@ -4,6 +4,7 @@ use super::journal::{Part, append_part, open_journal};
 use super::{Sweep, SweepState};
 use crate::runner::campaign::pool;
 use crate::support::Result;
+use crate::support::simulate::{RunSettings, simulate};
 use crate::support::target::error_with_path;
 use groundhog_reports::count;
 use groundhog_sim::explore::sweep::errors::{ErrorJob, ErrorSweep, ErrorTally};
@@ -37,6 +38,7 @@ impl Sweep<'_> {
             }
         };
         self.state().survey.clone_from(&survey);
+        self.record_missed_entries()?;
         let fails_without_crash = !survey.broken.is_empty();
         if self.arguments.first && fails_without_crash {
             return Ok(false);
@@ -62,6 +64,15 @@ impl Sweep<'_> {
             }
         }
         Ok(true)
+    }
+
+    fn record_missed_entries(&self) -> Result<()> {
+        if self.plan.has_script() {
+            let run = || simulate(&self.plan, &RunSettings::stopped_by(&self.monitor.stop));
+            let outcome = self.monitor.track_run(0, 0, self.plan.seed, run)?;
+            self.state().missed_entries = self.plan.missed_entries(&outcome);
+        }
+        Ok(())
     }
 
     /// Runs the histories of each node. Returns whether the sweep is complete.

@@ -28,7 +28,7 @@ use groundhog_reports::{Exit, RunFolder, moved};
 use groundhog_sim::explore::sweep::errors::ErrorTally;
 use groundhog_sim::explore::sweep::history::Findings;
 use groundhog_sim::explore::sweep::{self, MOST_DEPTH, Settings, Survey, SweepError, Tally};
-use groundhog_sim::plan::{Crypto, FaultKind, Plan};
+use groundhog_sim::plan::{Adjustment, Crypto, FaultKind, Plan};
 use groundhog_sim::tested::Tested;
 use groundhog_sim::units::{NodeId, SimTime};
 use journal::journal_name;
@@ -117,6 +117,8 @@ struct Sweep<'a> {
 #[derive(Clone, Debug, Default)]
 struct SweepState {
     survey: Survey,
+    /// The entries of the script that did not happen as they were written, without any added crash.
+    missed_entries: Vec<Adjustment>,
     /// The counts and findings so far.
     tally: Tally,
     /// The same for a sweep with errors.

@@ -3,7 +3,7 @@
 use super::{Sweep, SweepState};
 use crate::support::invocation::elapsed;
 use crate::support::print::text;
-use groundhog_reports::{Exit, Failure, count, counted, labelled, real};
+use groundhog_reports::{Exit, Failure, adjustment_lines, count, counted, labelled, real};
 use groundhog_sim::explore::sweep::exemptions;
 use groundhog_sim::units::SimTime;
 
@@ -53,6 +53,9 @@ impl Sweep<'_> {
             "runs": state.total_runs(),
             "real_time_ms": u64::try_from(elapsed().as_millis()).unwrap_or(u64::MAX),
         });
+        if !state.missed_entries.is_empty() {
+            summary["adjusted"] = serde_json::json!(state.missed_entries);
+        }
         if self.arguments.errors > 0 {
             let tally = &state.with_errors;
             let histories = tally.runs.iter().map(|(faults, runs)| {
@@ -90,6 +93,9 @@ impl Sweep<'_> {
             |label: &str, text: String| lines += &labelled(label, &text, LABEL_WIDTH, text::width());
         if !self.plan.bugs.is_empty() {
             add_line("injected bugs", self.plan.bugs.join(", "));
+        }
+        for line in adjustment_lines(&state.missed_entries) {
+            add_line("adjusted", line);
         }
         for node in &state.survey.nodes {
             let [operations, phases, steps] = [node.operations, node.at_operations, node.at_steps].map(count);

@@ -55,6 +55,21 @@ fn a_fault_between_two_commits_is_shrunk_to_the_story_of_one_message() {
 
 #[test]
 #[ignore = "needs strace and python3"]
+fn a_script_strikes_a_service_between_its_commits() {
+    // Each commit is a write and a flush, so the second operation makes the claim durable.
+    let scenario = "format = 1\nname = 'script'\nnodes = 2\nscript = [\n\
+        { do = 'send', at_us = '10ms', node = 0, to = 1, count = 2, every_us = '500ms' },\n\
+        { do = 'power-failure', at_us = '5ms', node = 1, phase = 'after', count = 2 },\n\
+        { do = 'replay', at_us = '1s', node = 0, to = 1, number = 9 },\n]";
+    let project = project(BY_FILE).with_file("script.toml", scenario);
+    let run = |mode| format!("run script.toml --no-shrink {}", service(mode));
+    let text = project.assert_run(&run(""), exit::SUCCESS, "script.2: replay never struck");
+    assert!(text.contains("2 sent, 2 delivered") && !text.contains("script.1"), "{text}");
+    project.assert_run(&run("claims-first"), exit::FAILED, "claimed before its effect is committed");
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
 fn an_effect_counts_whenever_it_appears() {
     for acted in [BY_LOG, BY_FILE, "acted = { command = 'cat charges' }"] {
         project(acted).assert_run(&exec("--seed 0", "later"), exit::SUCCESS, "PASSED");

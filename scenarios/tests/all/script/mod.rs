@@ -118,6 +118,34 @@ fn a_custody_stall_needs_no_other_setting() {
 }
 
 #[test]
+fn a_missed_custody_stall_is_explained_by_what_happened_to_its_mail() {
+    const STALL: &str = "do = 'custody-stall', at_us = '1s', node = 2";
+    // A run must deliver something to pass.
+    const OTHER_SEND: &str = "do = 'send', at_us = '100ms', node = 0, to = 3";
+    for (entry, expected) in [
+        ("do = 'clock-offset', node = 1, offset_ms = '10s'", "was refused for its timestamps"),
+        ("do = 'clock-offset', node = [0, 1, 3], offset_ms = '1h'", "holder was ahead"),
+        ("do = 'send', at_us = '1s', node = 0, to = 2, count = 200, every_us = '10ms'", "displaced the mail"),
+    ] {
+        Scripted::new("", &[OTHER_SEND, STALL, entry]).assert("run test.toml", exit::SUCCESS, expected);
+    }
+}
+
+#[test]
+fn sweep_and_replay_report_a_missed_entry() {
+    let crash = "do = 'power-failure', at_us = '1s', node = 1, step = 'renamed'";
+    let scenario = Scripted::new("", &["do = 'send', at_us = '100ms', node = 0, to = 2", crash]);
+    scenario.write("plan.json", &scenario.plan("").to_json());
+    let sweep = "sweep test.toml --node 2 --depth 0 --until 0.001";
+    for command in [sweep, "replay plan.json", "replay plan.json --columns"] {
+        scenario.assert(command, exit::SUCCESS, "adjusted script.1: power-failure missed its step");
+    }
+    for command in [sweep, "replay plan.json"] {
+        scenario.assert(&format!("{command} --json"), exit::SUCCESS, "power-failure missed its step");
+    }
+}
+
+#[test]
 fn entries_that_did_not_happen_as_written_are_reported() {
     let entries = [
         (SEND, ""),

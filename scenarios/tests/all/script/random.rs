@@ -72,8 +72,14 @@ fn sample_scenario(protection: Protected, dice: &mut Dice) -> Scripted {
     Scripted::new(&keys, &Vec::from_iter(entries.iter().map(String::as_str)))
 }
 
-/// Runs one valid script, and describes a false alarm.
-fn false_alarm(seed: u64) -> Option<String> {
+enum Verdict {
+    Passed,
+    /// The faults let no message through, so the run shows nothing.
+    NothingChecked,
+    FalseAlarm(String),
+}
+
+fn run_valid_script(seed: u64) -> Verdict {
     let protections = protection::all();
     let protection = protections[seed as usize % protections.len()];
     let mut dice = Dice::new(seed, "random script", 0);
@@ -84,17 +90,31 @@ fn false_alarm(seed: u64) -> Option<String> {
         let text = stdout(&output) + &stderr(&output);
         match output.status.code() {
             Some(exit::ERROR) if text.contains(": script.") || text.contains("cannot be run") => {}
-            Some(exit::SUCCESS) => return None,
-            Some(exit::INCOMPLETE) if text.contains("NOTHING CHECKED") => return None,
-            _ => return Some(format!("--seed {seed}\n{}\n{text}", scenario.read("test.toml"))),
+            Some(exit::SUCCESS) => return Verdict::Passed,
+            Some(exit::INCOMPLETE) if text.contains("NOTHING CHECKED") => return Verdict::NothingChecked,
+            _ => {
+                return Verdict::FalseAlarm(format!("--seed {seed}\n{}\n{text}", scenario.read("test.toml")));
+            }
         }
     }
-    Some(format!("seed {seed} gave no valid script"))
+    panic!("seed {seed} gave no valid script")
 }
 
 fn assert_no_false_alarm(seeds: Range<u64>) {
-    let alarms = Vec::from_iter(seeds.filter_map(false_alarm));
+    let mut passed = 0;
+    let mut unchecked = 0;
+    let mut alarms = Vec::new();
+    for verdict in seeds.map(run_valid_script) {
+        match verdict {
+            Verdict::Passed => passed += 1,
+            Verdict::NothingChecked => unchecked += 1,
+            Verdict::FalseAlarm(alarm) => alarms.push(alarm),
+        }
+    }
+    let counts = format!("{passed} runs passed, and {unchecked} checked nothing");
+    println!("{counts}");
     assert!(alarms.is_empty(), "{} false alarms:\n{}", alarms.len(), alarms.join("\n"));
+    assert!(unchecked * 10 <= passed, "{counts}");
 }
 
 #[test]

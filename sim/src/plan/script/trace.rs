@@ -96,17 +96,23 @@ impl Plan {
         self.extensions().script.iter().flat_map(|trace| &trace.faults).copied().collect()
     }
 
+    #[doc(hidden)]
+    pub fn has_script(&self) -> bool {
+        !self.extensions().script.is_empty()
+    }
+
     /// Whether its script has an entry of this kind.
     #[doc(hidden)]
     pub fn has_scripted(&self, kind: &str) -> bool {
         self.extensions().script.iter().any(|trace| trace.kind == kind)
     }
 
-    /// One note for each way in which a completed run departed from an entry of the script.
+    /// One note for each way in which a run departed from an entry of the script. A run that was cut short has
+    /// none.
     #[doc(hidden)]
     pub fn missed_entries(&self, outcome: &Outcome) -> Vec<Adjustment> {
         let traces = &self.extensions().script;
-        if traces.is_empty() {
+        if traces.is_empty() || outcome.cut.is_some() {
             return Vec::new();
         }
         let run = FinishedRun {

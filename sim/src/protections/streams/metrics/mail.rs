@@ -3,21 +3,13 @@
 //! A stall lasts from the first refusal due to full custody until the node next admits a mail, or until the
 //! end of the run.
 
+use super::missed_stalls::MissedStalls;
 use super::*;
 use crate::figures::Span;
-use crate::plan::keys::streams::MAIL;
-use crate::plan::traffic;
-use crate::protections::streams::MailAct;
 use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 use crate::sorted::SortedMap;
 use crate::words::counted;
 use std::collections::BTreeMap;
-
-const DISPLACED_BY_TRAFFIC: &str =
-    "custody refused no mail; steady traffic keeps it from filling, so set links.hubs=2";
-
-const DISTURBED_BY_FAULTS: &str = "custody refused no mail; a slow disk or other faults at the hub can keep it from filling, so \
-    raise mail.drain_every_ms and mail.away_ms, or try more seeds";
 
 struct OngoingStall {
     from: SimTime,
@@ -39,8 +31,7 @@ pub struct Mail {
     counts: BTreeMap<&'static str, u64>,
     stalled: SortedMap<NodeId, OngoingStall>,
     stalls: Vec<Span>,
-    /// What to report if there is no stall. It is empty unless the plan asks for one.
-    why_no_stall: &'static str,
+    missed: MissedStalls,
 }
 
 impl Mail {
@@ -54,30 +45,17 @@ impl Mail {
 }
 
 impl Monitor for Mail {
-    // It receives two kinds of observed event: a step in the handling of a mail, and the result of an
-    // admission.
-    reads!(Seen { Mail Answered });
+    reads!(Seen { Mail Answered Unverified });
 
     fn begin(&mut self, plan: &Plan) -> bool {
-        let nodes_with_act = |is_wanted: fn(&MailAct) -> bool| {
-            let is_match = |action| matches!(plan.parsed_act(action), ParsedAct::Plain(Act::Mail(act)) if is_wanted(act));
-            Vec::from_iter(plan.actions.iter().filter(|action| is_match(*action)).map(|action| action.node))
-        };
-        // A stall requires that a node leaves its mail untaken while the carriers lose it.
-        let losing = nodes_with_act(|act| matches!(act, MailAct::Lose {}));
-        let mut stalling = nodes_with_act(|act| matches!(act, MailAct::Taking { after_us: None }));
-        stalling.retain(|node| losing.contains(node));
-        // A stall that did not fit into the run has its own remedy.
-        let is_adjusted = plan.adjustments().iter().any(|adjustment| adjustment.key == MAIL.stalls.path);
-        if !stalling.is_empty() && !is_adjusted {
-            let receiver = traffic::receiver(plan);
-            let is_displaced = stalling.iter().all(|node| Some(*node) == receiver);
-            self.why_no_stall = if is_displaced { DISPLACED_BY_TRAFFIC } else { DISTURBED_BY_FAULTS };
-        }
+        self.missed = MissedStalls::new(plan);
         true
     }
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
+        if let Event::Seen(observed) = event {
+            self.missed.observe(observed, now);
+        }
         match *event {
             Event::Seen(Observed::Mail { step, .. }) => {
                 let outcome = match step {
@@ -95,6 +73,7 @@ impl Monitor for Mail {
             }
             Event::Seen(observed) => match custody_change(&observed) {
                 Some((node, true)) => {
+                    self.missed.record_stall(node);
                     self.stalled.entry(node).or_insert(OngoingStall { from: now.at, refused: 0 }).refused +=
                         1;
                 }
@@ -118,8 +97,7 @@ impl Monitor for Mail {
         let note = "Counted at the carriers, so mail that was delivered can also count as lost.";
         let mail = Figure::new("Mail, by outcome", "mails", Shape::Counts(counts));
         let stalls = Figure::new("Custody refuses mail", "stalls", Shape::Spans(stalls));
-        // Reports show this note only if there is no stall.
-        let stalls = Figure { note: self.why_no_stall, ..stalls };
+        let stalls = Figure { note: self.missed.explain(&now.plan), ..stalls };
         vec![("mail", Figure { note, ..mail }), ("custody-stalls", stalls)]
     }
 }

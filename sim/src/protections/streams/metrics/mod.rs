@@ -10,6 +10,7 @@ pub mod lanes;
 mod latencies;
 mod limits;
 mod mail;
+mod missed_stalls;
 mod usage;
 
 use super::invariants::prelude::*;

@@ -49,13 +49,14 @@ pub struct Flood {
     /// The destination.
     pub to: NodeId,
     /// An honest relay. Without one, the flood uses the adversary's own connection to the destination, or is
-    /// routed over the ring if there is no such connection.
+    /// routed over the ring if there is no such connection. Each connection has its own share of the table, so
+    /// a flood shuts out only the honest senders that use the same relay.
     pub via: Option<NodeId>,
     /// The class.
     #[schemars(with = "ClassName", extend("default" = "e2e"))]
     pub class: Class,
-    /// Identifies the attacker that owns the accounts. The same number gives the same accounts, whichever
-    /// node sends.
+    /// The default of `count`. It also identifies the attacker: the same number gives the same accounts,
+    /// whichever node sends.
     #[schemars(extend("default" = 100))]
     pub keys: u32,
     /// The index of the first of the attacker's accounts to use.
@@ -64,7 +65,8 @@ pub struct Flood {
     /// The sequence that each account signs.
     #[serde(default, skip_serializing_if = "is_default")]
     pub sequence: u32,
-    /// The number of accounts. Each sends one transaction.
+    /// The number of accounts. Each sends one transaction. A connection has room for 3,360 streams by default, so
+    /// a smaller flood reaches no limit.
     #[schemars(range(min = 1), extend("same_as" = "keys"))]
     pub count: u32,
     /// The interval between transactions, in microseconds.
