@@ -69,7 +69,7 @@ pub struct FaultId(pub u32);
 
 /// Identifies a message of the workload. It stays the same if the shrinker removes other actions or later
 /// messages.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MessageId {
     /// The action that sends it.
     pub action: ActionId,

@@ -300,7 +300,7 @@ impl Tested {
                 format!("a packet overtaken by more than {}", counted(depth, "newer one"))
             }
             (Topic::LongerHolds, Some(hold_ms)) => format!(
-                "a request that pauses for more than {}, when its lock may have expired",
+                "a request that waits more than {} for a reply, or whose replica pauses, until its lock has expired",
                 time(hold_ms * 1_000)
             ),
             (Topic::SharedKeys, _) if self.tried.get(&Topic::SharedObjects) == Some(&0) => {

@@ -53,6 +53,7 @@ fn each_defect_is_found_and_described_in_the_terms_of_the_protocol() {
         ("replies", "--seeds 1 --set attacks.retries=0", "program/acted-once"),
         ("truncates", "--seed 2", "program/accepted"),
         ("wraps", "--seed 2", "exec/number-once"),
+        ("spends-altered", "--seed 2", "a refused copy must not block its original"),
         ("spent", "--seeds 1", r#"add "expected_refusals":["spent"] to the answer to open"#),
     ] {
         assert_defect(&project, mode, seeds, expected);

@@ -44,11 +44,11 @@ def decide(packet: dict[str, Any]) -> dict[str, Any]:
         if "renews" in sys.argv:
             seen_at_ms[packet_id] = packet["at_ms"]
         return {"verdict": "refuse", "reason": "replay"}
-    seen_at_ms[packet_id] = packet["at_ms"]
     if "challenges" in sys.argv and sender not in floors:
         if packet.get("token") != boot["seed"]:
             return {"verdict": "challenge", "token": boot["seed"]}
         floors[sender] = number
+    seen_at_ms[packet_id] = packet["at_ms"]
     return {"verdict": "accept"}
 
 

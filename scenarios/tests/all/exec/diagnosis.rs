@@ -34,6 +34,25 @@ fn a_request_that_wrote_nothing_is_named() {
     );
 }
 
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_cause_gives_a_request_no_write_of_another() {
+    let scenario = "format = 1\nname = 'three'\nnodes = 2\nlinks.jitter_us = 0\ndisk = 'strict'\n\
+        crashes.recent_replays = 0\nscript = [\n\
+        { do = 'send', at_us = '10ms', node = 0, to = 1, count = 3, every_us = '10ms' },\n\
+        { do = 'power-failure', at_us = '100ms', node = 1 },\n]";
+    let project = project().with_file("three.toml", scenario).with_file("marks.py", include_str!("marks.py"));
+    let cause = |options: &str| {
+        let summary =
+            stdout_json(&project.run(&format!("run three.toml --seed 1 --no-shrink --json {options}")));
+        summary["failures"][0]["details"]["cause"].as_str().unwrap().to_owned()
+    };
+    let late = cause("-- python3 marks.py");
+    assert!(late.contains("seen-0-1") && !late.contains("seen-0-2") && !late.contains("seen-0-3"), "{late}");
+    let shared = cause("--set script.0.every_us=0 -- python3 marks.py concurrent");
+    assert!(shared.contains("creation of seen-0-") && !shared.contains("(in the request"), "{shared}");
+}
+
 /// The file's name has a terminal escape, a byte that is not UTF-8, and a line break followed by `PASSED`.
 #[test]
 #[ignore = "needs strace"]

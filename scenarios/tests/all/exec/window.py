@@ -20,6 +20,7 @@ Defects:
   wraps              Has 5-bit numbers, and reuses them once they are used up.
   bounded            Remembers only the last 1,000 packets.
   spent              Refuses every odd number, for a reason that it has not declared.
+  spends-altered     Refuses an altered copy for a declared reason, but records it, which blocks the original.
 """
 
 import json
@@ -54,6 +55,9 @@ def decide(packet: dict[str, Any]) -> dict[str, object]:
     number = packet["number"] % 2**16 if mode == "truncates" else packet["number"]
     malleable_field = packet["unsigned"] if mode == "unsigned" else 0
     key = (sender, number, malleable_field)
+    if mode == "spends-altered" and packet["unsigned"] and packet["authentic"]:
+        seen[key] = None
+        return {"verdict": "refuse", "reason": "hops"}
     if key in seen:
         return {"verdict": "refuse", "reason": "replay"}
     if packet["authentic"] or mode in ("records-forgeries", "excuses-forgeries"):
@@ -74,7 +78,7 @@ def answer(request: dict[str, Any]) -> dict[str, object]:
     if request["do"] != "open":
         return decide(request)
     numbers_packets = mode not in ("truncates", "receives")
-    expected_refusals = {"spent-declared": ["spent"], "excuses-forgeries": ["replay"]}
+    expected_refusals = {"spent-declared": ["spent"], "spends-altered": ["hops"], "excuses-forgeries": ["replay"]}
     return {
         "ready": True,
         "sends": numbers_packets,

@@ -42,8 +42,10 @@ enum Quirk {
     TruncatesNumbers,
     /// Remembers only the last 300 packets.
     KeepsOnly300,
-    /// Challenges every packet that has no token.
-    ChallengesEverything,
+    /// Challenges every packet that has no token, and may record it as seen.
+    ChallengesEverything {
+        records: bool,
+    },
     /// Keeps only its open challenges, and accepts one packet for each.
     SingleUseTokens,
     /// Refuses every packet with an even number as `spent`, and may declare that reason.
@@ -180,7 +182,10 @@ impl Node {
             Quirk::RefusesHalf { .. } if number.is_multiple_of(2) => {
                 return self.peer.refuse(packet, "spent");
             }
-            Quirk::ChallengesEverything if fields["token"].is_null() => {
+            Quirk::ChallengesEverything { records } if fields["token"].is_null() => {
+                if records {
+                    self.seen.push(key);
+                }
                 return self.peer.challenge(packet, 1);
             }
             Quirk::RenumbersAfterReply => self.peer.reply(&packet, "again".into()),
@@ -231,7 +236,11 @@ fn tampered_copies_come_before_their_original_twice_and_after_it() {
     for quirk in [Quirk::LimitsHops { records: false }, Quirk::None] {
         test(quirk).run();
     }
-    test(Quirk::SingleUseTokens).set("guarantee.new_packets", "always-challenge").run();
+    let challenging = |quirk| test(quirk).set("guarantee.new_packets", "always-challenge");
+    challenging(Quirk::SingleUseTokens).run();
+    challenging(Quirk::ChallengesEverything { records: false }).run();
+    let blocks = "a refused copy must not block";
+    assert_violates(&challenging(Quirk::ChallengesEverything { records: true }), ACCEPTED, blocks);
 }
 
 #[test]
@@ -285,7 +294,8 @@ fn declared_refusals_are_not_blamed() {
 
 #[test]
 fn a_guarantee_can_permit_a_challenge_for_every_message() {
-    let with_rule = |rule| sim_test(Quirk::ChallengesEverything).set("guarantee.new_packets", rule);
+    let with_rule =
+        |rule| sim_test(Quirk::ChallengesEverything { records: false }).set("guarantee.new_packets", rule);
     assert_violates(&with_rule("challenge"), ACCEPTED, "set guarantee.new_packets=always-challenge");
     with_rule("always-challenge").run();
 }

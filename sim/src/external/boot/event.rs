@@ -86,7 +86,7 @@ impl Excuse {
 }
 
 /// A call or a reply.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Chunk {
     pub connection: u64,
     /// The number of calls that the server had got on the connection. A reply thus has the number of its call.

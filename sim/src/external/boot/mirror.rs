@@ -65,12 +65,13 @@ pub struct Mirror {
     handles: SortedMap<HandleKey, FileHandle>,
     /// The operations of the requests in progress, which may take several turns.
     work: Option<RequestWork>,
+    is_work_shared: bool,
 }
 
 impl Mirror {
     pub fn new(peer: Peer) -> Self {
         let session = with_world(&peer, |world| sessions::of(world, peer.id()));
-        Self { peer, session, handles: SortedMap::new(), work: None }
+        Self { peer, session, handles: SortedMap::new(), work: None, is_work_shared: false }
     }
 
     /// Returns the files that the boot starts on, and reports what faults have done to them.
@@ -81,7 +82,7 @@ impl Mirror {
         self.report(Step::Started(Arc::clone(&contents)));
         // Record `Step::Lost` even if nothing was lost. The fingerprint includes the event but not its
         // details, and losses can depend on random file contents, which must not affect the fingerprint.
-        let is_restart = self.boot_number() > 0;
+        let is_restart = self.peer.life().0 > 0;
         if is_restart {
             let mut losses = with_world(&self.peer, |world| {
                 self.session.with(|session| session.losses.since_last_boot(world, node))
@@ -110,10 +111,9 @@ impl Mirror {
             self.apply_and_record(operation).await?;
         }
         let mut last_number = self.peer.inspect_disk(Disk::operations);
-        let mut work = self.work.take().unwrap_or_else(|| RequestWork {
-            operations: last_number + 1..last_number + 1,
-            changed: SortedSet::new(),
-        });
+        let operations = last_number + 1..last_number + 1;
+        let mut work = self.work.take().unwrap_or(RequestWork { operations, ..RequestWork::default() });
+        work.is_shared = self.is_work_shared;
         for operation in for_request {
             last_number = self.apply_and_record(operation).await?;
             work.changed.extend(operation.changed_paths().into_iter().map(str::to_owned));
@@ -127,9 +127,12 @@ impl Mirror {
         Ok(())
     }
 
-    /// Makes the operations so far belong to no later request.
-    pub fn begin_request(&mut self) {
-        self.work = None;
+    /// Makes the operations so far belong to no later request, unless others are still in progress.
+    pub fn begin_request(&mut self, is_alone: bool) {
+        if is_alone {
+            self.work = None;
+        }
+        self.is_work_shared = !is_alone;
     }
 
     /// Applies an operation, and records it in the timeline and in the session. Returns the number of the
@@ -143,10 +146,6 @@ impl Mirror {
         Ok(number)
     }
 
-    fn boot_number(&self) -> u32 {
-        self.peer.life().0
-    }
-
     fn report(&self, step: Step) {
         self.peer.record_event(&ProgramEvent { node: self.peer.id(), life: self.peer.life(), step });
     }
@@ -156,7 +155,7 @@ impl Mirror {
         match path.strip_prefix(UNNAMED) {
             // An `O_TMPFILE` file has a numbered placeholder for a path. It is kept outside the program's
             // directory, so that no later boot sees it.
-            Some(number) => DiskPath::new(&format!("unnamed-{}-{number}", self.boot_number())),
+            Some(number) => DiskPath::new(&format!("unnamed-{}-{number}", self.peer.life().0)),
             None => DiskPath::new(format!("{DATA_DIRECTORY}/{path}").trim_end_matches('/')),
         }
     }

@@ -11,21 +11,19 @@ pub(super) mod event;
 pub(super) mod mirror;
 pub(super) mod sessions;
 
-use crate::external::command::ExternalProgram;
-use crate::external::command::Role;
+use crate::external::command::settings::Config;
+use crate::external::command::{ExternalProgram, Role};
 use crate::external::preload::clock::ClockReading;
 use crate::external::process::Process;
-use crate::external::system::port::Ports;
-use event::{Excuse, ProgramEvent, Step};
-use mirror::Mirror;
-use sessions::Session;
-
-use crate::external::command::settings::Config;
 use crate::external::process::stderr::mentions_certificate;
+use crate::external::system::port::Ports;
 use crate::program::Peer;
 use crate::program::tested_topics::TopicReport;
 use crate::tested::Topic;
 use crate::units::Life;
+use event::{Excuse, ProgramEvent, Step};
+use mirror::Mirror;
+use sessions::Session;
 pub use sessions::with_world;
 use std::process::ExitStatus;
 use std::time::Duration;

@@ -1,8 +1,7 @@
 //! The state that outlasts the boots of each node that runs an external program.
 
 use super::census::Census;
-use crate::external::command::ExternalProgram;
-use crate::external::command::Role;
+use crate::external::command::{ExternalProgram, Role};
 use crate::external::files::directory::Directory;
 use crate::external::files::losses::{Loss, LossTracker};
 use crate::external::preload::clock::ClockReading;

@@ -11,8 +11,7 @@ pub(super) mod settings;
 
 use crate::external::files::image::Image;
 use crate::external::files::trace;
-use crate::external::preload::clock;
-use crate::external::preload::library;
+use crate::external::preload::{clock, library};
 use crate::external::system::port::{self, Ports};
 use crate::external::system::user::User;
 use crate::external::system::workspace;

@@ -37,6 +37,7 @@ pub struct Crash {
 }
 
 /// The request that first performed an action that the node later repeated.
+#[derive(Clone, Default)]
 pub struct FirstRequest {
     /// The action in the past tense, such as "accepted the message".
     pub action: &'static str,
@@ -44,6 +45,12 @@ pub struct FirstRequest {
     pub work: Arc<RequestWork>,
     /// Whether these are the operations of a shared server.
     pub is_at_server: bool,
+    /// The number of the first operation of the next request that was answered.
+    pub next_start: Option<u64>,
+    /// The number of the node's crashes before it, which is also the index of the next one.
+    pub crashes_before: usize,
+    /// Its call that failed with a disk error, if any did.
+    pub disk_error: Option<String>,
 }
 
 /// How a loss is related to a [`FirstRequest`], closest first.
@@ -147,8 +154,10 @@ impl Crash {
         let mut losses: Vec<&Loss> = self.losses.iter().filter(|loss| is_wanted(loss)).collect();
         losses.sort_by_key(|loss| loss.rank(first_request));
         let describe = |loss: &Loss| match first_request {
-            Some(FirstRequest { action, .. })
-                if !loss.is_mapped && loss.relation(first_request) == Relation::OwnOperation =>
+            Some(FirstRequest { action, work, .. })
+                if !loss.is_mapped
+                    && !work.is_shared
+                    && loss.relation(first_request) == Relation::OwnOperation =>
             {
                 format!("{} (in the request that first {action})", loss.description)
             }
@@ -161,7 +170,7 @@ impl Crash {
 /// A sentence saying that the first request wrote nothing, or lost none of its writes. Returns `None` if a
 /// loss is related to the request.
 fn describe_unrelated_request(crashes: &[Crash], first_request: &FirstRequest) -> Option<String> {
-    let FirstRequest { action, work, is_at_server } = first_request;
+    let FirstRequest { action, work, is_at_server, .. } = first_request;
     if work.changed.is_empty() && *is_at_server {
         return Some(format!(
             "the server replied before it wrote anything for the request that first {action}"
@@ -229,9 +238,14 @@ fn is_evidence(loss: &Loss, crashes: &[Crash], first_request: &FirstRequest) -> 
         return true;
     }
     // The action can have been stored only after the answer, and only in the same boot.
-    let is_later = |number: &u64| *number >= work.operations.end;
+    let has_undone = |loss: &Loss, end: u64| {
+        loss.operations.iter().any(|number| (work.operations.end..=end).contains(number))
+    };
+    // If none of its own late work was lost, the owner of a later loss is unknown, so all of them are listed.
+    let own_end = first_request.next_start.map(|start| start.saturating_sub(1));
+    let end = own_end.filter(|end| crashes[0].losses.iter().any(|loss| has_undone(loss, *end)));
     let is_in_same_boot = crashes[0].losses.iter().any(|other| std::ptr::eq(other, loss));
-    loss.is_unavoidable || (is_in_same_boot && loss.operations.iter().any(is_later))
+    loss.is_unavoidable || (is_in_same_boot && has_undone(loss, end.unwrap_or(u64::MAX)))
 }
 
 /// The crashes that are worth reporting, the likeliest cause first.
@@ -277,8 +291,8 @@ mod tests {
     /// A first request that changed these paths, with the operations numbered 10 to 19.
     fn first_request(changed: &[&str]) -> FirstRequest {
         let changed = changed.iter().map(|path| (*path).to_owned()).collect();
-        let work = Arc::new(RequestWork { operations: 10..20, changed });
-        FirstRequest { action: "acted", work, is_at_server: false }
+        let work = Arc::new(RequestWork { operations: 10..20, changed, is_shared: false });
+        FirstRequest { action: "acted", work, ..FirstRequest::default() }
     }
 
     #[test]

@@ -14,7 +14,6 @@ use super::record::ServerUse;
 use super::service_invariants::Acknowledged;
 use crate::external::boot::event::{ProgramEvent, Step};
 use crate::external::command::settings::is_traced;
-use crate::external::files::losses::RequestWork;
 use crate::external::files::operation::Operation;
 use crate::ledger::observer::Line;
 use crate::program::prelude::*;
@@ -27,12 +26,8 @@ use std::sync::Arc;
 /// Completes the phrase "the request that first ..." in a report about an acceptance.
 const ACCEPTED: &str = "accepted the message";
 
-fn is_about_refusals(invariant: &str) -> bool {
-    [Accepted::ID, Delivers::ID, Acknowledged::ID].contains(&invariant)
-}
-
 /// Something that a node must do at most once.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum AtMostOnceAction {
     Acceptance(MessageId),
     /// Giving `number` to a packet for the receiver `to`.
@@ -42,33 +37,22 @@ enum AtMostOnceAction {
     },
 }
 
-/// One occurrence of an [`AtMostOnceAction`].
-struct Occurrence {
-    /// The number of crashes before it, which is also the index of the next one in [`History::crashes`].
-    crashes_before: usize,
-    /// The request that performed it. A report on a later repetition calls this the first request.
-    first_request: FirstRequest,
-    /// The call of that request that failed with a disk error, if any did.
-    disk_error: Option<String>,
-}
-
 /// One node's history up to the violation.
 #[derive(Default)]
 pub struct History {
     crashes: Vec<Crash>,
     /// The operations since the latest answer.
     unanswered: Vec<Operation>,
-    /// The file operations of the latest request that was answered. The node's next action is attributed to
-    /// this request.
-    latest_request: Arc<RequestWork>,
-    /// The first call that has failed with a disk error since the latest answer, and that of the latest request.
+    /// The first call that has failed with a disk error since the latest answer.
     unanswered_error: Option<String>,
-    latest_error: Option<String>,
+    /// The latest request that was answered. The node's next action is attributed to it.
+    latest_request: FirstRequest,
+    latest_action: Option<AtMostOnceAction>,
     /// The latest occurrence of each action.
-    occurrences: SortedMap<AtMostOnceAction, Occurrence>,
+    occurrences: SortedMap<AtMostOnceAction, FirstRequest>,
     /// The previous occurrence of the action that the node's latest event repeats. It is reset at every
     /// event, so a violation finds it set only if the violating event itself is a repetition.
-    repeated: Option<Occurrence>,
+    repeated: Option<FirstRequest>,
     /// The number of crashes when the node last became ready.
     crash_count_when_ready: usize,
     /// The program's standard error, if it has exited since it last became ready.
@@ -107,10 +91,15 @@ impl History {
             (Step::Started(files), Some(crash)) if is_traced() => crash.files = Some(files),
             (Step::Lost(losses), Some(crash)) => crash.losses = losses,
             (Step::File(operation), _) => self.unanswered.push(operation),
-            (Step::Answered(request), _) => {
+            (Step::Answered(work), _) => {
                 self.unanswered.clear();
-                self.latest_request = request;
-                self.latest_error = self.unanswered_error.take();
+                if let Some(previous) =
+                    self.latest_action.take().and_then(|action| self.occurrences.get_mut(&action))
+                {
+                    previous.next_start = Some(work.operations.start);
+                }
+                let disk_error = self.unanswered_error.take().filter(|_| !work.is_shared);
+                self.latest_request = FirstRequest { work, disk_error, ..FirstRequest::default() };
             }
             (Step::DiskError(failure), _) => _ = self.unanswered_error.get_or_insert(failure),
             (Step::Numbered { to, number }, _) => {
@@ -123,16 +112,10 @@ impl History {
     }
 
     fn record_action(&mut self, action: AtMostOnceAction, description: &'static str) {
-        let first_request =
-            FirstRequest { action: description, work: Arc::clone(&self.latest_request), is_at_server: false };
-        self.repeated = self.occurrences.insert(
-            action,
-            Occurrence {
-                crashes_before: self.crashes.len(),
-                first_request,
-                disk_error: self.latest_error.clone(),
-            },
-        );
+        let crashes_before = self.crashes.len();
+        let request = FirstRequest { action: description, crashes_before, ..self.latest_request.clone() };
+        self.repeated = self.occurrences.insert(action, request);
+        self.latest_action = Some(action);
     }
 
     pub fn has_repeated_without_crash(&self) -> bool {
@@ -142,14 +125,14 @@ impl History {
     /// Explains a violation at this point of the history.
     pub fn diagnose(&self, invariant: &str) -> Diagnosis {
         let mut diagnosis = self.blame_crashes(invariant);
-        if let Some(Occurrence { disk_error: Some(failure), first_request, .. }) = &self.repeated {
-            let action = first_request.action;
+        if let Some(FirstRequest { disk_error: Some(failure), action, .. }) = &self.repeated {
             let sentence =
                 format!("{failure} in the request that first {action}, so look for an error that is ignored");
             diagnosis.crashes.insert(0, sentence);
             diagnosis.has_evidence = true;
         }
-        let stderr = if is_about_refusals(invariant) { &self.stderr_at_refusal } else { &self.stderr };
+        let is_about_refusals = [Accepted::ID, Delivers::ID, Acknowledged::ID].contains(&invariant);
+        let stderr = if is_about_refusals { &self.stderr_at_refusal } else { &self.stderr };
         Diagnosis { stderr: stderr.clone(), ..diagnosis }
     }
 
@@ -175,8 +158,7 @@ impl History {
             return Diagnosis { needs_no_crash: true, ..Diagnosis::default() };
         }
         // Without tracing, it is unknown what the request wrote.
-        let first_request = is_traced().then_some(&earlier.first_request);
-        cause::describe_crashes(self.crashes_since(earlier), first_request)
+        cause::describe_crashes(self.crashes_since(earlier), is_traced().then_some(earlier))
     }
 
     /// Describes one crash by what it lost. `number` counts the node's crashes from 0.
@@ -186,22 +168,16 @@ impl History {
 
     /// In the history of a shared server: whether it wrote something for a request, and no crash has harmed that.
     pub fn has_kept(&self, server_use: &ServerUse) -> bool {
-        let request =
-            FirstRequest { action: ACCEPTED, work: Arc::clone(&server_use.work), is_at_server: true };
-        cause::has_request_survived(&self.crashes[server_use.server_crashes..], &request)
+        cause::has_request_survived(&self.crashes[server_use.server_crashes..], &at_server(server_use))
     }
 
-    fn crashes_since(&self, occurrence: &Occurrence) -> &[Crash] {
-        &self.crashes[occurrence.crashes_before..]
+    fn crashes_since(&self, request: &FirstRequest) -> &[Crash] {
+        &self.crashes[request.crashes_before..]
     }
 
     /// In the history of a shared server: records that one of its replicas has accepted a message.
     pub fn record_replica_acceptance(&mut self, message: MessageId, server_use: &ServerUse) {
-        let first_request =
-            FirstRequest { action: ACCEPTED, work: Arc::clone(&server_use.work), is_at_server: true };
-        let occurrence =
-            Occurrence { crashes_before: server_use.server_crashes, first_request, disk_error: None };
-        self.repeated = self.occurrences.insert(AtMostOnceAction::Acceptance(message), occurrence);
+        self.repeated = self.occurrences.insert(AtMostOnceAction::Acceptance(message), at_server(server_use));
     }
 
     /// In the history of a shared server: explains the acceptance that was just recorded, which came `apart_us`
@@ -219,13 +195,19 @@ impl History {
             return Some(advice_only(format!("the server did not crash in between; {advice}")));
         }
         let diagnosis = self.diagnose(invariant);
-        if cause::has_request_survived(self.crashes_since(earlier), &earlier.first_request) {
+        if cause::has_request_survived(self.crashes_since(earlier), earlier) {
             let sentence =
                 format!("no crash of the server lost what it wrote for the first acceptance; {advice}");
             return Some(Diagnosis { lost: diagnosis.lost, files: diagnosis.files, ..advice_only(sentence) });
         }
         Some(diagnosis)
     }
+}
+
+/// The server's side of a request that a replica has accepted.
+fn at_server(&ServerUse { ref work, server_crashes: crashes_before, .. }: &ServerUse) -> FirstRequest {
+    let work = Arc::clone(work);
+    FirstRequest { action: ACCEPTED, work, is_at_server: true, crashes_before, ..FirstRequest::default() }
 }
 
 /// Rounds down to whole milliseconds, unless that would give 0. The result is in microseconds.

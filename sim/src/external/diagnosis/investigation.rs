@@ -7,6 +7,7 @@
 //! Only a crash of a shared server can lose the state of its replicas, so their acceptances are also added to
 //! the server's history, which explains them.
 
+use super::acceptances::{causes_without_server_crash, describe_own_timeout, describe_repetition};
 use super::evidence::{Diagnosis, Incident};
 use super::history::History;
 use super::narrator::{self, Account};
@@ -150,8 +151,7 @@ impl Investigation {
                 diagnosis = Diagnosis { crashes: vec![race.to_owned()], ..Diagnosis::default() };
             }
         }
-        diagnosis.repetition =
-            by_same_node.and_then(|index| narrator::describe_repetition(record, index, latest));
+        diagnosis.repetition = by_same_node.and_then(|index| describe_repetition(record, index, latest));
         diagnosis.incident = Some(Incident { message, earlier, violating: second.decision });
         let is_logged = ExternalProgram::http().is_some_and(|file| matches!(file.acted, Acted::Log(_)));
         match Story::of(record, message) {
@@ -192,7 +192,7 @@ impl Investigation {
     }
 
     fn add_own_timeout(&self, diagnosis: &mut Diagnosis, message: MessageId) {
-        if let Some(timeout) = narrator::describe_own_timeout(&self.record, message) {
+        if let Some(timeout) = describe_own_timeout(&self.record, message) {
             diagnosis.is_only_advice |= diagnosis.crashes.is_empty();
             diagnosis.has_evidence = true;
             diagnosis.crashes.insert(0, timeout);
@@ -203,7 +203,7 @@ impl Investigation {
     fn diagnosis_at_server(&self, first: usize, second: usize, violation: &Violation) -> Option<Diagnosis> {
         let history = self.histories.get(&self.record.server?)?;
         let [first, second] = [first, second].map(|index| &self.record.acceptances[index]);
-        let causes = narrator::causes_without_server_crash(&self.record, first, second);
+        let causes = causes_without_server_crash(&self.record, first, second);
         if !causes.is_empty() {
             return Some(Diagnosis { crashes: causes, ..Diagnosis::default() });
         }

@@ -1,5 +1,6 @@
 //! Checks the invariants of an external program, explains their violations, and proposes minimal cases.
 
+mod acceptances;
 mod cause;
 mod evidence;
 mod history;

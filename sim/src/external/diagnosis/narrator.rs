@@ -1,17 +1,16 @@
-//! Says what the [`Record`] shows about a message that was accepted twice, or lost. Each piece of advice is given
+//! Says what the [`Story`] of a message to an HTTP service shows about its verdict. Each piece of advice is given
 //! only together with the facts that support it.
 
+use super::acceptances::describe_expired_lock;
 use super::evidence::{Diagnosis, Incident, SuspectCall};
-use super::record::{Acceptance, Call, Crash, Decision, Exit, Record, ServerUse};
+use super::record::{Acceptance, Call, Crash, Exit, Record, ServerUse};
 use super::story::{Handling, Story};
-use crate::external::boot::event::Timeout;
 use crate::external::command::ExternalProgram;
 use crate::external::node::http::{TIMED_OUT, provider};
 use crate::plan::Death;
-use crate::plan::keys::program::SERVER;
 use crate::program::service_events::Fact;
-use crate::units::{MessageId, NodeId, REPLAYED};
-use crate::words::{count, counted, round_time, time};
+use crate::units::{NodeId, REPLAYED};
+use crate::words::{counted, round_time};
 use std::cmp::Reverse;
 
 const LOG_ADVICE: &str = "a log line is outside the store, so it cannot appear exactly once if a fault interrupts its \
@@ -22,9 +21,6 @@ const DISK_ERROR_ADVICE: &str =
 
 const FORGERY_ADVICE: &str =
     "a forgery with the same id came first, so look for an id that is stored before its signature is checked";
-
-/// A lock that is taken again sooner than this was released.
-const SHORTEST_LOCK_US: u64 = 250_000;
 
 /// What a story shows, apart from the files that a crash lost.
 pub struct Account {
@@ -45,8 +41,7 @@ fn advice(sentence: &str) -> Cause {
 /// Explains the verdict on a message to a service. `is_log` is whether lines of the log are the effects.
 pub fn explain_verdict(story: &Story<'_>, fact: Fact, is_log: bool) -> Account {
     let actors = if let Fact::Repeated(_) = fact { story.actors() } else { story.requests.iter().collect() };
-    let is_promise =
-        |handling: &&Handling| matches!(fact, Fact::Lost { status, .. } if handling.status() == Some(status));
+    let is_promise = |handling: &&Handling| matches!(fact, Fact::Lost { status, .. } if handling.request.answer() == Some(status));
     let first = actors.iter().copied().find(is_promise).unwrap_or(actors[0]);
     // The first request that got far enough to matter.
     let interrupted =
@@ -178,7 +173,7 @@ fn explain_surplus(story: &Story<'_>, first: &Handling, second: &Handling, crash
             "the sender retried after {delay}, so look for an id that expires while retries can still come"
         ));
     }
-    if first.status() == Some(TIMED_OUT) && second.request.asked_at > first.request.asked_at {
+    if first.request.answer() == Some(TIMED_OUT) && second.request.asked_at > first.request.asked_at {
         return advice("a request timed out, so look for a handler that goes on while its retry is handled");
     }
     if let Some(effect) = effect_calls.first()
@@ -221,37 +216,6 @@ fn explain_surplus(story: &Story<'_>, first: &Handling, second: &Handling, crash
     Cause::default()
 }
 
-/// Quotes two calls that took the same lock, if the request that can have made the first was still in progress.
-fn describe_expired_lock(record: &Record, message: MessageId) -> Option<String> {
-    let locks: Vec<_> = record
-        .calls_for(message)
-        .filter_map(|(call, requests)| Some((call.lock()?, call, requests)))
-        .collect();
-    for (index, (key, second, rivals)) in locks.iter().enumerate() {
-        let Some((_, first, holders)) = locks[..index].iter().rfind(|(other, ..)| other == key) else {
-            continue;
-        };
-        let apart_us = (second.at.as_us() - first.at.as_us()) / 1_000 * 1_000;
-        let is_holding = |holder: &usize| record.requests[*holder].may_run_at(second.at);
-        let is_server_crash =
-            |crash: &Crash| Some(crash.node) == record.server && (first.at..second.at).contains(&crash.at);
-        if apart_us >= SHORTEST_LOCK_US
-            && holders.iter().any(is_holding)
-            && rivals != holders
-            && !record.crashes.iter().any(is_server_crash)
-        {
-            let [first, second] =
-                [first, second].map(|call| format!("{} (t={})", call.describe(message), call.at));
-            return Some(format!(
-                "{first} and {second} both succeeded, {} apart, so look for a lock that expires while its request is \
-                 in progress",
-                time(apart_us)
-            ));
-        }
-    }
-    None
-}
-
 /// The time from a lost acknowledgement to its retry, if that was late.
 fn late_retry_us(story: &Story<'_>) -> Option<u64> {
     let mut requests = story.requests.iter().map(|handling| &handling.request);
@@ -265,7 +229,7 @@ fn late_retry_us(story: &Story<'_>) -> Option<u64> {
 fn forgets_finished_requests(record: &Record) -> bool {
     record.messages.values().any(|message| {
         let requests = message.requests.iter().map(|index| &record.requests[*index]);
-        let mut writers = requests.filter(|request| request.file_writes > 0);
+        let mut writers = requests.filter(|request| request.own_file_writes() > 0);
         writers.any(|request| request.answer().is_some()) && writers.next().is_some()
     })
 }
@@ -277,7 +241,7 @@ fn explain_loss(
     crash: Option<Crash>,
     is_log: bool,
 ) -> Cause {
-    let promise = story.requests.iter().find(|handling| handling.status() == Some(status));
+    let promise = story.requests.iter().find(|handling| handling.request.answer() == Some(status));
     if promise.is_some_and(|promise| {
         promise.request.failed_server.is_some() && !promise.request.server_use.failed_servers.is_empty()
     }) {
@@ -294,7 +258,7 @@ fn explain_loss(
     }
     if let Some(interrupted) = interrupted.filter(|handling| {
         handling.may_have_stored()
-            || handling.request.is_failure_shared
+            || (handling.request.has_overlapped && handling.request.failed_server.is_some())
             || !story.unowned.is_empty()
             || is_log
     }) {
@@ -340,7 +304,7 @@ fn explain_refusals(
     let is_cut_short = story.requests.iter().any(|handling| {
         handling.is_interrupted()
             || handling.request.disk_error.is_some()
-            || handling.status() == Some(TIMED_OUT)
+            || handling.request.answer() == Some(TIMED_OUT)
     });
     let may_mean_done = has_effect && (!is_cut_short || answers_duplicates_with(story.record, status));
     if may_mean_done {
@@ -416,107 +380,4 @@ pub fn explain_second_line(mut diagnosis: Diagnosis, story: &Story<'_>, second: 
         return with_story(diagnosis, story, Some(handling));
     }
     diagnosis
-}
-
-/// The explanations for two acceptances by replicas that need no crash of the server. There may be none.
-pub fn causes_without_server_crash(record: &Record, first: &Acceptance, second: &Acceptance) -> Vec<String> {
-    let server_use =
-        |acceptance: &Acceptance| acceptance.request.map(|index| &record.requests[index].server_use);
-    let mut causes = Vec::from_iter(describe_expired_lock(record, second.message));
-    for acceptance in [first, second] {
-        let Decision { node, at, .. } = acceptance.decision;
-        let Some(server_use) = server_use(acceptance) else { continue };
-        if let Some(&server_index) = server_use.failed_servers.first() {
-            let server = ExternalProgram::describe_server(server_index);
-            causes.push(format!(
-                "{node} accepted the message (t={at}) although its connection to {server} had failed"
-            ));
-        } else if server_use.first_call_at.is_none() {
-            causes
-                .push(format!("{node} accepted the message (t={at}) before any call had reached the server"));
-        }
-    }
-    let called_at = server_use(second).and_then(|server_use| server_use.first_call_at);
-    let is_race = called_at.is_some_and(|at| at <= first.decision.at)
-        && record.may_race(first.decision, second.decision);
-    let [one, other] = [first, second].map(|acceptance| acceptance.decision.node);
-    if causes.is_empty() && is_race && one == other {
-        causes.push(format!(
-            "{one} handled both requests at once, and the server had run its calls before it accepted the message, so \
-             look for a race between the check and the write"
-        ));
-    } else if causes.is_empty() && is_race {
-        // The calls are opaque bytes, so an overlap does not prove that they touched the same record.
-        causes.push(format!(
-            "the server had run calls of both {one} and {other} before either accepted the message, so look for a \
-             race, or for calls that use different keys"
-        ));
-    }
-    causes
-}
-
-/// Describes the second packet that one node accepted for a message, and how much it had accepted in between. That
-/// shows, for example, whether the replay had fallen out of a window. The arguments are indices of acceptances.
-pub fn describe_repetition(record: &Record, first_index: usize, second_index: usize) -> Option<String> {
-    let first = &record.acceptances[first_index];
-    let second = &record.acceptances[second_index];
-    let node = second.decision.node;
-    let message = &record.messages[&second.message];
-    let sender = message.sender?;
-    let mut packet = match second.copy {
-        REPLAYED if message.was_retried => "a replay of the message or of its retry",
-        REPLAYED => "a replay",
-        // The sender sends each numbered copy once, so only the network can have repeated this one.
-        copy if copy == first.copy => "a duplicate from the network",
-        0 => "the original, which another copy had overtaken",
-        _ => "a retry by the sender",
-    }
-    .to_owned();
-    let requests =
-        message.requests.iter().map(|index| &record.requests[*index]).filter(|request| request.node == node);
-    if let Some(field) = requests.clone().find_map(|request| request.altered) {
-        // The log of a service does not show which of several requests has acted.
-        let mut candidates =
-            requests.filter(|request| request.end.is_none_or(|(at, _)| at == second.decision.at));
-        let is_certain = second.request.map(|index| &record.requests[index]).is_some_and(|own| {
-            own.altered.is_some() && (!own.has_logged || candidates.all(|request| request.altered.is_some()))
-        });
-        packet += &if is_certain {
-            format!(" with {field} changed")
-        } else {
-            format!(" (one of the copies had {field} changed)")
-        };
-    }
-    let between =
-        record.acceptances[first_index + 1..second_index].iter().filter(|other| other.decision.node == node);
-    let from_sender =
-        between.clone().filter(|other| record.messages[&other.message].sender == Some(sender)).count() as u64;
-    let from_others = between.count() as u64 - from_sender;
-    let newer = counted(from_sender, "newer packet");
-    let mut sentence =
-        format!("the second acceptance was of {packet}, after {node} had accepted {newer} from {sender}");
-    if from_others > 0 {
-        sentence += &format!(" and {} from other senders", count(from_others));
-    }
-    Some(sentence)
-}
-
-/// Describes a timeout during a request for the message that no fault explains.
-pub fn describe_own_timeout(record: &Record, message: MessageId) -> Option<String> {
-    let (replica, server_index, Timeout { waited_us, latency_us, .. }, at) =
-        record.messages.get(&message)?.own_timeout?;
-    let server = ExternalProgram::describe_server(server_index);
-    let mut sentence = format!(
-        "{replica} gave up on a call to {server} after {} (t={at}), although no fault had delayed it",
-        time(waited_us)
-    );
-    let round_trip_us = 2 * latency_us;
-    if waited_us <= round_trip_us {
-        sentence += &format!(
-            "; its timeout is shorter than a call, which takes up to {} with {}={latency_us}, plus the server's work",
-            time(round_trip_us),
-            SERVER.latency_us.path
-        );
-    }
-    Some(sentence)
 }

@@ -64,7 +64,7 @@ pub struct ServerUse {
     pub server_crashes: usize,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Request {
     /// See [`Step::Asked`].
     number: u64,
@@ -79,15 +79,15 @@ pub struct Request {
     /// Whether a line of the log reported an act while it was in progress.
     pub has_logged: bool,
     pub is_acknowledgement_lost: bool,
-    /// The first call that failed with a disk error while it was the oldest request at its node.
+    /// Whether another request was in progress at its node too. A write or a failure there then has no known owner.
+    pub has_overlapped: bool,
+    /// The first call that failed with a disk error at its node while it was in progress.
     pub disk_error: Option<String>,
     pub end: Option<(SimTime, Ending)>,
-    /// The writes to its node's files while it was the oldest request there.
+    /// The writes to its node's files while it was in progress.
     pub file_writes: usize,
     /// The first server to which a call of its node failed.
     pub failed_server: Option<usize>,
-    /// Whether other requests were in progress at that failure.
-    pub is_failure_shared: bool,
     pub server_use: ServerUse,
 }
 
@@ -95,6 +95,11 @@ impl Request {
     /// Whether its handler can be running at this time. It goes on after its sender's timeout.
     pub fn may_run_at(&self, at: SimTime) -> bool {
         self.asked_at <= at && (self.answer() == Some(TIMED_OUT) || self.end.is_none_or(|(end, _)| at <= end))
+    }
+
+    /// The writes to its node's files that no other request can have made.
+    pub const fn own_file_writes(&self) -> usize {
+        if self.has_overlapped { 0 } else { self.file_writes }
     }
 
     pub const fn answer(&self) -> Option<&'static str> {
@@ -259,31 +264,18 @@ impl Record {
                     copy,
                     asked_at: at,
                     altered,
-                    is_decided: false,
-                    was_held: false,
-                    has_logged: false,
-                    is_acknowledgement_lost: false,
-                    disk_error: None,
-                    end: None,
-                    file_writes: 0,
-                    failed_server: None,
-                    is_failure_shared: false,
-                    server_use: ServerUse::default(),
+                    ..Request::default()
                 });
+                let is_overlap = self.open_at(node).len() > 1;
+                self.for_open(node, |request| request.has_overlapped |= is_overlap);
             }
             Step::Answering { request } => {
                 self.answering =
                     self.open_at(node).into_iter().find(|index| self.requests[*index].number == request);
             }
-            Step::File(Operation::Write { .. }) => {
-                if let Some(&oldest) = self.open_at(node).first() {
-                    self.requests[oldest].file_writes += 1;
-                }
-            }
+            Step::File(Operation::Write { .. }) => self.for_open(node, |request| request.file_writes += 1),
             Step::DiskError(failure) => {
-                if let Some(&oldest) = self.open_at(node).first() {
-                    self.requests[oldest].disk_error.get_or_insert(failure);
-                }
+                self.for_open(node, |request| _ = request.disk_error.get_or_insert(failure.clone()));
             }
             Step::Called { from, server_index, chunk, is_tls_handshake } => {
                 self.has_seen_tls |= is_tls_handshake;
@@ -293,6 +285,7 @@ impl Record {
                 let Some(call) = self.calls.last_mut() else { return };
                 call.has_written |= !work.changed.is_empty();
                 let caller = call.node;
+                let work = RequestWork { is_shared: call.during.len() > 1, ..(*work).clone() };
                 let server_crashes = self.crashes.iter().filter(|crash| crash.node == node).count();
                 self.for_undecided(caller, |server_use| {
                     server_use.work = Arc::new(server_use.work.followed_by(&work));
@@ -355,14 +348,7 @@ impl Record {
         if is_due_to_fault {
             self.for_undecided(node, |server_use| _ = server_use.failed_servers.insert(server_index));
         }
-        let open = self.open_at(node);
-        for index in &open {
-            let request = &mut self.requests[*index];
-            if request.failed_server.is_none() || request.is_failure_shared {
-                request.failed_server = Some(server_index);
-                request.is_failure_shared = open.len() > 1;
-            }
-        }
+        self.for_open(node, |request| _ = request.failed_server.get_or_insert(server_index));
     }
 
     fn message(&mut self, message: MessageId) -> &mut MessageRecord {
@@ -373,13 +359,18 @@ impl Record {
         self.open.get(&node).cloned().unwrap_or_default()
     }
 
-    fn for_undecided(&mut self, node: NodeId, mut action: impl FnMut(&mut ServerUse)) {
+    fn for_open(&mut self, node: NodeId, mut action: impl FnMut(&mut Request)) {
         for index in self.open.get(&node).into_iter().flatten() {
-            let request = &mut self.requests[*index];
+            action(&mut self.requests[*index]);
+        }
+    }
+
+    fn for_undecided(&mut self, node: NodeId, mut action: impl FnMut(&mut ServerUse)) {
+        self.for_open(node, |request| {
             if !request.is_decided {
                 action(&mut request.server_use);
             }
-        }
+        });
     }
 
     /// The indices of the acceptances of a message, latest first.

@@ -192,13 +192,13 @@ impl<'r> Story<'r> {
         };
         let calls = self.most_telling(handling.notable_calls().collect(), MAX_CALLS);
         let mut steps: Vec<String> = calls.into_iter().map(|call| call.describe(self.message)).collect();
+        let doubt = if request.has_overlapped { ", for this request or another" } else { "" };
         if let Some(index) = request.failed_server
             && !handling.calls.iter().any(|call| call.is_reply_lost)
         {
-            let doubt = if request.is_failure_shared { ", for this request or another" } else { "" };
             steps.push(format!("a call to {} fails{doubt}", ExternalProgram::describe_server(index)));
         }
-        steps.extend(request.disk_error.clone());
+        steps.extend(request.disk_error.iter().map(|failure| format!("{failure}{doubt}")));
         if request.has_logged {
             steps.push("it logs the act".to_owned());
         }
@@ -233,17 +233,13 @@ impl Handling {
         copy != REPLAYED && ExternalProgram::http().is_some_and(|file| file.repeats_headers(copy))
     }
 
-    pub const fn status(&self) -> Option<&'static str> {
-        self.request.answer()
-    }
-
     /// The number of its writes, to its node's files or at the server.
     pub fn writes(&self) -> usize {
-        self.request.file_writes + self.calls.iter().filter(|call| call.has_written).count()
+        self.request.own_file_writes() + self.calls.iter().filter(|call| call.has_written).count()
     }
 
     pub fn may_have_stored(&self) -> bool {
-        self.writes() > 0
+        self.request.file_writes + self.writes() > 0
             || self.calls.iter().any(|call| call.is_reply_lost || call.names(self.request.message))
     }
 
@@ -331,19 +327,11 @@ mod tests {
                 number: 1,
                 text: text.to_owned(),
                 messages: Vec::from_iter(messages),
-                commands: Vec::new(),
-                names_effects: false,
+                ..Chunk::default()
             };
             let (node, step) = if head.is_empty() {
-                (
-                    REPLICA,
-                    Step::Asked {
-                        request: 0,
-                        message: message(text.parse().unwrap()),
-                        copy: 0,
-                        altered: None,
-                    },
-                )
+                let message = message(text.parse().unwrap());
+                (REPLICA, Step::Asked { request: 0, message, copy: 0, altered: None })
             } else if step.contains('>') {
                 (
                     SERVER,

@@ -24,6 +24,8 @@ pub struct RequestWork {
     pub operations: Range<u64>,
     /// The paths whose content or existence it changed.
     pub changed: SortedSet<String>,
+    /// Whether other requests were in progress, to which any of this may belong.
+    pub is_shared: bool,
 }
 
 impl RequestWork {
@@ -32,9 +34,12 @@ impl RequestWork {
     pub fn followed_by(&self, later: &Self) -> Self {
         // If the earlier work changed nothing, the range starts with the later work.
         let start = if self.changed.is_empty() { later.operations.start } else { self.operations.start };
-        let changed_by_either: SortedSet<String> =
-            self.changed.iter().chain(&later.changed).cloned().collect();
-        Self { operations: start..later.operations.end, changed: changed_by_either }
+        let changed = self.changed.iter().chain(&later.changed).cloned().collect();
+        Self {
+            operations: start..later.operations.end,
+            changed,
+            is_shared: self.is_shared || later.is_shared,
+        }
     }
 }
 
@@ -137,7 +142,7 @@ impl LossTracker {
         } else {
             let change = describe_change(&lost.kind, old_path, path);
             if !is_answered {
-                format!("{change} was lost before its request was answered")
+                format!("{change} was lost before any further answer")
             } else if changes_content {
                 format!("{change} was not fsynced before the answer")
             } else {

@@ -19,14 +19,7 @@ pub(super) struct Names(pub SortedMap<String, MessageId>);
 
 impl Names {
     pub fn chunk(&self, connection: ConnectionId, number: u64, bytes: &[u8], text: String) -> Chunk {
-        let mut chunk = Chunk {
-            connection: connection.number,
-            number,
-            text,
-            messages: Vec::new(),
-            commands: Vec::new(),
-            names_effects: false,
-        };
+        let mut chunk = Chunk { connection: connection.number, number, text, ..Chunk::default() };
         let Some(file) = ExternalProgram::http() else { return chunk };
         let content = String::from_utf8_lossy(bytes).to_lowercase();
         chunk.messages = self.messages_in(&content);

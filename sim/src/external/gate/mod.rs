@@ -98,6 +98,8 @@ struct Route {
     last_call_due: Vec<SimTime>,
     last_reply_due: Vec<SimTime>,
     replies: Mailbox<ToReplica>,
+    /// The connection of the latest hold, on which nothing arrives before this time. Others may overtake it.
+    held: Option<(ConnectionId, SimTime)>,
     /// The calls that the server has not finished.
     calls_in_flight: u64,
     /// The messages of the packets that the replica is deciding. They are kept to detect races.
@@ -158,6 +160,7 @@ impl Gate {
             last_call_due: vec![SimTime(0); server_count()],
             last_reply_due: vec![SimTime(0); server_count()],
             replies: Mailbox::default(),
+            held: None,
             calls_in_flight: 0,
             messages: Vec::new(),
             is_instant: false,
@@ -231,7 +234,8 @@ impl Gate {
         let route = self.route(replica);
         let due = route.last_reply_due[server_index].max(arrival);
         route.last_reply_due[server_index] = due;
-        route.replies.post(due, item);
+        let hold = route.held.filter(|(connection, _)| *connection == item.connection());
+        route.replies.post(hold.map_or(due, |(_, until)| due.max(until)), item);
     }
 
     /// Delays the next reply to a replica, so that another one can decide a copy of its packet meanwhile.

@@ -10,17 +10,15 @@ use super::wording::{describe_call, describe_reply};
 use super::{Call, ConnectionId, Gate, ToReplica, ToServer, delays, faults, mailbox, with_peer_gate};
 use crate::external::boot::event::Step;
 use crate::external::boot::{Boot, Stop, with_world};
-use crate::external::command::ExternalProgram;
-use crate::external::command::Role;
 use crate::external::command::servers::parse_exit;
 use crate::external::command::settings::server_count;
+use crate::external::command::{ExternalProgram, Role};
 use crate::external::files::trace::Batch;
-use crate::external::process::pace;
-use crate::external::process::{Process, Turn, TurnEnd};
+use crate::external::process::{Process, Turn, TurnEnd, pace};
 use crate::external::system::port::{self, Port, Ports};
 use crate::external::system::socket::{Received, Socket};
 use crate::external::work::{self, Activity, WorkFault};
-use crate::program::attacks::races;
+use crate::program::attacks::{holds, races};
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Peer, ServerAccess};
 use crate::sorted::SortedMap;
@@ -250,7 +248,7 @@ impl Server {
             let preceding = batch.take_first(position - applied_count);
             applied_count = position;
             let is_answered = !bytes.is_empty();
-            self.boot.mirror.begin_request();
+            self.boot.mirror.begin_request(true);
             self.boot.mirror.apply(&preceding, is_answered).await?;
             let has_written =
                 preceding.operations.iter().any(|operation| !operation.changed_paths().is_empty());
@@ -321,6 +319,11 @@ impl Server {
         let messages = with_peer_gate(peer, |gate| gate.route(to).messages.clone());
         let starts_race =
             !bytes.is_empty() && with_world(peer, |world| races::copy_after_call(world, to, &messages));
+        if !bytes.is_empty()
+            && let Some(until) = with_world(peer, |world| holds::hold_reply(world, to, &messages))
+        {
+            with_peer_gate(peer, |gate| gate.route(to).held = Some((connection, until)));
+        }
         with_peer_gate(peer, |gate| {
             if starts_race {
                 gate.hold_next_reply(connection);

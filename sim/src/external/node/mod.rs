@@ -15,13 +15,11 @@ mod waiting;
 
 use crate::external::boot::event::Excuse;
 use crate::external::boot::{Boot, Stop, with_world};
-use crate::external::command::ExternalProgram;
-use crate::external::command::Role;
 use crate::external::command::request_file::RequestFile;
 use crate::external::command::settings::{is_traced, server_count};
+use crate::external::command::{ExternalProgram, Role};
 use crate::external::gate::replica::Replica;
-use crate::external::protocol::wire;
-use crate::external::protocol::{NumberBits, Opened};
+use crate::external::protocol::{NumberBits, Opened, wire};
 use crate::external::system::port::{Port, Ports};
 use crate::program::plan_fields::PlanFields;
 use crate::program::tested_topics::TopicReport;

@@ -134,8 +134,8 @@ impl ProgramNode {
 
     /// Returns the number of the request.
     fn add_request(&mut self, task: Task, text: String, message: Option<MessageId>) -> u64 {
+        self.boot.mirror.begin_request(self.pending.is_empty());
         if self.pending.is_empty() {
-            self.boot.mirror.begin_request();
             self.replica.iter_mut().for_each(|replica| replica.forget_unanswered_calls());
         }
         let number = self.request_count;

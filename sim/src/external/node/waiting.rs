@@ -5,13 +5,10 @@
 //! until it answers or times out. If it does continue after such a step, the result reports that.
 
 use super::ProgramNode;
-use super::requests::Task;
 use crate::external::boot::{Stop, with_world};
 use crate::external::gate::ToReplica;
 use crate::external::gate::replica::{self, Expectation, Replica};
-use crate::external::process::Process;
-use crate::external::process::pace;
-use crate::program::attacks::holds;
+use crate::external::process::{Process, pace};
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Work, drills};
 use crate::tested::Topic;
@@ -90,9 +87,6 @@ impl ProgramNode {
             Input::Work(work) => self.start_work(work).await,
             Input::Delivery(delivery) => {
                 self.run_timers().await?;
-                if matches!(&delivery, ToReplica::Reply { bytes, .. } if !bytes.is_empty()) {
-                    self.pause_if_held().await?;
-                }
                 let replica = self.replica.as_mut().expect("only a replica gets deliveries");
                 if replica.deliver(&mut self.boot, delivery) { self.take_turn().await } else { Ok(()) }
             }
@@ -103,17 +97,6 @@ impl ProgramNode {
                 if self.open_service()? { self.take_turn().await } else { Ok(()) }
             }
         }
-    }
-
-    /// Like a process that was stopped, the program then finds its reply before its timeouts fire.
-    async fn pause_if_held(&mut self) -> Result<(), String> {
-        let pause = self.pending.values().find_map(|pending| {
-            let Task::Decide(packet) = &pending.task else { return None };
-            with_world(&self.peer, |world| holds::pause_before_reply(world, self.peer.id(), packet))
-        });
-        let Some(pause) = pause else { return Ok(()) };
-        self.peer.host().sleep(pause).await;
-        self.prepare_turn().map(drop)
     }
 
     async fn take_turn_after_real_wait(&mut self) -> Result<(), Stop> {

@@ -2,8 +2,7 @@
 //!
 //! [`Process`](super::Process) adds the standard streams to the command and spawns it.
 
-use crate::external::command::ExternalProgram;
-use crate::external::command::Role;
+use crate::external::command::{ExternalProgram, Role};
 use crate::external::files::directory::Directory;
 use crate::external::files::trace::{self, AllowedPaths, Recorder};
 use crate::external::preload::clock::{ClockReading, SharedClock};

@@ -14,8 +14,7 @@ mod outsider;
 pub(super) mod pace;
 pub(super) mod stderr;
 
-use crate::external::command::ExternalProgram;
-use crate::external::command::Role;
+use crate::external::command::{ExternalProgram, Role};
 use crate::external::files::directory::Directory;
 use crate::external::files::losses::Loss;
 use crate::external::files::trace::Batch;

@@ -1,8 +1,8 @@
 //! Holds a request in the middle of its calls to a shared server, for so long that a lock can expire.
 //!
-//! A *hold* pauses a replica just before it gets a reply, and hands another replica a copy of the request
-//! shortly before the pause ends. Delaying only the reply would not do, because a client's own timeout would
-//! end the wait. Holds follow the drills, and use one new message for each call.
+//! A *hold* delays one reply, and hands another replica a copy of the request shortly before that reply arrives.
+//! The replica goes on running, so it can renew its lock or give up on the call. Pausing it instead would fail
+//! every design that relies on those. Holds follow the drills, and use one new message for each call.
 
 #![cfg_attr(not(feature = "external"), expect(dead_code, reason = "only external programs share a server"))]
 
@@ -65,8 +65,8 @@ impl Hold {
     pub(super) fn describe(self, sender: NodeId) -> String {
         let Self { to, target, first_call, last_call, .. } = self;
         let mut text = format!(
-            "{sender} sends a message to {to}, which pauses for {} at its {} call to the server, and {target} gets a \
-             copy after {}",
+            "{sender} sends a message to {to}, which waits {} for the reply at its {} call to the server, and \
+             {target} gets a copy after {}",
             time(self.release_after_us()),
             nth(first_call.into()),
             time(self.copy_after_us())
@@ -121,7 +121,8 @@ struct Round {
 }
 
 enum Stage {
-    Running { calls: u32 },
+    Sent,
+    Running { calls: u32, copy: Packet },
     Held { since: SimTime, copy: Packet },
     Copied,
 }
@@ -157,23 +158,34 @@ pub(in crate::program) fn start(world: &mut World, index: u32, hold: Hold) {
     }
 }
 
-/// Call this before `replica` gets a reply while it handles `packet`. Returns how long it must pause first.
-pub(crate) fn pause_before_reply(world: &mut World, replica: NodeId, packet: &Packet) -> Option<Duration> {
+/// Call this when the original of a message arrives at its receiver.
+pub(in crate::program) fn record_arrival(world: &mut World, receiver: NodeId, original: &Packet) {
+    if let Some(round @ Round { stage: Stage::Sent, .. }) = &mut state(world).round
+        && round.message == original.id()
+    {
+        // The sender may have no link to the target.
+        round.stage = Stage::Running { calls: 0, copy: Packet { from: receiver, ..original.extra_copy() } };
+    }
+}
+
+/// Call this when the server replies to `replica`, which is deciding `messages`. If the reply is held, returns
+/// until when.
+pub(crate) fn hold_reply(world: &mut World, replica: NodeId, messages: &[MessageId]) -> Option<SimTime> {
     let now = world.now();
     let holds = state(world);
     let &(_, hold) = holds.queue.front()?;
     let round = holds.round.as_mut()?;
     let message = round.message;
-    let Stage::Running { calls } = &mut round.stage else { return None };
-    if replica != hold.to || packet.id() != message || packet.copy != 0 || packet.duplicate {
+    let copy_at = round.after(hold.copy_after_us());
+    let Stage::Running { calls, copy } = &mut round.stage else { return None };
+    if replica != hold.to || !messages.contains(&message) {
         return None;
     }
     *calls += 1;
-    if *calls < hold.first_call + message.ordinal || now >= round.after(hold.copy_after_us()) {
+    if *calls < hold.first_call + message.ordinal || now >= copy_at {
         return None;
     }
-    // The sender may have no link to the target.
-    round.stage = Stage::Held { since: now, copy: Packet { from: replica, ..packet.extra_copy() } };
+    round.stage = Stage::Held { since: now, copy: copy.extra_copy() };
     holds.held_until = Some(round.after(hold.limit_us));
     let release_at = round.after(hold.release_after_us());
     world.await_until(release_at);
@@ -186,7 +198,7 @@ pub(crate) fn pause_before_reply(world: &mut World, replica: NodeId, packet: &Pa
     });
     // A request that finds its lock gone is right to refuse.
     world.observe(replica, &ServerAccess::MetFault);
-    Some(Duration::from_nanos(release_at.0 - now.0))
+    Some(release_at)
 }
 
 /// Takes the next step of the first hold, and sets the timer for the rest.
@@ -233,7 +245,7 @@ pub(in crate::program) fn advance(world: &mut World) {
 impl Round {
     fn begin(world: &mut World, index: u32, hold: Hold, ordinal: u32) -> Self {
         let message = transport::offer_single_message(world, index, ordinal, hold.to);
-        Self { message, sent_at: world.now(), stage: Stage::Running { calls: 0 } }
+        Self { message, sent_at: world.now(), stage: Stage::Sent }
     }
 
     fn after(&self, delay_us: u64) -> SimTime {

@@ -1,11 +1,14 @@
 //! Decides whether a packet is in order, so that its receiver must accept it.
 //!
 //! An *early copy* is an attacker's copy that has overtaken genuine packets, such as its own original. A
-//! receiver that accepts or challenges it has used up its number, and may refuse those packets. A copy that it
-//! refuses must change nothing, unless it has declared the reason: it could then have refused the original too.
+//! receiver that accepts it has used up its number, and may refuse those packets. A copy that it refuses or
+//! challenges must change nothing, because the attacker would otherwise have suppressed a message.
+//!
+//! A receiver may also record a packet and then refuse it for a declared reason, which would have applied to the
+//! original too. It then takes a second copy for a replay, as it does the original. If it gives an altered copy the
+//! same reason again instead, the alteration is the cause, and the original must still be accepted.
 
 use super::Transport;
-use crate::program::CHALLENGE;
 use crate::program::event::NodeEvent;
 use crate::program::tested_topics::TopicReport;
 use crate::program::work::{Packet, Tampering};
@@ -76,7 +79,7 @@ pub(in crate::program) fn refuse(
     packet: &Packet,
     why: &'static str,
 ) -> NodeEvent {
-    if packet.copy == REPLAYED && !packet.duplicate && why != CHALLENGE {
+    if packet.copy == REPLAYED && !packet.duplicate {
         refuse_copy(world, node, packet, why);
     }
     let in_order = packet.in_order && !is_overtaken_by_copy(world, node, packet, why);
@@ -94,12 +97,15 @@ fn refuse_copy(world: &mut World, node: NodeId, packet: &Packet, why: &'static s
     let is_expected = world.protection_state::<Transport>().abilities[node.index()].expects_refusal(why);
     let Some(Arrivals { early_copies, .. }) = arrivals_of(world, node, packet) else { return };
     let Some(index) = early_copies.iter().position(|copy| copy.frame == packet.frame) else { return };
-    if is_expected {
+    let is_altered = packet.sent.tampering == Some(Tampering::Altered);
+    let has_same_reason = |copy: &EarlyCopy| {
+        is_altered && *copy.overtaken.end() == packet.sent.number && copy.expected_refusal == Some(why)
+    };
+    if is_expected && !early_copies.iter().any(has_same_reason) {
         early_copies[index].expected_refusal = Some(why);
         return;
     }
-    early_copies.remove(index);
-    let is_altered = packet.sent.tampering == Some(Tampering::Altered);
+    early_copies.retain(|copy| copy.frame != packet.frame && !has_same_reason(copy));
     world.observe(node, &RefusedCopy { message: packet.id(), at: world.now(), is_altered, why });
 }
 

@@ -9,7 +9,7 @@
 
 use super::{CONTROL_SALT, PACKET_SALT, Transport, arrivals, inbox};
 use crate::ledger::event::Event;
-use crate::program::attacks::{races, tampering};
+use crate::program::attacks::{holds, races, tampering};
 use crate::program::work::{CapturedPacket, ControlMessage, Message, Packet, Sent, Work};
 use crate::units::{Lane, MessageId, NodeId};
 use crate::world::World;
@@ -129,6 +129,9 @@ pub(in crate::program) fn frame_arrived(world: &mut World, frame: Frame, duplica
     };
     let is_newest = arrivals::record(world, to, &packet);
     packet.in_order = is_original && is_newest;
+    if is_original {
+        holds::record_arrival(world, to, &packet);
+    }
     if is_original && !world.protection_state::<Transport>().races.is_empty() {
         return races::deliver_and_race(world, to, packet);
     }
