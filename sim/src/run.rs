@@ -13,6 +13,7 @@ pub use crate::compat::paths::run::*;
 use crate::executor::Runtime;
 use crate::invariants::Explanation;
 use crate::ledger::totals::cryptography_figure;
+use crate::metrics::{ENDED_EARLY, Tolerance};
 use crate::outcome::Outcome;
 use crate::plan::{Plan, PlanError};
 use crate::world::history_probe::{HistoryProbe, Moments};
@@ -72,6 +73,23 @@ pub fn run_explained(plan: &Plan, options: RunOptions) -> Result<(Outcome, Vec<E
         .map(|finished| (finished.outcome, finished.explanations))
 }
 
+/// Like [`run`], but ends the run once it has lost more messages than `tolerance` allows. That moment depends only
+/// on the plan.
+///
+/// The outcome of such a run has the metric [`ENDED_EARLY`] instead of a [`Cut`](crate::outcome::Cut). It has the
+/// violations so far, but the checks for the end of a run are skipped.
+///
+/// # Errors
+/// [`RunError`].
+#[doc(hidden)]
+pub fn run_within(plan: &Plan, options: RunOptions, tolerance: Tolerance) -> Result<Outcome, RunError> {
+    let mut outcome = run_with(plan, options, Probing::Losses(tolerance), Logs::Ignored)?.outcome;
+    if outcome.figures.contains_key(ENDED_EARLY) {
+        outcome.cut = None;
+    }
+    Ok(outcome)
+}
+
 /// Everything that a run produces. Each entry point returns a part of it.
 struct FinishedRun {
     outcome: Outcome,
@@ -80,11 +98,12 @@ struct FinishedRun {
     moments: Moments,
 }
 
-/// What a sweep wants to learn from a run.
+/// What a sweep or a search wants to learn from a run.
 enum Probing {
     Nothing,
     CrashPoints(Probe),
     History(HistoryProbe),
+    Losses(Tolerance),
 }
 
 /// Whether the `tracing` events of node code are added to the timeline.
@@ -151,8 +170,9 @@ fn simulate(
     let runtime = Runtime::new(plan.schedule_seed);
     let stop = Arc::clone(&options.stop);
     let reached_us = Arc::clone(&options.reached_us);
+    let tolerance = if let Probing::Losses(tolerance) = probing { Some(tolerance) } else { None };
     let (probe, history_probe) = match probing {
-        Probing::Nothing => (None, None),
+        Probing::Nothing | Probing::Losses(_) => (None, None),
         Probing::CrashPoints(probe) => (Some(probe), None),
         Probing::History(probe) => (Some(Probe::default()), Some(probe)),
     };
@@ -161,6 +181,9 @@ fn simulate(
     world.with(|world| state.attach_to(world));
     if let Some(probe) = history_probe {
         world.with(|world| world.probe_history(probe));
+    }
+    if let Some(tolerance) = tolerance {
+        world.with(|world| world.limit_losses(tolerance));
     }
     // Building the world is no cost of the nodes.
     TALLY.set(Tally::default());

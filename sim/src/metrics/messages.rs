@@ -176,6 +176,14 @@ impl Messages {
         Some(latency_ns)
     }
 
+    /// Counts the messages that were refused or lost, and have not been delivered since.
+    pub fn count_failed(&self, offered_before: SimTime, only_refusals: bool) -> u64 {
+        let has_failed =
+            |state: &&Undelivered| if only_refusals { state.refusal.is_some() } else { state.has_failed };
+        let failed = self.undelivered.values().filter(has_failed);
+        failed.filter(|state| state.journey.route.offered_at < offered_before).count() as u64
+    }
+
     /// Counts the messages that were refused and never delivered, by the last reason given. `is_counted` takes the
     /// time of a message's offer.
     fn refusals_by_reason(&self, is_counted: impl Fn(SimTime) -> bool) -> BTreeMap<&'static str, u64> {

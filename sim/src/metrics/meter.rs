@@ -65,6 +65,11 @@ impl Meter {
         self.metrics.messages.backlog
     }
 
+    /// See [`Messages::count_failed`].
+    pub fn count_failed(&self, offered_before: SimTime, only_refusals: bool) -> u64 {
+        self.metrics.messages.count_failed(offered_before, only_refusals)
+    }
+
     /// The metrics, for a report between two events.
     pub const fn metrics_at(&mut self, now: SimTime) -> &mut Metrics {
         self.metrics.now = now;

@@ -25,9 +25,11 @@ pub(crate) use crate::ledger::spans::{Attack, Site};
 #[doc(hidden)]
 pub use crate::ledger::totals::CRYPTOGRAPHY;
 pub use crate::ledger::totals::{BYTES, DISK_OPERATIONS};
-pub(crate) use capacity::CapacityMeter;
 #[doc(hidden)]
-pub use capacity::{BACKLOG_TROUGHS, FAULT_SIZES, FaultSize, MET_TRAFFIC, QUARTERS, RISING_GAUGES};
+pub use capacity::{
+    BACKLOG_TROUGHS, ENDED_EARLY, FAULT_SIZES, FaultSize, MET_TRAFFIC, QUARTERS, RISING_GAUGES, Tolerance,
+};
+pub(crate) use capacity::{CapacityMeter, LossLimit};
 pub use capacity::{RECOVERY, UTILISATION};
 #[doc(hidden)]
 pub use effects::{EFFECT_PREFIX, FaultEffect, OTHER_CAUSES};

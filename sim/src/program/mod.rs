@@ -137,6 +137,12 @@ pub trait Program: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// How much longer than [`Program::work_ms`] the retries of a message can take, if that is known.
+    #[doc(hidden)]
+    fn retry_time_s(&self, _load: &Load<'_>) -> Option<f64> {
+        None
+    }
+
     /// Measures the program's own gauges and limits. Throughput, backlog and refusals are measured without
     /// it.
     fn instrument(&self, _plan: &Plan) -> Option<Box<dyn Instrument>> {

@@ -122,6 +122,12 @@ pub trait Protection: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// An upper bound on how long after [`Protection::at_rest_us`] a refused or lost message of steady traffic can
+    /// still be delivered, in a run without faults. `None` if there is no known bound.
+    fn retry_time_s(&self, _load: &Load<'_>) -> Option<f64> {
+        None
+    }
+
     /// Whether the protection reads and validates this action's `options` itself. If it does not, and the
     /// protection has an instrument, the options must be the schedule of the action's steady traffic.
     fn reads_options(&self, _action: &Entry) -> bool {

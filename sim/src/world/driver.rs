@@ -9,6 +9,7 @@ use super::timeline::QueueEntry;
 use super::{Shared, World};
 use crate::executor::{self, StdClocks};
 use crate::ledger::actor::Actor;
+use crate::metrics::{LossLimit, Tolerance};
 use crate::outcome::Cut;
 use crate::units::SimTime;
 use std::sync::Arc;
@@ -69,6 +70,9 @@ pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -
                 executor::prune();
             }
             reached_us.store(now.as_us(), Ordering::Relaxed);
+            if shared.with(World::exceeds_loss_limit) {
+                return Some(Cut::Interrupted);
+            }
         }
         if stop.load(Ordering::Relaxed) {
             return Some(Cut::Interrupted);
@@ -86,6 +90,18 @@ pub async fn stop_all_nodes(shared: &Shared) {
 }
 
 impl World {
+    /// Makes the run end early once it exceeds `tolerance`, if its plan allows that.
+    pub(crate) fn limit_losses(&mut self, tolerance: Tolerance) {
+        self.capacity.loss_limit = LossLimit::new(tolerance, &self.plan);
+    }
+
+    fn exceeds_loss_limit(&mut self) -> bool {
+        let now = self.now();
+        let (Some(limit), Some(meter)) = (&mut self.capacity.loss_limit, &self.meter) else { return false };
+        // Once the traffic has ended, little time is left to save.
+        now < SimTime::from_us(self.plan.quiesce_us) && limit.check(now, meter)
+    }
+
     /// Handles all entries of the next instant before any task runs, so that the executor chooses among all
     /// the tasks that they wake. Returns the number of entries.
     ///

@@ -10,10 +10,13 @@ mod fault_size;
 mod restarts;
 mod rising;
 mod size_meter;
+mod tolerance;
 mod troughs;
 mod utilisation;
 
 pub use fault_size::{FAULT_SIZES, FaultSize};
+pub(crate) use tolerance::LossLimit;
+pub use tolerance::{ENDED_EARLY, Tolerance};
 
 use super::slices::Slices;
 use crate::ledger::event::Event;
@@ -59,6 +62,8 @@ pub(crate) struct CapacityMeter {
     restarts: Restarts,
     /// `None` if the plan has no steady traffic.
     steady: Option<Box<SteadyMeters>>,
+    /// Ends the run early, if its caller has asked for that.
+    pub loss_limit: Option<LossLimit>,
 }
 
 struct SteadyMeters {
@@ -81,7 +86,7 @@ impl CapacityMeter {
             troughs: Troughs::new(window.clone()),
             utilisation: Utilisation::new(plan, window),
         });
-        Self { restarts: Restarts::default(), steady: steady.map(Box::new) }
+        Self { restarts: Restarts::default(), steady: steady.map(Box::new), loss_limit: None }
     }
 
     pub const fn has_steady_traffic(&self) -> bool {
@@ -144,7 +149,11 @@ impl CapacityMeter {
         if let Some(figure) = self.restarts.figure(end) {
             new_figures.push((RECOVERY, figure));
         }
-        if let Some(steady) = self.steady.take() {
+        if let Some(mut steady) = self.steady.take() {
+            if let Some(figure) = self.loss_limit.as_ref().and_then(LossLimit::figure) {
+                new_figures.push((ENDED_EARLY, figure));
+                steady.utilisation.end_at(end);
+            }
             let rising = rising::figure(&outcome.figures, Slices::for_plan(plan), &steady.window);
             new_figures.extend(rising.map(|figure| (RISING_GAUGES, figure)));
             new_figures.extend(steady.utilisation.figures(plan));

@@ -85,6 +85,12 @@ impl Utilisation {
         }
     }
 
+    /// Shortens the measured time of a run that has ended early.
+    pub fn end_at(&mut self, end: SimTime) {
+        // A run that has ended in its warm-up shows no use, and must not divide by zero.
+        self.window.end = end.max(self.window.start.plus_ns(1)).min(self.window.end);
+    }
+
     /// The utilisation of the busiest disk, CPU and link, in percent rounded up.
     pub fn figures(&self, plan: &Plan) -> Vec<(&'static str, Figure)> {
         let window_ns = u128::from(self.window.end.0 - self.window.start.0);

@@ -242,6 +242,10 @@ impl<P: Program> Protection for ProgramProtection<P> {
         self.program.cycles(load)
     }
 
+    fn retry_time_s(&self, load: &Load<'_>) -> Option<f64> {
+        self.program.retry_time_s(load)
+    }
+
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
         Some(Box::new(ProgramInstrument { custom: self.program.instrument(plan) }))
     }

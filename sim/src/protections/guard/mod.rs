@@ -190,6 +190,11 @@ impl Program for Guard {
         cycles::all(load)
     }
 
+    fn retry_time_s(&self, _load: &Load<'_>) -> Option<f64> {
+        // `work_ms` includes all copies.
+        Some(0.0)
+    }
+
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
         Some(Box::new(metrics::GuardInstrument::new(plan.config.read_validated())))
     }

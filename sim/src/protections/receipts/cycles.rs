@@ -30,6 +30,11 @@ pub(super) fn all(load: &Load<'_>) -> Vec<Cycle> {
     ]
 }
 
+/// The last attempt of a send can still be deferred.
+pub(super) fn retry_time_s(load: &Load<'_>) -> f64 {
+    all_attempts_s(load) + load.value(&RECEIPTS.deferred_ceiling_ms) / 1e3
+}
+
 fn round_trip_s(load: &Load<'_>) -> f64 {
     2.0 * (load.value(&LINKS.latency_us) + load.value(&LINKS.jitter_us)) / 1e6
 }

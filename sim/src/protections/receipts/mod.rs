@@ -149,6 +149,10 @@ impl Program for Receipts {
         cycles::all(load)
     }
 
+    fn retry_time_s(&self, load: &Load<'_>) -> Option<f64> {
+        Some(cycles::retry_time_s(load))
+    }
+
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
         Some(Box::new(metrics::ReceiptsInstrument::new(plan.config.read_validated())))
     }

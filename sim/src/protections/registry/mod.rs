@@ -146,6 +146,11 @@ impl Program for Registry {
         cycles::all(load)
     }
 
+    fn retry_time_s(&self, _load: &Load<'_>) -> Option<f64> {
+        // `work_ms` includes all tries.
+        Some(0.0)
+    }
+
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
         let signers = plan.nodes.len() as u64;
         Some(Box::new(metrics::RegistryInstrument { config: plan.config.read_validated(), signers }))

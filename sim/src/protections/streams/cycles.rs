@@ -33,6 +33,11 @@ pub(super) fn all(load: &Load<'_>) -> Vec<Cycle> {
     cycles
 }
 
+/// A sender does not retry, but a carrier can deliver mail at any time.
+pub(super) fn retry_time_s(load: &Load<'_>) -> Option<f64> {
+    (load.value(&MAIL.lifetime_ms) <= 0.0).then_some(0.0)
+}
+
 fn stream_table(load: &Load<'_>) -> Cycle {
     let limits = [&CONFIG.stream_capacity, &CONFIG.slot_floor, &CONFIG.quota_records];
     let may_fill = limits.iter().any(|limit| load.senders() > load.lowest(limit));
@@ -46,7 +51,7 @@ fn replay_windows(load: &Load<'_>) -> Cycle {
     Cycle {
         fill_s: WINDOW_DIGESTS * load.sender_interval_s(),
         reach: if may_exceed_budget { Reach::Everything } else { Reach::OwnMetrics },
-        ..Cycle::new("the filling of replay windows", &["busiest-store", "footprint"])
+        ..Cycle::new("the filling of replay windows", &["largest-store", "busiest-store", "footprint"])
     }
 }
 

@@ -108,6 +108,10 @@ impl Protection for Streams {
         cycles::all(load)
     }
 
+    fn retry_time_s(&self, load: &Load<'_>) -> Option<f64> {
+        cycles::retry_time_s(load)
+    }
+
     /// Creates the collector of a run's throughput metrics.
     fn instrument(&self, plan: &GeneralPlan) -> Option<Box<dyn Instrument>> {
         let limits = plan.config.read().ok()?;
