@@ -6,6 +6,7 @@
 use groundhog_sim::invariants::{Explanation, InvariantKind, InvariantSelection};
 use groundhog_sim::ledger::LedgerOptions;
 use groundhog_sim::ledger::observer::{Line, Sink};
+use groundhog_sim::metrics::Tolerance;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{self, Nondeterminism, RunError, RunOptions};
@@ -47,12 +48,24 @@ pub struct RunSettings {
     pub reached_us: Arc<AtomicU64>,
     /// Nondeterminism or a hang to inject, to test Groundhog's own checks.
     pub plant: Option<Nondeterminism>,
+    /// Makes [`simulate`] skip the fingerprint. The caller must neither show nor compare it.
+    pub unhashed: bool,
+    /// Makes [`simulate`] end a run that has lost more messages than this.
+    pub tolerance: Option<Tolerance>,
 }
 
 impl Default for RunSettings {
     fn default() -> Self {
         let RunOptions { poll_budget: max_polls, stop, reached_us, plant, .. } = RunOptions::default();
-        Self { invariants: Invariants::All, max_polls, stop, reached_us, plant }
+        Self {
+            invariants: Invariants::All,
+            max_polls,
+            stop,
+            reached_us,
+            plant,
+            unhashed: false,
+            tolerance: None,
+        }
     }
 }
 
@@ -68,7 +81,12 @@ impl RunSettings {
 /// # Errors
 /// If the simulator cannot run the plan. A violated invariant is part of the outcome, not an error.
 pub fn simulate(plan: &Plan, run_settings: &RunSettings) -> Result<Outcome, RunError> {
-    run::run(plan, run_options(run_settings, None))
+    let mut options = run_options(run_settings, None);
+    options.ledger.unhashed = run_settings.unhashed;
+    match run_settings.tolerance {
+        Some(tolerance) => run::run_within(plan, options, tolerance),
+        None => run::run(plan, options),
+    }
 }
 
 fn run_options(run_settings: &RunSettings, sink: Option<Sink>) -> RunOptions {
@@ -129,4 +147,60 @@ fn gather_from<R, T: Send + 'static>(
     let outcome = run(plan, run_options(run_settings, Some(sink)))?;
     let gathered = accumulator.lock().expect("gathering does not panic").take();
     Ok((outcome, gathered.expect("the accumulator is taken only here")))
+}
+
+#[cfg(all(test, feature = "builtin"))]
+mod tests {
+    use super::*;
+    use crate::support::target;
+    use groundhog_sim::metrics::ENDED_EARLY;
+
+    /// The plan of 4,000 messages to a registry. It needs 200 entries if `registry.valid_for_s` is 0.
+    fn plan(settings: &str, bugs: &[&str]) -> Plan {
+        let load = "traffic.rate_per_s=200 traffic.warmup_ms=0 traffic.duration_ms=20s time.settle_ms=100";
+        let settings = load.split(' ').chain(settings.split(' '));
+        let settings = Vec::from_iter(settings.map(|setting| target::parse_setting(setting).unwrap()));
+        let bugs = Vec::from_iter(bugs.iter().map(|bug| target::parse_bug(bug).unwrap()));
+        target::find("steady-registry", &settings).unwrap()[0].plan(0, &bugs)
+    }
+
+    fn run_tolerating(plan: &Plan, messages: u64) -> Outcome {
+        let mut tolerance = Tolerance::default();
+        tolerance.messages = messages;
+        simulate(plan, &RunSettings { tolerance: Some(tolerance), ..RunSettings::default() }).unwrap()
+    }
+
+    #[test]
+    fn a_run_that_ends_early_is_repeatable_and_keeps_its_violations() {
+        let plan = plan(
+            "registry.valid_for_s=0 registry.max_entries=50 registry.connections=2",
+            &["full-before-duplicate"],
+        );
+        let outcome = run_tolerating(&plan, 0);
+        assert!(
+            outcome.figures.contains_key(ENDED_EARLY) && outcome.intended < 2_000,
+            "{}",
+            outcome.intended
+        );
+        assert!(!outcome.violations.is_empty() && outcome.cut.is_none());
+        assert_eq!(run_tolerating(&plan, 0), outcome);
+    }
+
+    #[test]
+    fn a_run_goes_on_unless_its_losses_are_final_and_too_many() {
+        for (settings, tolerated) in [
+            ("registry.valid_for_s=0 registry.max_entries=150 registry.tries=1", 1_000),
+            ("registry.valid_for_s=0 registry.max_entries=50 crashes.at_time=1", 0),
+        ] {
+            let outcome = run_tolerating(&plan(settings, &[]), tolerated);
+            assert!(!outcome.figures.contains_key(ENDED_EARLY) && outcome.dispatched < 4_000, "{settings}");
+        }
+    }
+
+    #[test]
+    fn a_loss_that_a_retry_overcomes_does_not_end_a_run() {
+        let outcome = run_tolerating(&plan("links.loss_per_mille=50 registry.tries=9", &[]), 0);
+        assert_eq!(outcome.dispatched, 4_000);
+        assert!(!outcome.figures.contains_key(ENDED_EARLY));
+    }
 }

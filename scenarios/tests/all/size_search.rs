@@ -109,6 +109,43 @@ fn the_answer_does_not_depend_on_the_number_of_jobs() {
 }
 
 #[test]
+fn a_gauge_leads_to_the_answer_of_a_key_that_is_not_its_limit() {
+    let question = "--set registry.max_entries=500 --vary registry.valid_for_s=1..400 --long-run 0";
+    let result = run_search(question, exit::SUCCESS);
+    let values =
+        Vec::from_iter(result["trials"].as_array().expect("trials").iter().map(|trial| &trial["value"]));
+    // The ids that are held at 1 s and 20 s show that 49 s need all 500 entries.
+    assert_eq!(values[..5], [1, 20, 400, 50, 49], "{result}");
+    assert_eq!(result["last_good"], 49);
+}
+
+#[test]
+fn an_allowed_share_lowers_the_estimate_from_the_peak_to_a_quantile() {
+    let first_estimate = |requirement: &str| {
+        let load = "--set traffic.arrivals=poisson --set traffic.duration_ms=60s --seeds 1 --confirm-seeds 1";
+        let question =
+            format!("{load} --vary registry.max_entries=2..2000 --long-run 0 --require {requirement}");
+        // The first two trials are the low end and the middle of the range.
+        run_search(&question, exit::SUCCESS)["trials"][2]["value"].as_u64().expect("a third trial")
+    };
+    assert!(first_estimate("refused<=20%") + 5 < first_estimate("refused==0"));
+}
+
+#[test]
+fn a_trial_that_ended_early_has_no_metrics() {
+    let load = "--set traffic.rate_per_s=100 --set traffic.duration_ms=60s --set time.settle_ms=100";
+    let result =
+        run_search(&format!("{load} --vary registry.max_entries=100..400 --long-run 0"), exit::SUCCESS);
+    assert_eq!(result["last_good"], 300);
+    let mut trials = result["trials"].as_array().expect("trials").iter();
+    let failed = trials.find(|trial| trial["value"] == 299).expect("the failing value");
+    assert!(failed["ended_early"] == true && failed["messages"].as_u64() < Some(6_000), "{result}");
+    assert_eq!((&failed["verdict"], &failed["metrics"]["refused"]), (&"fail".into(), &Value::Null));
+    let cause = "a run ended early because refused==0 could no longer hold. Full: held-ids (299 of 299).";
+    assert!(result["binding_limit"].as_str().is_some_and(|text| text.contains(cause)), "{result}");
+}
+
+#[test]
 fn undelivered_messages_fail_a_latency_requirement() {
     let result = run_search("--require p99<1h", exit::SUCCESS);
     assert_eq!(result["last_good"], 30);
@@ -141,7 +178,8 @@ fn a_gross_miss_takes_one_seed_and_a_value_in_doubt_is_unsure() {
     let highest = result["trials"].as_array().and_then(|trials| trials.last()).expect("a trial");
     assert_eq!(highest["metrics"]["refused%"], 0.0);
     assert_eq!((&highest["verdict"], &highest["passed"]), (&"unsure".into(), &false.into()), "{result}");
-    assert!(result["answer"].as_str().is_some_and(|answer| answer.contains("too short to tell")), "{result}");
+    let advice = "too short to tell, so set traffic.duration_ms=50000";
+    assert!(result["answer"].as_str().is_some_and(|answer| answer.contains(advice)), "{result}");
 }
 
 #[test]
@@ -169,6 +207,7 @@ fn a_stopped_search_reports_its_bracket_and_does_not_call_it_safe() {
         serde_json::json!({"safe": null, "passed": 30, "not_passed": 29}),
         "{result}"
     );
+    assert_eq!(result["notes"][0], "The gauge held-ids suggests 30. That is only an estimate.");
 }
 
 #[test]

@@ -155,6 +155,23 @@ fn a_reason_to_refuse_that_applies_to_every_value_is_given_before_any_trial() {
 }
 
 #[test]
+fn a_range_that_would_be_clamped_is_refused_before_any_run() {
+    // Any run would exceed the limit on polls.
+    let question = "steady-streams --vary clocks.offset_ms=100..10m --require refused==0 --max-polls 1";
+    let result = search(question, "clocks.skewed_per_mille=500", exit::INCOMPLETE);
+    assert_mentions(&result["answer"], "cannot apply 10 min");
+    assert_mentions(&result["answer"], "raise config.clock_tolerance_ms");
+}
+
+#[test]
+fn random_trials_are_lengthened_until_they_can_prove_a_share() {
+    let question = "steady-guard --vary guard.max_peers=2 --require refused<=1% --seeds 2";
+    let result =
+        search(question, "traffic.senders=1 traffic.rate_per_s=1 traffic.arrivals=poisson", exit::SUCCESS);
+    assert_mentions(&result["notes"][0], "traffic.duration_ms=500000");
+}
+
+#[test]
 fn without_a_long_run_a_cycle_that_is_longer_than_the_given_time_gives_no_answer() {
     let question = "steady-registry --vary registry.max_entries=500,600 --require refused==0";
     let result = search(question, "traffic.duration_ms=1s traffic.warmup_ms=1s", exit::INCOMPLETE);

@@ -45,6 +45,7 @@ pub fn describe(trial: &Trial, value: &str, checks: &[Check], trials: &[Trial]) 
     let rates = (metrics.get("offered"), metrics.get("goodput"));
     if let (Some(Metric::Rate(offered)), Some(Metric::Rate(goodput))) = rates
         && full.is_empty()
+        && !metrics.has_ended_early
         && goodput < offered * MIN_GOODPUT_SHARE
     {
         let [offered, goodput] = [offered, goodput].map(|rate| Unit::PerSecond.format(Some(rate)));
@@ -57,6 +58,11 @@ pub fn describe(trial: &Trial, value: &str, checks: &[Check], trials: &[Trial]) 
 fn symptoms(trial: &Trial, checks: &[Check]) -> Vec<String> {
     let mut symptoms = Vec::new();
     for (check, _) in checks.iter().zip(&trial.assessments).filter(|(_, verdict)| !verdict.holds) {
+        if trial.metrics.has_ended_early {
+            symptoms
+                .push(format!("a run ended early because {} could no longer hold", check.requirement.text));
+            continue;
+        }
         // The measured value may meet the requirement although its confidence bound does not.
         let doubt =
             if check.holds(&trial.metrics) { ", which these samples cannot tell from a miss" } else { "" };
@@ -75,6 +81,8 @@ fn most_frequent<'m>(metrics: &'m Metrics, prefix: &str) -> Option<&'m str> {
         Metric::Count { count, .. } if count > 0.0 => Some((name.strip_prefix(prefix)?, count)),
         _ => None,
     });
+    // The messages in flight at an early end have no outcome yet.
+    let counts = counts.filter(|(name, _)| !metrics.has_ended_early || *name != "unexplained");
     counts.max_by(|(_, left), (_, right)| left.total_cmp(right)).map(|(name, _)| name)
 }
 

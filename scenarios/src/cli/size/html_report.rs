@@ -49,17 +49,20 @@ impl Results<'_> {
         chart.last_good = answer.boundary.map(|boundary| x_coordinate(boundary.good));
         chart.first_bad = answer.boundary.map(|boundary| x_coordinate(boundary.bad));
         for trial in &search.trials {
-            let measured = |column: &Column| Some((column.label.clone(), column.value(&trial.metrics)?));
+            let measured = |column: &Column| Some((column.label.clone(), trial.reported(column)?));
             let mut point = report::Trial::new(x_coordinate(trial.value), trial.passed());
             point.label = varied.readable(trial.value);
             if trial.phase == Phase::Long {
                 point.label += " (long run)";
             }
+            if trial.metrics.has_ended_early {
+                point.label += " (ended early)";
+            }
             point.is_unsure = trial.verdict() == Verdict::Unsure;
             point.seeds = trial.seeds;
             point.is_confirmation = trial.phase == Phase::Confirm;
             point.measured = self.columns.iter().filter_map(measured).collect();
-            let sparse_columns = self.columns.iter().filter(|column| column.is_sparse(&trial.metrics));
+            let sparse_columns = self.columns.iter().filter(|column| trial.is_sparse(column));
             point.sparse = sparse_columns.map(|column| column.label.clone()).collect();
             chart.trials.push(point);
         }

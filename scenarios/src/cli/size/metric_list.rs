@@ -64,7 +64,7 @@ pub fn render(metrics: &Metrics) -> String {
 /// Whether a metric belongs in the second part of the listing, which omits numerous details.
 fn is_listed(metrics: &Metrics, name: &str) -> bool {
     let is_table_cell = name.ends_with(']');
-    let is_minor_percentile = metrics.is_percentile(name) && !name.ends_with(".p99");
+    let is_minor_percentile = metrics.percent_above(name).is_some() && !name.ends_with(".p99");
     let is_invariant_case_count = [CHECKED, SKIPPED].iter().any(|id| name.starts_with(id));
     let is_main = MAIN_METRICS.iter().any(|(main, _)| *main == name);
     let is_effect = name.starts_with(EFFECT_PREFIX);

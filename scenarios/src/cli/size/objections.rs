@@ -41,6 +41,21 @@ pub fn find(
         })
 }
 
+/// Objects before a search if the `adjustments` of a plan reduce `value`, an end of the range.
+pub fn clamped(experiment: &Experiment<'_>, value: i64, mut adjustments: Vec<Adjustment>) -> Option<String> {
+    adjustments.retain(|adjustment| {
+        adjustment.key == experiment.varied.path() && adjustment.applied.is_some() && !adjustment.harmless
+    });
+    if adjustments.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "the trials cannot apply {}, so narrow the range or lift the limit: {}",
+        experiment.varied.readable(value),
+        adjustment_lines(&adjustments).join("; ")
+    ))
+}
+
 /// Objects before a search if the plans at both `ends` of its range weaken the same setting.
 pub fn unapplied_everywhere(
     experiment: &Experiment<'_>,

@@ -13,6 +13,7 @@ use crate::support::sizing::column::{Column, Unit};
 use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::Phase;
 use groundhog_reports::{Exit, Failure, ReportError, csv, labelled, table, write_files};
+use std::collections::BTreeSet;
 use std::path::Path;
 
 /// The width of a label with its indent, as in the output of `run`.
@@ -121,7 +122,7 @@ impl<'a> Results<'a> {
         let mut trials = Vec::from_iter(&search.trials);
         trials.sort_by_key(|trial| trial.value);
         let mut rows = Vec::new();
-        let mut footnote = "";
+        let mut footnotes = BTreeSet::new();
         for trial in trials {
             let mut row = vec![varied.readable(trial.value)];
             if has_verdicts {
@@ -130,22 +131,28 @@ impl<'a> Results<'a> {
                     Phase::Confirm => "confirm: ",
                     Phase::Long => "long run: ",
                 };
-                row.push(format!("{phase}{}", verdict_word(trial.verdict())));
+                let mut result = format!("{phase}{}", verdict_word(trial.verdict()));
+                if trial.metrics.has_ended_early {
+                    result.push('*');
+                    footnotes
+                        .insert("  * ended once a requirement could no longer hold, so it has no metrics\n");
+                }
+                row.push(result);
             }
             if shows_seeds {
                 row.push(trial.seeds.to_string());
             }
             for column in &self.columns {
-                let mut cell = column.format(&trial.metrics);
-                if column.is_sparse(&trial.metrics) {
+                let mut cell = column.unit.format(trial.reported(column));
+                if trial.is_sparse(column) {
                     cell.insert(0, '~');
-                    footnote = "  ~ fewer than ten samples are above it\n";
+                    footnotes.insert("  ~ fewer than ten samples are above it\n");
                 }
                 row.push(cell);
             }
             rows.push(row);
         }
-        table(&head, &rows, text::width()) + footnote
+        table(&head, &rows, text::width()) + &String::from_iter(footnotes)
     }
 
     /// The trials in the order in which they ran, with unrounded values. A long run is not a row, but a column
@@ -164,7 +171,7 @@ impl<'a> Results<'a> {
         for (search, _) in &self.searches {
             for trial in search.trials.iter().filter(|trial| trial.phase != Phase::Long) {
                 let phase = if trial.phase == Phase::Confirm { "confirm" } else { "search" };
-                let values = self.columns.iter().map(|column| column.value(&trial.metrics));
+                let values = self.columns.iter().map(|column| trial.reported(column));
                 let mut row = Vec::from_iter(search.by_settings.iter().map(|setting| setting.value.clone()));
                 row.push(self.experiment.varied.format(trial.value));
                 let result = if trial.passed() { "pass" } else { "fail" };

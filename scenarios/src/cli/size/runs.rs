@@ -3,9 +3,9 @@
 
 use super::Arguments;
 use super::experiment::assignment;
-use crate::runner::campaign::Campaign;
 use crate::runner::campaign::monitor::{Monitor, Reason};
 use crate::runner::campaign::tally::{Tally, TargetResults};
+use crate::runner::campaign::{Campaign, needs_check_without_madsim};
 use crate::runner::results::{causes, failures};
 use crate::support::external::with_program;
 use crate::support::invocation::{command, current_command_line, passed_options, quote};
@@ -13,9 +13,11 @@ use crate::support::print::progress::Progress;
 use crate::support::scenario_file::Setting;
 use crate::support::simulate::RunSettings;
 use crate::support::sizing::batches::{self, BATCHES, Batch};
+use crate::support::sizing::levels::Levels;
 use crate::support::sizing::metrics::Metrics;
 use crate::support::target::Target;
 use groundhog_reports::{Exit, Failure};
+use groundhog_sim::metrics::Tolerance;
 use std::cell::Cell;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
@@ -35,8 +37,13 @@ pub struct Runner<'a> {
     deadline: Cell<Option<Instant>>,
 }
 
-/// The results of one seed, and its batches if it is large enough.
-pub type SeedResults = (TargetResults, Option<[Batch; BATCHES]>);
+/// What the time series of one run show. Totals do not keep them.
+#[derive(Clone, Default)]
+pub struct OverTime {
+    /// `None` if the run is too small.
+    pub batches: Option<[Batch; BATCHES]>,
+    pub levels: Levels,
+}
 
 impl<'a> Runner<'a> {
     pub fn new(arguments: &'a Arguments, monitor: &'a Monitor) -> Self {
@@ -73,12 +80,16 @@ impl<'a> Runner<'a> {
     /// Runs each target with one seed, which is given as an offset from `--from`, and
     /// returns their results separately.
     pub fn run(&self, runs: Vec<(Target, u64)>) -> Vec<TargetResults> {
-        self.run_in_batches(runs).into_iter().map(|(results, _)| results).collect()
+        self.run_over_time(runs, /* tolerance */ None).into_iter().map(|(results, _)| results).collect()
     }
 
-    /// Like [`Self::run`], and also splits each run into batches. A run that the time limit ends has no seed in
-    /// its results.
-    pub fn run_in_batches(&self, runs: Vec<(Target, u64)>) -> Vec<SeedResults> {
+    /// Like [`Self::run`], and also reads each run's time series. A run that exceeds `tolerance` ends early. A run
+    /// that the time limit ends has no seed in its results.
+    pub fn run_over_time(
+        &self,
+        runs: Vec<(Target, u64)>,
+        tolerance: Option<Tolerance>,
+    ) -> Vec<(TargetResults, OverTime)> {
         let Arguments { plan_options, polls, from, .. } = self.arguments;
         let (targets, seed_offsets): (Vec<Target>, Vec<u64>) = runs.into_iter().unzip();
         let tally = Mutex::new(Tally::new(
@@ -89,20 +100,30 @@ impl<'a> Runner<'a> {
         let deadline = self.deadline.get();
         let stop: Arc<AtomicBool> =
             if deadline.is_some() { Arc::default() } else { Arc::clone(&self.monitor.stop) };
+        // Only the determinism check reads a fingerprint, and it repeats the whole run.
+        let is_checked = needs_check_without_madsim();
         let campaign = Campaign {
             targets,
             bugs: plan_options.bug.clone(),
             jobs: self.jobs(),
-            run_settings: RunSettings { max_polls: polls.max_polls, ..RunSettings::stopped_by(&stop) },
+            run_settings: RunSettings {
+                max_polls: polls.max_polls,
+                unhashed: !is_checked,
+                tolerance: if is_checked { None } else { tolerance },
+                ..RunSettings::stopped_by(&stop)
+            },
             check_every: None,
         };
-        let batches_by_run = Mutex::new(Vec::new());
+        let series_by_run = Mutex::new(Vec::new());
         let progress = &self.progress;
         // This is called after each run in their order, when the tally holds that run's outcome.
         let on_result = || {
             let run = tally.lock().expect("no worker panics while it holds the tally").single_run.take();
-            let batches = run.and_then(|(_, outcome)| batches::split(&outcome));
-            batches_by_run.lock().expect("pushing does not panic").push(batches);
+            let over_time = run.map(|(plan, outcome)| OverTime {
+                batches: batches::split(&outcome),
+                levels: Levels::of(&plan, &outcome),
+            });
+            series_by_run.lock().expect("pushing does not panic").push(over_time.unwrap_or_default());
             progress.step(/* failed */ || 0);
         };
         let run_all =
@@ -112,9 +133,12 @@ impl<'a> Runner<'a> {
             None => run_all(),
         };
         let results = tally.into_inner().expect("no worker panics while it holds the tally").by_target;
-        let batches_by_run = batches_by_run.into_inner().expect("pushing does not panic");
+        let series_by_run = series_by_run.into_inner().expect("pushing does not panic");
         // The runs that a stop prevented are missing at the end.
-        results.into_iter().zip(batches_by_run.into_iter().chain(std::iter::repeat(None))).collect()
+        results
+            .into_iter()
+            .zip(series_by_run.into_iter().chain(std::iter::repeat(OverTime::default())))
+            .collect()
     }
 
     /// The violations and unfinished runs in the results of one trial. The scenario's `name` and the trial's

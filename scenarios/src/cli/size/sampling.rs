@@ -14,7 +14,7 @@ use groundhog_sim::plan::{Draw, Scenario};
 #[derive(Clone, Copy, Debug)]
 pub struct Randomness {
     /// Chance decides when single messages arrive, or what happens to them.
-    per_message: bool,
+    pub per_message: bool,
     /// The scenario has faults or bursts, whose timing differs between seeds.
     has_series: bool,
     /// The scenario has faults, as opposed to only bursts and floods.

@@ -62,7 +62,7 @@ fn search_json(results: &Results<'_>, search: &SearchTrials, answer: &Answer) ->
 
 fn trial_json(results: &Results<'_>, trial: &Trial) -> Value {
     let metrics = results.columns.iter().map(|column| {
-        let value = match column.value(&trial.metrics) {
+        let value = match trial.reported(column) {
             // JSON has no infinity, and null already means that nothing was measured.
             Some(value) if value.is_infinite() => json!("infinite"),
             value => json!(value),
@@ -74,6 +74,7 @@ fn trial_json(results: &Results<'_>, trial: &Trial) -> Value {
         "phase": trial.phase,
         "seeds": trial.seeds,
         "messages": trial.metrics.messages.round() as u64,
+        "ended_early": trial.metrics.has_ended_early,
         "passed": trial.passed(),
         "verdict": trial.verdict(),
         "metrics": Map::from_iter(metrics),

@@ -74,14 +74,17 @@ fn panic_failure(scenario: &str, seed: u64, panic: &(dyn Any + Send)) -> Failure
     Failure::new(Exit::Incomplete, "groundhog itself", description)
 }
 
-/// Whether this run must be checked for determinism because the build lacks madsim, the executor that
+/// Whether one run must be checked for determinism because the build lacks madsim, the executor that
 /// intercepts the standard library's clocks and entropy. Third-party code could then read them unnoticed.
-/// Only the first call returns true, and it prints a note.
+pub fn needs_check_without_madsim() -> bool {
+    let runs_third_party_rust = !external::is_active() && REGISTERED.get().is_some();
+    !executor::INTERCEPTS_STD && runs_third_party_rust
+}
+
+/// Whether this run gets that check. Only the first call returns true, and it prints a note.
 fn claim_check_without_madsim() -> bool {
     static CLAIMED: AtomicBool = AtomicBool::new(false);
-    let runs_third_party_rust = !external::is_active() && REGISTERED.get().is_some();
-    let needs_check = !executor::INTERCEPTS_STD && runs_third_party_rust;
-    if !needs_check || CLAIMED.swap(true, Ordering::Relaxed) {
+    if !needs_check_without_madsim() || CLAIMED.swap(true, Ordering::Relaxed) {
         return false;
     }
     crate::support::print::text::err(

@@ -11,6 +11,9 @@ use std::time::{Duration, Instant};
 /// The interval between log lines.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
+/// A command that ends within this time logs nothing, even if it has news.
+const QUIET_TIME: Duration = Duration::from_secs(5);
+
 /// How often the bar is redrawn while no step completes.
 const TICK_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -20,8 +23,8 @@ pub struct Progress {
     /// What is counted, in the plural, such as `runs`.
     unit: &'static str,
     began: Instant,
-    /// When the last log line was printed.
-    last_logged: Mutex<Instant>,
+    /// When the next log line is due.
+    next_log: Mutex<Instant>,
     /// The latest message of [`Self::describe`], which log lines repeat.
     activity: Mutex<Option<String>>,
 }
@@ -38,7 +41,7 @@ impl Progress {
         let style = ProgressStyle::with_template(&template);
         let bar = bar.with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
         let began = Instant::now();
-        Self { bar, unit, began, last_logged: Mutex::new(began), activity: Mutex::default() }
+        Self { bar, unit, began, next_log: Mutex::new(began + LOG_INTERVAL), activity: Mutex::default() }
     }
 
     /// Shows how much simulated time a single run has covered, out of `end_us`. The run updates `reached_us`.
@@ -93,12 +96,18 @@ impl Progress {
 
     /// Whether it is time for the next log line. If so, starts a new interval.
     fn is_log_due(&self) -> bool {
-        let mut last_logged = self.last_logged.lock().expect("the lock's holders do not panic");
-        let is_log_due = last_logged.elapsed() >= LOG_INTERVAL;
+        let mut next_log = self.next_log.lock().expect("the lock's holders do not panic");
+        let now = Instant::now();
+        let is_log_due = now >= *next_log;
         if is_log_due {
-            *last_logged = Instant::now();
+            *next_log = now + LOG_INTERVAL;
         }
         is_log_due
+    }
+
+    /// Logs the next line without waiting for its interval, because there is news.
+    pub fn log_soon(&self) {
+        *self.next_log.lock().expect("the lock's holders do not panic") = self.began + QUIET_TIME;
     }
 
     /// Sets the number of completed steps, and the message beside the bar.
@@ -154,7 +163,7 @@ mod tests {
         let progress = Progress::new(Some(2), "runs");
         assert!(!progress.is_log_due());
         // Pretend that a whole interval has passed.
-        *progress.last_logged.lock().expect("the lock's holders do not panic") -= LOG_INTERVAL;
+        *progress.next_log.lock().expect("the lock's holders do not panic") -= LOG_INTERVAL;
         assert!(progress.is_log_due());
         assert!(!progress.is_log_due());
     }

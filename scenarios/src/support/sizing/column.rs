@@ -109,7 +109,15 @@ impl Selector {
         };
         let is_total = unit == Unit::Number && matches!(metric, Metric::Count { .. });
         let aggregate = Aggregate::for_metric(name, metric, runs);
-        Ok(Column { label: format!("{name}{suffix}"), name: name.clone(), unit, is_total, aggregate })
+        let percent_above = runs.iter().find_map(|metrics| metrics.percent_above(name));
+        Ok(Column {
+            label: format!("{name}{suffix}"),
+            name: name.clone(),
+            unit,
+            is_total,
+            aggregate,
+            percent_above,
+        })
     }
 }
 
@@ -176,14 +184,16 @@ impl Aggregate {
             Metric::Count { .. } | Metric::Rate(_) => Self::Mean,
             // These levels are averaged over the seeds. Any other level keeps its highest value.
             Metric::Level(_) if name == "backlog" || name.ends_with(".mean") => Self::Mean,
-            Metric::Time { .. } if runs.iter().any(|metrics| metrics.is_percentile(name)) => Self::Percentile,
+            Metric::Time { .. } if runs.iter().any(|metrics| metrics.percent_above(name).is_some()) => {
+                Self::Percentile
+            }
             _ => Self::Peak,
         }
     }
 }
 
 /// A metric that exists, in a unit that it supports.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Column {
     pub name: String,
     /// The name, followed by `%` or `/s` if that is not the metric's own unit.
@@ -192,6 +202,8 @@ pub struct Column {
     /// Whether the value accumulates, and so depends on the length of the run.
     pub is_total: bool,
     pub aggregate: Aggregate,
+    /// For a percentile, the percentage of the samples that are above it.
+    pub percent_above: Option<f64>,
 }
 
 impl Column {

@@ -17,7 +17,7 @@ use super::sequential::{MAJORITY_SEEDS, Standing, Variation};
 
 /// A count that is this many times its threshold fails even in a single seed, if it has [`MANY_EVENTS`].
 const GROSS_MISS: f64 = 10.0;
-const MANY_EVENTS: f64 = 30.0;
+pub(super) const MANY_EVENTS: f64 = 30.0;
 
 /// The same with outliers. By Markov's inequality, a count exceeds 100 times its mean in at most 1 % of the seeds.
 const GROSS_MISS_WITH_OUTLIERS: f64 = 100.0;
@@ -31,6 +31,15 @@ const CLUSTERS_FOR_PROOF: f64 = 12.0;
 
 /// A proof goes on while an improvement by one standard error would let it pass. Large runs are too costly for that.
 const HOPE_OF_LARGE_RUNS: f64 = 0.25;
+
+/// How many times its threshold a count must be to fail in a single seed.
+pub(super) const fn gross_miss_factor(variation: Variation) -> f64 {
+    match variation {
+        Variation::Jitter | Variation::Phase => NEAR_MISS,
+        Variation::Messages => GROSS_MISS,
+        Variation::Outliers => GROSS_MISS_WITH_OUTLIERS,
+    }
+}
 
 /// How a trial is judged.
 #[derive(Clone, Copy, Debug)]
@@ -60,6 +69,9 @@ pub struct Sample {
 }
 
 impl Sample {
+    /// A seed that the requirement has ended early.
+    pub const ENDED_EARLY: Self = Self { value: f64::INFINITY, batches: None, holds: false };
+
     /// `None` if the seed had nothing to measure.
     pub fn of(check: &Check, metrics: &Metrics, batches: Option<[Batch; BATCHES]>) -> Option<Self> {
         let percentages = |batches: [Batch; BATCHES]| -> Option<Vec<f64>> {
@@ -196,19 +208,9 @@ impl Assessment {
         nearby_cluster: f64,
     ) -> Self {
         let holds = check.holds(pooled);
-        let measured = Self {
-            holds,
-            is_unsure: false,
-            fails_clearly: !holds,
-            is_settled: true,
-            may_hold: holds,
-            may_fail: !holds,
-            reading: log_ratio(check, check.column.value(pooled))
-                .map(|excess| Reading { excess, noise: 0.0 }),
-            cluster: 0.0,
-            seeds_for_share: 0,
-            samples_per_seed: 1,
-        };
+        let excess = log_ratio(check, check.column.value(pooled));
+        let measured =
+            Self { reading: excess.map(|excess| Reading { excess, noise: 0.0 }), ..Self::certain(holds) };
         match Estimate::new(check, pooled) {
             None => measured,
             Some(estimate) if check.is_worst_case() => measured.as_worst_case(&estimate, samples, method),
@@ -220,19 +222,49 @@ impl Assessment {
         }
     }
 
-    fn as_worst_case(self, estimate: &Estimate, samples: &[Sample], method: Method) -> Self {
+    /// The verdict on a requirement that has ended a run early.
+    pub fn after_early_end(check: &Check, samples: &[Sample], method: Method) -> Self {
+        let missed = Self::certain(false);
+        if check.is_worst_case() { missed.by_majority(samples, method) } else { missed }
+    }
+
+    /// A verdict without noise or a reading.
+    pub const fn certain(holds: bool) -> Self {
+        Self {
+            holds,
+            is_unsure: false,
+            fails_clearly: !holds,
+            is_settled: true,
+            may_hold: holds,
+            may_fail: !holds,
+            reading: None,
+            cluster: 0.0,
+            seeds_for_share: 0,
+            samples_per_seed: 1,
+        }
+    }
+
+    /// A worst case fails clearly only if most seeds miss it.
+    fn by_majority(self, samples: &[Sample], method: Method) -> Self {
         let seeds = samples.len() as u64;
         let failed = samples.iter().filter(|sample| !sample.holds).count() as u64;
         let is_representative =
             method.variation == Variation::Jitter || seeds >= MAJORITY_SEEDS.min(method.max_seeds);
+        Self {
+            fails_clearly: !self.holds && is_representative && 2 * failed > seeds,
+            may_fail: 2 * (seeds - failed) < method.max_seeds,
+            ..self
+        }
+    }
+
+    fn as_worst_case(self, estimate: &Estimate, samples: &[Sample], method: Method) -> Self {
+        let seeds = samples.len() as u64;
         let values = Vec::from_iter(samples.iter().map(|sample| sample.value));
         // How far a single seed can be from the mean, with 99 % confidence.
         let seed_spread = Looks::One.student_t(seeds.max(2) - 1) * variance(&values).sqrt();
         Self {
-            fails_clearly: !self.holds && is_representative && 2 * failed > seeds,
             is_settled: seed_spread <= (estimate.threshold - estimate.value).abs(),
-            may_fail: 2 * (seeds - failed) < method.max_seeds,
-            ..self
+            ..self.by_majority(samples, method)
         }
     }
 
@@ -244,11 +276,7 @@ impl Assessment {
         }
         let holds = self.holds && method.looks.is_none_or(|looks| has_spread && evidence.holds(looks));
         let ratio = if evidence.count.is_some() { evidence.mean / evidence.threshold } else { 1.0 };
-        let gross_miss = match method.variation {
-            Variation::Jitter | Variation::Phase => NEAR_MISS,
-            Variation::Messages => GROSS_MISS,
-            Variation::Outliers => GROSS_MISS_WITH_OUTLIERS,
-        };
+        let gross_miss = gross_miss_factor(method.variation);
         let is_gross_miss = ratio >= gross_miss && evidence.mean * evidence.seeds as f64 >= MANY_EVENTS;
         // Equal seeds that are exactly at the threshold of `<` miss it too.
         let is_exact_miss =
@@ -257,6 +285,8 @@ impl Assessment {
         let fails_clearly = !self.holds && (is_gross_miss || is_proven_miss);
         let may_hold = match method.looks {
             None => ratio < NEAR_MISS || method.variation == Variation::Outliers,
+            // A few clusters overstate the noise, so a count that is far below its threshold gets all its seeds.
+            Some(_) if ratio * NEAR_MISS <= 1.0 && evidence.mean > 0.0 => true,
             Some(_) => evidence.may_hold_after(
                 method.max_seeds,
                 if method.has_large_runs { HOPE_OF_LARGE_RUNS } else { 1.0 },
@@ -386,6 +416,15 @@ mod tests {
     fn clustered_losses_prove_less_than_the_same_number_of_scattered_ones() {
         assert!(assess("undelivered<=1%", &[2; 8], RANDOM_LOSS).holds);
         assert!(assess("undelivered<=1%", &[0, 0, 0, 16, 0, 0, 0, 0], RANDOM_LOSS).is_unsure);
+    }
+
+    #[test]
+    fn one_cluster_far_below_the_threshold_does_not_end_a_proof() {
+        let large =
+            Method { has_large_runs: true, looks: Some(Looks::Repeated), max_seeds: 12, ..RANDOM_LOSS };
+        let below = assess("undelivered<=1%", &[0, 0, 0, 18, 0, 0, 0, 0], large);
+        assert!(below.is_unsure && below.may_hold);
+        assert!(!assess("undelivered<=1%", &[0, 0, 0, 60, 0, 0, 0, 0], large).may_hold);
     }
 
     #[test]

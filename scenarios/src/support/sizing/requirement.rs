@@ -195,6 +195,25 @@ impl Check {
         LOSS_METRICS.contains(&self.column.name.split('.').next().unwrap_or_default())
     }
 
+    /// The percentage of the messages that may be refused or undelivered, if that is all that it limits.
+    pub fn allowed_loss_percent(&self) -> Option<f64> {
+        let threshold = self.requirement.threshold;
+        match (self.column.name.as_str(), self.column.unit, self.requirement.side()) {
+            ("refused" | "undelivered", _, None | Some(Side::Upper)) if threshold <= 0.0 => Some(0.0),
+            ("refused" | "undelivered", Unit::Percent, Some(Side::Upper)) => Some(threshold),
+            ("delivered", Unit::Percent, Some(Side::Lower)) => Some((100.0 - threshold).max(0.0)),
+            _ => None,
+        }
+    }
+
+    /// Like [`Self::allowed_loss_percent`], and also the percentage that a percentile allows to be late.
+    pub fn allowed_percent(&self) -> Option<f64> {
+        match self.column.percent_above {
+            Some(percent) if self.requirement.side() == Some(Side::Upper) => Some(percent),
+            _ => self.allowed_loss_percent(),
+        }
+    }
+
     /// Whether the loss of less than one message in 100 can violate it.
     pub fn limits_rare_losses(&self) -> bool {
         let threshold = self.requirement.threshold;

@@ -106,7 +106,11 @@ impl SeedRange {
                     Variation::Outliers => MAJORITY_SEEDS,
                     _ => workload.seeds_for(MESSAGES_TO_GUIDE, 1, MAJORITY_SEEDS),
                 };
-                Self { first: 1, to_pass, max: MAJORITY_SEEDS }
+                Self {
+                    first: 1,
+                    to_pass,
+                    max: MAJORITY_SEEDS.div_ceil(workload.samples_per_seed).max(to_pass),
+                }
             }
             Goal::Refute => {
                 let most = if workload.has_mean { MAX_SEEDS / 2 } else { MAJORITY_SEEDS + 1 };

@@ -23,6 +23,9 @@ const MAX_MESSAGES_TO_SHARPEN: f64 = 20_000.0;
 /// The measured time may include the end of a cycle's filling if it is this many times longer than that.
 const DILUTION: u64 = 10;
 
+/// If chance decides which messages fail, a trial is lengthened until its requirements allow this many to do so.
+const MIN_ALLOWED_FAILURES: f64 = 5.0;
+
 /// The lengths of steady traffic, in milliseconds.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Lengths {
@@ -127,13 +130,25 @@ pub fn has_script(scenario: &Scenario) -> bool {
 #[derive(Clone, Default)]
 pub struct Lengthening {
     pub settings: Vec<Setting>,
-    /// The names of the cycles that need the settings.
+    /// What needs the settings, such as the name of a cycle.
     pub cycles: Vec<&'static str>,
 }
 
-/// Lengthens the trials of a scenario for each cycle that it can afford. `is_fixed` takes the path of a key, and
-/// returns whether the user has chosen its value.
-pub fn lengthen(scenario: &Scenario, checks: &[Check], is_fixed: impl Fn(&str) -> bool) -> Lengthening {
+/// The shortest measured time in which random messages can show that the required shares hold.
+pub fn duration_for_shares_ms(load: &Load<'_>, checks: &[Check]) -> Option<u64> {
+    let shares = checks.iter().filter_map(Check::allowed_percent).filter(|percent| *percent > 0.0);
+    let messages = MIN_ALLOWED_FAILURES * 100.0 / shares.reduce(f64::min)?;
+    (load.rate_per_s > 0.0).then(|| whole_ms(messages / load.rate_per_s))
+}
+
+/// Lengthens the trials of a scenario for each cycle that it can afford, and for its required shares if it
+/// `has_random_messages`. `is_fixed` takes the path of a key, and returns whether the user has chosen its value.
+pub fn lengthen(
+    scenario: &Scenario,
+    checks: &[Check],
+    has_random_messages: bool,
+    is_fixed: impl Fn(&str) -> bool,
+) -> Lengthening {
     let load = Load::of(scenario);
     // More time would spread out the faults that are counted per run, and change the meaning of a total. A long
     // warm-up would be a time without the faults that were asked for.
@@ -148,10 +163,22 @@ pub fn lengthen(scenario: &Scenario, checks: &[Check], is_fixed: impl Fn(&str) -
         || checks.iter().any(Check::depends_on_duration);
 
     let given = Lengths::of(&load);
-    let (lengths, mut cycles) = cover_cycles(&load, checks, |needed| Lengths {
+    let (mut lengths, mut cycles) = cover_cycles(&load, checks, |needed| Lengths {
         warmup_ms: if keeps_warmup { given.warmup_ms } else { needed.warmup_ms },
         duration_ms: if keeps_duration { given.duration_ms } else { needed.duration_ms },
     });
+    if has_random_messages
+        && !keeps_duration
+        && let Some(needed_ms) = duration_for_shares_ms(&load, checks)
+    {
+        // A multiple of the measured time still has whole periods.
+        let duration_ms = needed_ms.div_ceil(lengths.duration_ms.max(1)).saturating_mul(lengths.duration_ms);
+        let longer = Lengths { duration_ms, ..lengths };
+        if duration_ms > lengths.duration_ms && longer.is_affordable(&load, MAX_MESSAGES) {
+            lengths = longer;
+            cycles.push("enough messages for the required share");
+        }
+    }
     let mut settings = Vec::new();
     for cycle in scenario.protection.cycles(&load) {
         if let Some(setting) = missing_own_length(&cycle, &load).filter(|setting| !is_fixed(&setting.key)) {

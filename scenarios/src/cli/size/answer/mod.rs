@@ -5,12 +5,16 @@ mod partial;
 mod proof;
 mod warnings;
 
+use super::confirmation::has_traffic;
 use super::experiment::{Experiment, Values, assignments};
-use super::trials::{SearchTrials, Trial, Verdict};
+use super::trials::{Estimate, SearchTrials, Trial, Verdict};
 use super::{assumptions, bottleneck, objections, other_limit};
 use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::{Boundary, Finding, Phase};
+use crate::support::sizing::steady_state::{Lengths, duration_for_shares_ms};
 use groundhog_reports::counted;
+use groundhog_sim::plan::cycles::Load;
+use groundhog_sim::plan::keys::TRAFFIC;
 use partial::SoFar;
 use serde::Serialize;
 
@@ -140,6 +144,12 @@ impl Answer {
             answer.notes = analysis.notes(partial);
             answer.warnings = analysis.warnings(partial);
         }
+        if status == Status::Stopped
+            && let Some(Estimate { value, gauge }) = &search.estimate
+        {
+            let value = analysis.readable(*value);
+            answer.notes.push(format!("The gauge {gauge} suggests {value}. That is only an estimate."));
+        }
         // An answer that is withheld has nothing to confirm or to warn about.
         if let Some(finding) = finding
             && status != Status::Inconclusive
@@ -232,12 +242,24 @@ impl Analysis<'_> {
         let is_unproven = |trial: &Trial| {
             trial.verdict() == Verdict::Unsure && self.checks.iter().all(|check| check.holds(&trial.metrics))
         };
-        if self.trials.iter().any(is_unproven) {
+        if let Some(trial) = self.trials.iter().rfind(|trial| is_unproven(trial)) {
             return format!(
-                "is proven to meet {required}: the runs are too short to tell, so lengthen the load"
+                "is proven to meet {required}: the runs are too short to tell, so {}",
+                self.longer_load(trial)
             );
         }
         format!("meets {required}: {UNBRACKETED}")
+    }
+
+    /// The advice for a trial that had too few messages for a proof.
+    fn longer_load(&self, trial: &Trial) -> String {
+        if !has_traffic(&trial.scenario) {
+            return "lengthen the load".to_owned();
+        }
+        let load = Load::of(&trial.scenario);
+        let for_shares_ms = duration_for_shares_ms(&load, self.checks).unwrap_or(0);
+        let duration_ms = for_shares_ms.max(2 * Lengths::of(&load).duration_ms);
+        format!("set {}={duration_ms}", TRAFFIC.duration_ms.path)
     }
 
     /// Whether the answer may say that `value` "fails" instead of "may fail".

@@ -43,9 +43,13 @@ impl Analysis<'_> {
 
     /// States the error of the machine model, if the answer depends on it. The confidence does not cover that error.
     pub(super) fn model_error(&self, boundary: Option<Boundary>) -> Option<String> {
-        let failing = self.search.failing_trial(boundary?.bad);
+        let Boundary { good, bad } = boundary?;
+        let failing = self.search.failing_trial(bad);
+        // A run that has ended in its warm-up has measured no utilisation.
+        let measured =
+            if failing.metrics.measured_s <= 0.0 { self.search.passing_trial(good) } else { failing };
         let is_modelled = |(resource, _): &(Resource, u64)| *resource != Resource::Link;
-        if !failing.waits_for_lane && !busy_resources(failing).iter().any(is_modelled) {
+        if !failing.waits_for_lane && !busy_resources(measured).iter().any(is_modelled) {
             return None;
         }
         Some(format!(
@@ -138,12 +142,12 @@ impl Analysis<'_> {
         let verdicts = finding.decisive();
         let highest_tested = || verdicts.passed_by_value.keys().max().copied();
         let value = verdicts.boundary().map(|boundary| boundary.good).or_else(highest_tested)?;
-        let metrics = &self.last_trial(value).metrics;
+        let trial = self.last_trial(value);
         let value = self.readable(value);
-        if metrics.messages <= 0.0 {
+        if trial.metrics.messages <= 0.0 {
             return Some(format!("No message was offered at {value}. Lengthen the load."));
         }
-        let name = &self.checks.iter().find(|check| check.column.is_sparse(metrics))?.column.name;
+        let name = &self.checks.iter().find(|check| trial.is_sparse(&check.column))?.column.name;
         Some(format!(
             "At {value}, fewer than ten samples are above {name}. Lengthen the load or raise {}.",
             self.seeds_option()

@@ -90,7 +90,7 @@ impl Simulation<'_> {
 
     fn can_extend(&self, trial: &Trial) -> bool {
         let budget = MAX_EXTENSION * long_run::messages(&trial.scenario, self.experiment.long_run) as f64;
-        self.scales.long_run < MAX_EXTENSION && trial.metrics.messages * (LENGTH_STEP - 1.0) <= budget
+        self.scales.long_run < MAX_EXTENSION && trial.messages_per_run() * (LENGTH_STEP - 1.0) <= budget
     }
 
     /// Makes trials as long as the shortest run in which `value` fails, as its long run has.

@@ -1,10 +1,13 @@
 //! What the trials of `size` measured, and whether each passed. `simulation` runs them.
 
+mod estimate;
 mod long_runs;
 mod open_trial;
 mod pace;
+mod refusals;
 mod simulation;
 
+pub use estimate::Estimate;
 pub use simulation::run_experiment;
 
 use super::experiment::Experiment;
@@ -13,11 +16,13 @@ use crate::support::Result;
 use crate::support::scenario_file::Setting;
 use crate::support::sizing::column::{Column, Selector};
 use crate::support::sizing::confidence::Assessment;
+use crate::support::sizing::levels::Levels;
 use crate::support::sizing::metrics::{Metric, Metrics};
 use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::{Finding, Phase, Reading};
-use crate::support::sizing::steady_state::Lengthening;
+use crate::support::sizing::steady_state::{Lengthening, Lengths};
 use groundhog_reports::Failure;
+use groundhog_sim::plan::cycles::Load;
 use groundhog_sim::plan::{Adjustment, Scenario};
 use serde::Serialize;
 
@@ -57,7 +62,9 @@ pub struct Trial {
     pub overrides: Vec<Setting>,
     /// The metrics of all its seeds together.
     pub metrics: Metrics,
-    /// The verdict on each requirement.
+    /// The levels of the gauges in its first seed.
+    pub levels: Levels,
+    /// The verdict on each requirement. After an early end, only the one that caused it fails.
     pub assessments: Vec<Assessment>,
     /// The settings that were not applied as requested.
     pub adjustments: Vec<Adjustment>,
@@ -78,6 +85,25 @@ pub struct Trial {
 impl Trial {
     pub const fn is_stretched(&self) -> bool {
         self.stretch_factor.is_some()
+    }
+
+    /// The value to report for a metric. `None` if there was nothing to measure, or a run ended early.
+    pub fn reported(&self, column: &Column) -> Option<f64> {
+        if self.metrics.has_ended_early { None } else { column.value(&self.metrics) }
+    }
+
+    /// Whether the reported value is a percentile with too few samples above it.
+    pub fn is_sparse(&self, column: &Column) -> bool {
+        !self.metrics.has_ended_early && column.is_sparse(&self.metrics)
+    }
+
+    /// The messages of a whole run. Without one, they are derived from the rate.
+    fn messages_per_run(&self) -> f64 {
+        if self.seeds > 0 && !self.metrics.has_ended_early {
+            return self.metrics.messages;
+        }
+        let load = Load::of(&self.scenario);
+        self.metrics.messages.max(load.rate_per_s * Lengths::of(&load).whole_ms() / 1e3)
     }
 
     /// A requirement as it applies to runs of this trial's length.
@@ -134,6 +160,8 @@ pub struct SearchTrials {
     pub finding: Option<Finding>,
     /// The verdicts so far, if the search of a range was stopped.
     pub partial_finding: Option<Finding>,
+    /// The latest estimate of the answer.
+    pub estimate: Option<Estimate>,
     /// Why the search was abandoned, as a clause.
     pub refusal: Option<String>,
 }
@@ -168,25 +196,14 @@ impl SearchTrials {
         self.trials.iter().filter(move |trial| trial.value == value)
     }
 
-    /// The messages per second that the first trial of the value nearest to `value` offered.
+    /// The messages per second that the first complete trial of the value nearest to `value` offered.
     fn offered_near(&self, value: i64) -> f64 {
-        let nearest = self.trials.iter().min_by_key(|trial| trial.value.abs_diff(value));
+        let complete = self.trials.iter().filter(|trial| !trial.metrics.has_ended_early);
+        let nearest = complete.min_by_key(|trial| trial.value.abs_diff(value));
         match nearest.and_then(|trial| trial.metrics.get("offered")) {
             Some(Metric::Rate(offered)) => offered,
             _ => 0.0,
         }
-    }
-
-    /// If the varied key is a limit, returns its peak use in `trial`. The gauge of that limit is recognised by
-    /// having the varied value as its limit in every trial.
-    pub fn peak_use(&self, trial: &Trial) -> Option<i64> {
-        let limit_equals_value = |trial: &Trial, name: &str| {
-            let mut gauges = trial.metrics.gauges();
-            gauges.any(|(gauge, used)| gauge == name && used.limit.cast_signed() == trial.value)
-        };
-        let limit_follows_key = |name: &str| self.trials.iter().all(|trial| limit_equals_value(trial, name));
-        let gauges = trial.metrics.gauges().filter(|(name, _)| limit_follows_key(name));
-        gauges.map(|(_, used)| used.most.cast_signed()).max()
     }
 
     /// Its `--by` values, separated by commas.

@@ -5,15 +5,16 @@ use super::{SearchTrials, Trial};
 use crate::cli::size::confirmation;
 use crate::cli::size::experiment::{Experiment, scenario_of};
 use crate::cli::size::long_run::{self, Stretch};
-use crate::cli::size::runs::run_command;
+use crate::cli::size::runs::{OverTime, run_command};
 use crate::cli::size::sampling::Randomness;
 use crate::runner::campaign::tally::TargetResults;
 use crate::support::Result;
 use crate::support::invocation::passed_options;
 use crate::support::scenario_file::Setting;
-use crate::support::sizing::batches::{BATCHES, Batch};
 use crate::support::sizing::confidence::{Assessment, Method, Sample};
+use crate::support::sizing::early_end;
 use crate::support::sizing::evidence::Looks;
+use crate::support::sizing::levels::Levels;
 use crate::support::sizing::metrics::Metrics;
 use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::Phase;
@@ -59,7 +60,10 @@ impl OpenTrial {
         settings.push(experiment.varied.setting(value));
         let mut target = experiment.target(&settings)?;
         let given = scenario_of(&target);
-        let lengthening = steady_state::lengthen(given, checks, |key| experiment.fixes_key(given, key));
+        let has_random_messages = Randomness::of(given, target.swarm).per_message;
+        let lengthening = steady_state::lengthen(given, checks, has_random_messages, |key| {
+            experiment.fixes_key(given, key)
+        });
         let mut overrides = lengthening.settings.clone();
         overrides.extend(confirmation::settings_to_keep_rates(given, &settings));
         if !overrides.is_empty() {
@@ -110,6 +114,7 @@ impl OpenTrial {
             stretch_factor,
             overrides,
             metrics: Metrics::default(),
+            levels: Levels::default(),
             assessments: Vec::new(),
             adjustments: Vec::new(),
             violated: None,
@@ -170,14 +175,17 @@ impl OpenTrial {
         }
     }
 
-    pub fn add_samples(
-        &mut self,
-        checks: &[Check],
-        metrics_of_seed: &Metrics,
-        batches: Option<[Batch; BATCHES]>,
-    ) {
+    pub fn add_samples(&mut self, checks: &[Check], metrics_of_seed: &Metrics, over_time: OverTime) {
+        if self.samples.iter().all(Vec::is_empty) {
+            self.trial.levels = over_time.levels;
+        }
+        if metrics_of_seed.has_ended_early {
+            let decisive = early_end::decisive_check(checks).expect("a requirement has ended the run");
+            self.samples[decisive].push(Sample::ENDED_EARLY);
+            return;
+        }
         for (samples, check) in self.samples.iter_mut().zip(checks) {
-            samples.extend(Sample::of(&self.trial.scaled(check), metrics_of_seed, batches));
+            samples.extend(Sample::of(&self.trial.scaled(check), metrics_of_seed, over_time.batches));
         }
     }
 
@@ -222,12 +230,20 @@ impl OpenTrial {
                 variation: randomness.variation(),
                 has_faults: randomness.has_faults,
                 is_stationary: randomness.is_stationary(),
-                has_large_runs: self.trial.metrics.messages > LARGE_RUN_MESSAGES,
+                has_large_runs: self.trial.messages_per_run() > LARGE_RUN_MESSAGES,
                 looks: experiment.is_decisive(phase).then_some(looks),
                 max_seeds,
                 planned_seeds: proof.planned(),
             };
             let assess = |(index, (check, samples)): (usize, (&Check, &Vec<Sample>))| {
+                if self.trial.metrics.has_ended_early {
+                    let is_decisive = early_end::decisive_check(checks) == Some(index);
+                    return if is_decisive {
+                        Assessment::after_early_end(check, samples, method)
+                    } else {
+                        Assessment::certain(true)
+                    };
+                }
                 Assessment::new(
                     &self.trial.scaled(check),
                     &self.trial.metrics,
@@ -281,7 +297,7 @@ impl OpenTrial {
 fn workload(trial: &Trial, checks: &[Check]) -> Workload {
     Workload {
         variation: trial.randomness.variation(),
-        messages: trial.metrics.messages,
+        messages: trial.messages_per_run(),
         samples_per_seed: trial
             .assessments
             .iter()

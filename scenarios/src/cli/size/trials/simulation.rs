@@ -8,22 +8,28 @@
 use super::long_runs::Scales;
 use super::open_trial::OpenTrial;
 use super::pace::{Pace, Work};
-use super::{Measurements, SearchTrials, Trial};
+use super::{Estimate, Measurements, SearchTrials, Trial};
 use crate::cli::size::confirmation::has_traffic;
 use crate::cli::size::experiment::{Experiment, Values};
 use crate::cli::size::runs::{Runner, out_of_time_failure};
-use crate::cli::size::{long_run, objections, other_limit};
+use crate::cli::size::{long_run, other_limit};
 use crate::runner::campaign::tally::TargetResults;
+use crate::support::sizing::early_end;
 use crate::support::sizing::metrics::Metrics;
 use crate::support::sizing::search::{self, Boundary, Oracle, Outlook, Phase, Reading, WorstCase};
 use crate::support::sizing::sequential::{Goal, LARGE_RUN_MESSAGES, MAX_SEEDS};
 use crate::support::{CallError, Result};
 use groundhog_reports::{Exit, Failure, simulated};
+use groundhog_sim::metrics::Tolerance;
+use groundhog_sim::plan::cycles::Load;
 use std::ops::Range;
 use std::time::Instant;
 
 /// The maximum number of seeds that one trial runs at once. Their results stay in memory until all have ended.
 const MAX_SEEDS_AT_ONCE: u64 = 256;
+
+/// Starting a sender costs about as much as this many messages.
+const MESSAGES_PER_SENDER: f64 = 4.0;
 
 /// Runs one search for each combination of `--by` values. If one stops early, the result keeps the trials so
 /// far.
@@ -107,6 +113,7 @@ impl Simulation<'_> {
                 return Ok(());
             }
         };
+        self.refuse_clamped([low, high])?;
         let (finding, mut result) = search::search(self, low, high, experiment.options);
         // The result of a hurried search depends on the speed of the machine, so it is never a final answer.
         if finding.was_hurried && result.is_ok() {
@@ -117,26 +124,6 @@ impl Simulation<'_> {
             Err(_) => self.search.partial_finding = Some(finding),
         }
         result
-    }
-
-    /// Ends a search of a range at once if the reason to withhold its answer applies to both ends.
-    fn refuse_early(&mut self) -> Result<(), Stop> {
-        let Values::Range { low, high } = self.experiment.values else { return Ok(()) };
-        let decisive_phase = self.experiment.decisive_phase();
-        let longest_phase = if self.experiment.long_run == Some(0) { decisive_phase } else { Phase::Long };
-        let mut adjusted = Vec::new();
-        let mut longest = Vec::new();
-        for value in [low, high] {
-            // An end may be too large to lengthen. That is an error only if the search comes to it.
-            let Ok(mut decisive) = self.new_trial(value, decisive_phase) else { return Ok(()) };
-            let Ok(long_run) = self.new_trial(value, longest_phase) else { return Ok(()) };
-            decisive.trial.adjustments = self.experiment.planned_adjustments(&decisive.target);
-            adjusted.push(decisive.trial);
-            longest.push(long_run.trial);
-        }
-        self.search.refusal = objections::unapplied_everywhere(self.experiment, &self.search, &adjusted)
-            .or_else(|| objections::too_short_everywhere(&self.measurements.checks, &longest));
-        if self.search.refusal.is_some() { Err(Stop::Refused) } else { Ok(()) }
     }
 
     pub(super) fn new_trial(&self, value: i64, phase: Phase) -> Result<OpenTrial> {
@@ -206,18 +193,48 @@ impl Simulation<'_> {
     /// verdict.
     fn next_seeds(&self, open: &OpenTrial, goal: Goal) -> Range<u64> {
         let seeds = open.trial.seeds;
-        let mut sized = open;
-        if seeds == 0 {
-            // A new trial does not know its size yet, but an earlier one of this value does.
-            sized = self
-                .resumable
-                .iter()
-                .rfind(|earlier| earlier.trial.value == open.trial.value)
-                .unwrap_or(open);
+        let range_of = |sized: &OpenTrial| {
+            sized.seed_range(self.experiment, &self.measurements.checks, open.trial.phase, goal)
+        };
+        let mut range = range_of(open);
+        // A new trial does not know yet whether its runs have batches, but a similar one does.
+        let complete = self.resumable.iter().rev().filter(|earlier| !earlier.trial.metrics.has_ended_early);
+        if seeds == 0
+            && let Some(nearest) =
+                complete.min_by_key(|earlier| earlier.trial.value.abs_diff(open.trial.value))
+        {
+            range.first = range.first.min(range_of(nearest).first);
         }
-        let range = sized.seed_range(self.experiment, &self.measurements.checks, open.trial.phase, goal);
         let next_look = range.next_look(goal, open.standing()).unwrap_or(seeds);
         seeds..next_look.min(seeds + MAX_SEEDS_AT_ONCE)
+    }
+
+    /// The losses at which the next seeds of these trials may end early.
+    fn tolerance(&self, open_trials: &[OpenTrial], goal: Goal) -> Option<Tolerance> {
+        // Listed values are run for their metrics.
+        if matches!(self.experiment.values, Values::List(_)) {
+            return None;
+        }
+        let mut tolerances = Vec::new();
+        for open in open_trials {
+            let seeds = self.next_seeds(open, goal);
+            if !seeds.is_empty() {
+                let Trial { scenario, randomness, .. } = &open.trial;
+                let checks = &self.measurements.checks;
+                tolerances.push(early_end::tolerance(
+                    scenario,
+                    checks,
+                    randomness.variation(),
+                    seeds == (0..1),
+                )?);
+            }
+        }
+        // The runs share their settings, so all get the most lenient tolerance.
+        tolerances.into_iter().reduce(|mut lenient, other| {
+            lenient.per_million = lenient.per_million.max(other.per_million);
+            lenient.retry_time_us = lenient.retry_time_us.max(other.retry_time_us);
+            lenient
+        })
     }
 
     /// Runs the next seeds of all trials together. Returns false if no trial needed more seeds.
@@ -241,8 +258,8 @@ impl Simulation<'_> {
 
         self.show_progress(open_trials, phase, goal);
         let started = Instant::now();
-        let (results_by_run, batches_by_run): (Vec<_>, Vec<_>) =
-            self.runner.run_in_batches(runs).into_iter().unzip();
+        let (results_by_run, series_by_run): (Vec<_>, Vec<_>) =
+            self.runner.run_over_time(runs, self.tolerance(open_trials, goal)).into_iter().unzip();
         let done = Work { trials: 1, seeds: trial_of_run.len() as u64, length: open_trials[0].length() };
         self.pace.record(&done, started.elapsed());
         let is_complete = results_by_run.iter().all(ran_to_end);
@@ -263,10 +280,10 @@ impl Simulation<'_> {
                 .map_err(Stop::Invalid)?;
         }
         let checks = &self.measurements.checks;
-        for ((trial_index, metrics), batches) in
-            trial_of_run.into_iter().zip(&metrics_by_run).zip(batches_by_run)
+        for ((trial_index, metrics), over_time) in
+            trial_of_run.into_iter().zip(&metrics_by_run).zip(series_by_run)
         {
-            open_trials[trial_index].add_samples(checks, metrics, batches);
+            open_trials[trial_index].add_samples(checks, metrics, over_time);
         }
         for open_trial in open_trials {
             open_trial.measure(self.experiment, checks).map_err(Stop::Invalid)?;
@@ -300,6 +317,11 @@ impl Simulation<'_> {
                 parts.push(format!("about {} left", simulated(time.as_millis() as u64)));
             }
         }
+        if let Some(Estimate { value, gauge }) = &self.search.estimate
+            && phase == Phase::Search
+        {
+            parts.insert(0, format!("estimate {} from {gauge}", varied.readable(*value)));
+        }
         let values = Vec::from_iter(open_trials.iter().map(|open| varied.readable(open.trial.value)));
         let activity = match phase {
             Phase::Search => "trying",
@@ -328,7 +350,7 @@ impl Simulation<'_> {
         };
         let length = running.length() / phase_factor(running.trial.phase);
         let long_run_messages = long_run::messages(&running.trial.scenario, self.experiment.long_run) as f64;
-        let length_per_message = sized.length() / sized.trial.metrics.messages.max(1.0);
+        let length_per_message = sized.length() / sized.trial.messages_per_run().max(1.0);
         let long_run_length = if has_traffic(&running.trial.scenario) {
             long_run_messages * length_per_message
         } else {
@@ -400,6 +422,21 @@ impl Oracle for Simulation<'_> {
         self.search.peak_use(self.search.last_trial(value)?)
     }
 
+    fn estimate(&mut self, boundary: Boundary) -> Option<i64> {
+        let estimate = self.search.estimate_from_gauges(&self.measurements.checks, boundary)?;
+        if self.search.estimate.as_ref() != Some(&estimate) {
+            self.runner.progress.log_soon();
+        }
+        Some(self.search.estimate.insert(estimate).value)
+    }
+
+    fn allows_losses(&self) -> bool {
+        self.measurements
+            .checks
+            .iter()
+            .all(|check| check.allowed_percent().is_some_and(|percent| percent > 0.0))
+    }
+
     fn fails_clearly(&self, value: i64) -> bool {
         self.search.trials.iter().any(|trial| trial.value == value && trial.fails_clearly())
     }
@@ -424,7 +461,10 @@ impl Oracle for Simulation<'_> {
     }
 
     fn has_large_runs(&self, value: i64) -> bool {
-        self.search.last_trial(value).is_some_and(|trial| trial.metrics.messages > LARGE_RUN_MESSAGES)
+        self.search.last_trial(value).is_some_and(|trial| {
+            let senders = Load::of(&trial.scenario).senders();
+            trial.messages_per_run() + MESSAGES_PER_SENDER * senders > LARGE_RUN_MESSAGES
+        })
     }
 
     fn must_hurry(&self) -> bool {

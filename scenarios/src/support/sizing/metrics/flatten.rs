@@ -9,8 +9,8 @@ use groundhog_reports::Totals;
 use groundhog_sim::figures::{Cell, LimitUse, Shape, add_row};
 use groundhog_sim::latency::Latency;
 use groundhog_sim::metrics::{
-    BACKLOG, BACKLOG_TROUGHS, MET_TRAFFIC, QUARTERS, RECOVERY, REFUSED_MESSAGES, RISING_GAUGES, SETTING,
-    STEADY_LATENCY, THROUGHPUT, WARMUP, WARMUP_REFUSALS,
+    BACKLOG, BACKLOG_TROUGHS, ENDED_EARLY, MET_TRAFFIC, QUARTERS, RECOVERY, REFUSED_MESSAGES, RISING_GAUGES,
+    SETTING, STEADY_LATENCY, THROUGHPUT, WARMUP, WARMUP_REFUSALS,
 };
 use std::collections::BTreeMap;
 
@@ -80,11 +80,12 @@ impl MeasuredTraffic {
     /// Counts the messages that were lost in some way. If the warm-up lost a larger share than the measured time,
     /// it was no harmless start, so the count covers both.
     fn losses(&self, measured: u64, in_warmup: u64) -> Metric {
-        if self.losses_at_share_since_boot(measured, in_warmup) <= measured {
+        let has_only_warmup = self.period.messages == 0 && in_warmup > 0;
+        if !has_only_warmup && self.losses_at_share_since_boot(measured, in_warmup) <= measured {
             return self.period.count(measured);
         }
         let messages = self.period.messages + self.offered_in_warmup;
-        let seconds = self.period.seconds * messages as f64 / self.period.messages as f64;
+        let seconds = self.period.seconds * messages as f64 / self.period.messages.max(1) as f64;
         Period { messages, seconds, ..self.period }.count(measured + in_warmup)
     }
 
@@ -103,10 +104,12 @@ impl Metrics {
         let whole_run = Period { seeds, messages: totals.intended, seconds: totals.covered_ns as f64 / 1e9 };
         let lowest_backlog_by_quarter =
             QUARTERS.map(|quarter| count_in(totals, BACKLOG_TROUGHS, quarter) as f64 / seeds);
+        let has_ended_early = shape_of(totals, ENDED_EARLY).is_some();
         let mut metrics = Self {
             messages: totals.intended as f64 / seeds,
             measured_s: traffic.period.seconds / seeds,
-            is_overloaded: keeps_rising(lowest_backlog_by_quarter),
+            is_overloaded: !has_ended_early && keeps_rising(lowest_backlog_by_quarter),
+            has_ended_early,
             fault_sizes: totals.fault_sizes(),
             seeds,
             ..Self::default()

@@ -42,6 +42,8 @@ pub struct Metrics {
     pub measured_s: f64,
     /// Whether the backlog kept growing throughout the measured time.
     pub is_overloaded: bool,
+    /// Whether a run ended because a requirement could no longer hold. The metrics then cover only a part of it.
+    pub has_ended_early: bool,
     /// The gauges that rose throughout the measured time in every run.
     pub rising: Vec<&'static str>,
     /// The kinds of fault and burst that the runs had, and whether each touched the measured traffic.

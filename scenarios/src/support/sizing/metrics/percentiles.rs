@@ -31,21 +31,22 @@ pub struct Lateness {
 }
 
 impl Metrics {
-    /// Whether a metric is a percentile other than the maximum.
-    pub fn is_percentile(&self, name: &str) -> bool {
-        self.percentiles.contains_key(name)
+    /// If a metric is a percentile other than the maximum: the percentage above it, such as 1 for p99.
+    pub fn percent_above(&self, name: &str) -> Option<f64> {
+        Some(100.0 * (RANK_SCALE - self.percentiles.get(name)?.per_100_000) as f64 / RANK_SCALE as f64)
     }
 
     /// The share of late messages among those that the percentile `name` covers. A message is late if it was
     /// not delivered, or if `is_in_time` is false for its latency in nanoseconds. `None` without messages.
     pub fn lateness(&self, name: &str, is_in_time: impl Fn(f64) -> bool) -> Option<Lateness> {
-        let PercentileSamples { delivered, undelivered, per_100_000 } = self.percentiles.get(name)?;
+        let PercentileSamples { delivered, undelivered, .. } = self.percentiles.get(name)?;
+        let allowed_percent = self.percent_above(name)?;
         let total = undelivered + delivered.iter().map(|(_, times)| times).sum::<u64>();
         let slow = delivered.iter().filter(|(ns, _)| !is_in_time(*ns as f64));
         let late = undelivered + slow.map(|(_, times)| times).sum::<u64>();
         (total > 0).then(|| Lateness {
             percent: 100.0 * late as f64 / total as f64,
-            allowed_percent: 100.0 * (RANK_SCALE - per_100_000) as f64 / RANK_SCALE as f64,
+            allowed_percent,
             messages: total as f64 / self.seeds,
         })
     }

@@ -25,6 +25,7 @@ impl<O: Oracle> Search<'_, O> {
         self.verdicts.passed_by_value.extend(missed.into_iter().map(|value| (value, false)));
         self.phase = Phase::Search;
         self.before_confirmation = None;
+        self.estimates.clear();
         self.clearly_bad = None;
         self.oracle.lengthen_trials(first_missed)?;
         if let Some(boundary) = boundary {

@@ -3,12 +3,14 @@
 //!
 //! The answer is the `good` value of the final [`Boundary`].
 //!
-//! 1. Find a passing and a failing value, narrow the gap with the [`model`], and spot-check the passing side.
+//! 1. Find a passing and a failing value, narrow the gap with an [`estimate`] or the [`model`], and spot-check the
+//!    passing side.
 //! 2. Confirm the boundary with more thorough trials. This can only move it away from the failing values.
 //! 3. Find the nearest value that fails beyond doubt. Between it and the boundary, noise decides the verdict.
 //! 4. For a *worst-case* requirement, which one bad seed violates, move the answer back by a safety [`margin`].
 //! 5. Test the answer in a [`long_run`]. If that fails, go on from there with longer trials.
 
+mod estimate;
 mod long_run;
 mod margin;
 mod model;
@@ -41,6 +43,9 @@ const PLATEAU_GROWTH: u128 = 4;
 /// The search gives up at most this percentage of a value because it predicts that noise would prevent a proof.
 const MAX_CONCESSION_PERCENT: u128 = 10;
 
+/// With large runs, the search does not look for a better value within this fraction of one that is unsure.
+const DOUBT_DIVISOR: u128 = 40;
+
 /// A proven value is not improved if its excess is within this multiple of the noise.
 const CLOSE_ENOUGH: f64 = 1.4;
 
@@ -68,6 +73,16 @@ pub trait Oracle {
 
     /// If the varied key is a limit: the peak use of it in the most thorough trial of `value`.
     fn peak_use(&self, value: i64) -> Option<i64>;
+
+    /// The hardest value that the gauges of passing trials expect to pass, if `boundary` includes it.
+    fn estimate(&mut self, _boundary: Boundary) -> Option<i64> {
+        None
+    }
+
+    /// Whether every requirement allows a share of the messages to fail.
+    fn allows_losses(&self) -> bool {
+        false
+    }
 
     /// Whether a trial of `value` has failed by more than noise can explain.
     fn fails_clearly(&self, value: i64) -> bool;
@@ -146,6 +161,8 @@ pub fn search<O: Oracle>(
         phase: Phase::Search,
         verdicts: Verdicts::default(),
         before_confirmation: None,
+        estimates: Vec::new(),
+        expected: None,
         clearly_bad: None,
         was_hurried: false,
     };
@@ -174,6 +191,10 @@ struct Search<'a, O> {
     verdicts: Verdicts,
     /// The verdicts of the first phase, once it is over.
     before_confirmation: Option<Verdicts>,
+    /// The estimates that have been tested.
+    estimates: Vec<i64>,
+    /// The boundary of an estimate whose bad side has failed, and whose good side is left to the confirmation.
+    expected: Option<Boundary>,
     clearly_bad: Option<i64>,
     was_hurried: bool,
 }
@@ -181,7 +202,6 @@ struct Search<'a, O> {
 impl<O: Oracle> Search<'_, O> {
     fn run(&mut self) -> Result<(), O::Error> {
         self.bracket()?;
-        self.try_peak_use()?;
         self.narrow()?;
         self.spot_check()?;
         self.confirm()?;
@@ -252,25 +272,21 @@ impl<O: Oracle> Search<'_, O> {
         Ok(())
     }
 
-    /// If the key is a limit, tests the peak use of the passing trial and the value just below it. That peak
-    /// is often the smallest sufficient limit, so these two trials give the exact answer.
-    fn try_peak_use(&mut self) -> Result<(), O::Error> {
-        let Some(Boundary { good, bad }) = self.verdicts.boundary() else { return Ok(()) };
-        let Some(peak) = self.oracle.peak_use(good).filter(|peak| bad < *peak && *peak < good) else {
-            return Ok(());
-        };
-        self.test(&[peak - 1], self.goal())?;
-        if self.verdicts.passed(peak - 1) { Ok(()) } else { self.test(&[peak], self.goal()) }
-    }
-
     /// Tests values inside the boundary until it is as narrow as the precision or the noise allows.
     fn narrow(&mut self) -> Result<(), O::Error> {
         let mut poor_predictions = 0;
         while let Some(boundary @ Boundary { good, bad }) = self.verdicts.boundary() {
             let width = good.abs_diff(bad);
             let is_precise = u128::from(width) <= self.tolerance(good).min(self.tolerance(bad));
-            if is_precise || self.is_within_noise(boundary) || self.skips_to_confirmation() {
+            if is_precise
+                || self.candidate().is_some()
+                || self.is_within_noise(boundary)
+                || self.skips_to_confirmation()
+            {
                 break;
+            }
+            if self.try_estimate(boundary)? {
+                continue;
             }
             let predicted = if poor_predictions < MAX_POOR_PREDICTIONS {
                 self.predict(boundary, poor_predictions)
@@ -327,16 +343,19 @@ impl<O: Oracle> Search<'_, O> {
         if width > self.max_concession(good).max(self.max_concession(bad)) {
             return false;
         }
+        // Next to a value that is unsure, another proof would probably end unsure too.
+        let is_next_to_doubt = self.oracle.has_large_runs(good)
+            && !self.oracle.fails_clearly(bad)
+            && width <= self.max_doubt(good)
+            && self.oracle.worst_case(boundary).is_none();
+        if is_next_to_doubt {
+            return true;
+        }
         let passing = self.oracle.reading(good);
         if self.goal() == Goal::Prove {
-            // Next to a value that is unsure, another proof would probably end unsure too.
-            let is_next_to_doubt = self.oracle.has_large_runs(good)
-                && !self.oracle.fails_clearly(bad)
-                && width <= self.max_concession(good) / 2
-                && self.oracle.worst_case(boundary).is_none();
             let is_close =
                 |reading: Reading| reading.noise > 0.0 && -reading.excess <= CLOSE_ENOUGH * reading.noise;
-            return is_next_to_doubt || passing.is_some_and(is_close);
+            return passing.is_some_and(is_close);
         }
         passing.zip(self.oracle.reading(bad)).is_some_and(|(passing, failing)| {
             let noise = passing.noise.max(failing.noise);
@@ -349,6 +368,10 @@ impl<O: Oracle> Search<'_, O> {
             return 0;
         }
         u128::from(value.unsigned_abs()) * MAX_CONCESSION_PERCENT / 100
+    }
+
+    fn max_doubt(&self, value: i64) -> u128 {
+        self.max_concession(value).min(u128::from(value.unsigned_abs()) / DOUBT_DIVISOR)
     }
 
     /// The requested precision at `value` as a distance, and at least 1.
@@ -364,6 +387,8 @@ impl<O: Oracle> Search<'_, O> {
         passing_side.retain(|value| if good < bad { *value <= good } else { *value >= good });
         let value = match passing_side.windows(2).max_by_key(|gap| gap[0].abs_diff(gap[1])) {
             _ if bad < good && !passing_side.contains(&self.high) => self.high,
+            // The passing trials that have predicted the failure are spot checks themselves.
+            _ if self.candidate().is_some() => return Ok(()),
             Some(gap) => midpoint(gap[0], gap[1]),
             None => return Ok(()),
         };
@@ -380,6 +405,8 @@ impl<O: Oracle> Search<'_, O> {
         if !self.options.confirm {
             return Ok(());
         }
+        let candidate = self.candidate();
+        self.expected = None;
         let searched = std::mem::take(&mut self.verdicts);
         self.phase = Phase::Confirm;
         match searched.boundary() {
@@ -387,7 +414,7 @@ impl<O: Oracle> Search<'_, O> {
                 // The failing value is not tested again. The confirmation's longer run could dilute the cause
                 // of the failure, such as one outage, and so move the answer to the unsafe side.
                 self.verdicts.passed_by_value.insert(boundary.bad, false);
-                let good = self.provable_value(boundary).unwrap_or(boundary.good);
+                let good = candidate.or_else(|| self.provable_value(boundary)).unwrap_or(boundary.good);
                 self.retreat(Boundary { good, ..boundary })
             }
             None if searched.answer_values().is_empty() => Ok(()),

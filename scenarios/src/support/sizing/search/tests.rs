@@ -28,6 +28,10 @@ impl<F: Fn(i64, Phase) -> bool> Oracle for FakeOracle<F> {
         self.peak
     }
 
+    fn estimate(&mut self, Boundary { good, bad }: Boundary) -> Option<i64> {
+        self.peak.filter(|peak| bad < *peak && *peak <= good)
+    }
+
     fn fails_clearly(&self, value: i64) -> bool {
         self.fails_clearly_from.is_none_or(|from| value >= from)
     }
@@ -162,6 +166,59 @@ fn measured_values_save_trials_and_misleading_ones_cost_few() {
         let Boundary { good, bad } = finding.confirmed.boundary().expect("it is bracketed");
         assert!((good..bad).contains(&45_678) && (bad - good) * 100 <= good, "{finding:?}");
         assert!(finding.searched.passed_by_value.len() <= max_trials, "{finding:?}");
+    }
+}
+
+/// Has large runs and a gauge with a peak of 100,000. Values pass from `needed` on.
+struct LargeOracle {
+    needed: i64,
+}
+
+impl Oracle for LargeOracle {
+    type Error = std::convert::Infallible;
+
+    fn test(&mut self, values: &[i64], _: Phase, _: Goal) -> Result<Vec<bool>, Self::Error> {
+        Ok(values.iter().map(|value| *value >= self.needed).collect())
+    }
+
+    fn reading(&self, _: i64) -> Option<Reading> {
+        None
+    }
+
+    fn peak_use(&self, _: i64) -> Option<i64> {
+        None
+    }
+
+    fn estimate(&mut self, Boundary { good, bad }: Boundary) -> Option<i64> {
+        Some(100_000).filter(|peak| bad < *peak && *peak <= good)
+    }
+
+    fn fails_clearly(&self, value: i64) -> bool {
+        value < self.needed
+    }
+
+    fn worst_case(&self, _: Boundary) -> Option<WorstCase> {
+        None
+    }
+
+    fn has_large_runs(&self, _: i64) -> bool {
+        true
+    }
+}
+
+#[test]
+fn with_large_runs_only_the_confirmation_tests_an_estimate_and_it_corrects_a_wrong_one() {
+    let find = |needed| {
+        let options = Options { precision_percent: 1, confirm: true };
+        let (finding, Ok(())) = search(&mut LargeOracle { needed }, 10_000, 400_000, options);
+        finding
+    };
+    let right = find(100_100);
+    assert_eq!(right.decisive().boundary(), Some(Boundary { good: 100_500, bad: 99_999 }));
+    assert_eq!(Vec::from_iter(right.searched.passed_by_value.into_keys()), [10_000, 60_000, 99_999, 400_000]);
+    for needed in [70_000, 130_000] {
+        let good = find(needed).decisive().boundary().expect("it is bracketed").good;
+        assert!((needed..=needed + needed / 100).contains(&good), "{good}");
     }
 }
 
