@@ -10,39 +10,56 @@ use groundhog_engine::identity::signing::{KeyPair, sha256};
 use rustc_hash::{FxBuildHasher, FxHashMap};
 use std::sync::{Mutex, PoisonError};
 
-/// Enough for the two keys of each node in a run of 10,000 nodes.
-const MAX_CACHED_KEYS: usize = 24_000;
+/// The cache has room for at least this many keys, and at most for `MAX_CACHED_KEYS`.
+const MIN_CACHED_KEYS: usize = 2_048;
+const MAX_CACHED_KEYS: usize = 32_000;
 
-/// Key pairs by their secrets. A full cache is cleared.
-///
+/// A node has two keys, and a few runs share the cache at once.
+const CACHED_KEYS_PER_OWNER: usize = 8;
+
+struct KeyCache {
+    /// Cleared when it is full.
+    by_secret: FxHashMap<[u8; 32], Box<KeyPair>>,
+    /// Grows with the largest run, but not with the number of runs.
+    capacity: usize,
+}
+
 /// Deriving a key costs as much as a signature. A run needs each of its keys several times, and the runs of a
 /// shrink or a sweep all need the same ones. A key depends only on its secret, so sharing it cannot make one
 /// run affect another.
-static KEY_CACHE: Mutex<FxHashMap<[u8; 32], Box<KeyPair>>> =
-    Mutex::new(FxHashMap::with_hasher(FxBuildHasher));
+static KEY_CACHE: Mutex<KeyCache> =
+    Mutex::new(KeyCache { by_secret: FxHashMap::with_hasher(FxBuildHasher), capacity: MIN_CACHED_KEYS });
 
 /// The key pair whose secret is the hash of `parts`.
+#[cfg_attr(not(feature = "default"), allow(dead_code, reason = "only the built-in protections use it"))]
 pub(crate) fn derive_key(parts: &[&[u8]]) -> KeyPair {
+    derive_key_of_owner(0, parts)
+}
+
+/// Like [`derive_key`], for one of many nodes or accounts. Their numbers count from 0, so `owner` shows how
+/// many keys the run needs.
+pub(crate) fn derive_key_of_owner(owner: usize, parts: &[&[u8]]) -> KeyPair {
     let lock_cache = || KEY_CACHE.lock().unwrap_or_else(PoisonError::into_inner);
     let secret = sha256(parts);
-    if let Some(cached) = lock_cache().get(&secret) {
+    if let Some(cached) = lock_cache().by_secret.get(&secret) {
         return KeyPair::clone(cached);
     }
     // Parallel runs need not wait for this.
     let key_pair = KeyPair::from_seed(&secret);
     let mut cache = lock_cache();
-    if cache.len() == MAX_CACHED_KEYS {
-        cache.clear();
+    cache.capacity = owner.saturating_mul(CACHED_KEYS_PER_OWNER).clamp(cache.capacity, MAX_CACHED_KEYS);
+    if cache.by_secret.len() >= cache.capacity {
+        cache.by_secret.clear();
     }
-    cache.insert(secret, Box::new(key_pair.clone()));
+    cache.by_secret.insert(secret, Box::new(key_pair.clone()));
     key_pair
 }
 
 /// Derives a node's key pair. Number 0 is the account key. Higher numbers are the keys to which the account
 /// delegates signing.
 pub fn key_pair(seed: u64, node: NodeId, number: u64) -> KeyPair {
-    let node = u64::from(node.0);
-    derive_key(&[b"groundhog simulated key", &seed.to_le_bytes(), &node.to_le_bytes(), &number.to_le_bytes()])
+    let [seed, owner, number] = [seed, node.0.into(), number].map(u64::to_le_bytes);
+    derive_key_of_owner(node.index(), &[b"groundhog simulated key", &seed, &owner, &number])
 }
 
 /// The DID of a node's account.

@@ -5,7 +5,7 @@
 //! reports call "attacker N". One party can send from several nodes.
 
 use super::{ActionContext, FRAME_LIMIT};
-use crate::accounts::derive_key;
+use crate::accounts::derive_key_of_owner;
 use crate::plan::script::ClassName;
 use crate::plan::{PlanError, is_default};
 use crate::units::NodeId;
@@ -105,7 +105,7 @@ impl Flood {
     /// Derives one of the party's accounts from the plan's seed.
     pub(crate) fn account(&self, seed: u64, number: u32) -> KeyPair {
         let [seed, party, account] = [seed, self.keys.into(), number.into()].map(u64::to_le_bytes);
-        derive_key(&[b"groundhog minted key", b"account", &seed, &party, &account])
+        derive_key_of_owner(number as usize, &[b"groundhog minted key", b"account", &seed, &party, &account])
     }
 
     /// Validates the size and timestamp of its transactions, and that they can reach the destination.
