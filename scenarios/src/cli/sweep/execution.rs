@@ -151,9 +151,9 @@ impl Sweep<'_> {
             if within.end == SimTime(u64::MAX) { "the end".to_owned() } else { within.end.to_string() };
         let scenario = self.target.scenario_name();
         let from = within.start;
-        let end = SimTime(self.plan.end_us.saturating_mul(1_000));
+        let end = SimTime::from_us(self.plan.quiesce_us);
         let advice = "change --from, --until or --node";
-        format!("{scenario} has no crash point from {from} until {until}: its plan ends at {end}; {advice}")
+        format!("{scenario} has no crash point from {from} until {until}: its faults end at {end}; {advice}")
     }
 }
 

@@ -42,7 +42,12 @@ impl Sweep<'_> {
             // The old name of `bugs`.
             "flaws": self.plan.bugs,
             "complete": state.has_finished() && state.sampled_crashes() == 0,
-            "limits": { "from_us": self.arguments.from, "until_us": self.arguments.until, "nodes": self.settings.nodes },
+            "limits": {
+                "from_us": self.arguments.from,
+                "until_us": self.arguments.until,
+                "quiesce_us": self.plan.quiesce_us,
+                "nodes": self.settings.nodes,
+            },
             "exempt": exemptions(&self.plan),
             "verdict": exit,
             "exit_code": exit.code(),
@@ -78,7 +83,10 @@ impl Sweep<'_> {
             (self.describe_histories(state, &of_nodes), self.history_rows(state))
         } else {
             let [done, total] = [state.finished_points, state.survey.points()].map(count);
-            (format!("{done} of {total} crash points{of_nodes} tried"), crash_rows(state))
+            (
+                format!("{done} of {total} crash points{of_nodes} tried"),
+                crash_rows(state, SimTime::from_us(self.plan.quiesce_us)),
+            )
         };
         let seed = if self.target.as_scenario().is_some() {
             format!("   seed {}", self.plan.seed)
@@ -176,10 +184,11 @@ fn describe_crashes(crashes: u8) -> String {
 }
 
 /// What a sweep without errors has covered.
-fn crash_rows(state: &SweepState) -> Vec<Row> {
+fn crash_rows(state: &SweepState, quiescence: SimTime) -> Vec<Row> {
     // Each point is tried as a process crash and as a power failure.
     let done = count(state.finished_points);
-    let mut rows = vec![("crashes".to_owned(), format!("process {done}, power {done}"))];
+    let crashes = format!("process {done}, power {done}; none after the plan's faults end at {quiescence}");
+    let mut rows = vec![("crashes".to_owned(), crashes)];
     for (depth, level) in state.tally.levels.iter().enumerate() {
         let [points, images, runs] = [level.points, level.images, level.runs].map(count);
         let mut text = match depth {
@@ -187,7 +196,7 @@ fn crash_rows(state: &SweepState) -> Vec<Row> {
             _ => format!("depth {depth}: {points} points, {images} images, {runs} of them new and run"),
         };
         if level.beyond > 0 {
-            text += &format!("; NOT complete for {} crashes", count(level.beyond));
+            text += &format!("; NOT complete for {} crashes (raise --most-images)", count(level.beyond));
         }
         // These recoveries outlasted the period with faults, after which no crash can be added.
         if level.late > 0 {
