@@ -146,6 +146,8 @@ impl Answer {
         }
         if status == Status::Stopped
             && let Some(Estimate { value, gauge }) = &search.estimate
+            // Later trials may have refuted it.
+            && so_far.is_none_or(|so_far| so_far.may_be_answer(*value))
         {
             let value = analysis.readable(*value);
             answer.notes.push(format!("The gauge {gauge} suggests {value}. That is only an estimate."));

@@ -19,6 +19,11 @@ impl SoFar {
     pub fn safe_boundary(self) -> Option<Boundary> {
         self.safe.map(|good| Boundary { good, ..self.bracket })
     }
+
+    pub fn may_be_answer(self, value: i64) -> bool {
+        let Boundary { good, bad } = self.bracket;
+        value != bad && (good.min(bad)..=good.max(bad)).contains(&value)
+    }
 }
 
 impl Analysis<'_> {
