@@ -55,8 +55,10 @@ pub(super) fn report_refusal(found: &mut Found<'_>, refusal: Refusal, forgeries:
     let name = found.name(message);
     let mut text = if copy > 0 {
         format!("refused the retry of message {name}, which was never acted on and is lost{remark}: {why}")
+    } else if remark.is_empty() {
+        format!("refused message {name}, which had arrived first and in order: {why}")
     } else {
-        format!("refused message {name}, which had arrived first and in order{remark}: {why}")
+        format!("refused message {name}, which had arrived in order{remark}: {why}")
     };
     if why == CHALLENGE {
         text += "; if that is by design, set guarantee.new_packets=challenge for challenges after a boot, or \

@@ -7,8 +7,7 @@ use crate::sorted::{SortedMap, SortedSet};
 
 /// Replaces the advice to declare a refusal as expected, which would hide a forgery that blocks genuine
 /// packets.
-pub(super) const FORGERY_HINT: &str =
-    "a forgery must not block genuine packets (to rule that out, set attacks.forgeries=0)";
+pub(super) const FORGERY_HINT: &str = "a forgery must not block genuine packets (to confirm that cause, check that the run passes with attacks.forgeries=0)";
 
 #[derive(Clone, Copy)]
 struct SentForgery {

@@ -11,9 +11,9 @@ use crate::plan::script::{EntryKind, Role};
 use std::sync::LazyLock;
 
 const CUSTODY_STALL: &str = "The node's custody fills with 64 mails from its neighbours, which a crash and a loss at \
-    the carriers make impossible to take. It then refuses further mail. The node is offline twice for \
-    `mail.away_ms`, and the refusals begin after six times `mail.drain_every_ms`. Other messages to the node, and \
-    a clock that is more than 3 s off at any node, can keep custody from filling.";
+    the carriers make impossible to take. It then refuses the next mail, and later ones wait in its inbox. The node \
+    is offline twice for `mail.away_ms`, and the refusals begin after six times `mail.drain_every_ms`. Other \
+    messages to the node, and a clock that is more than 3 s off at any node, can keep custody from filling.";
 
 pub(crate) static KINDS: LazyLock<Vec<EntryKind>> = LazyLock::new(|| {
     let mail_defaults =
