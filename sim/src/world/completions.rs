@@ -46,16 +46,6 @@ impl<M, T> Slots<M, T> {
         SlotKey { index, generation }
     }
 
-    /// The number of slots opened so far. It wraps around.
-    pub const fn opened_count(&self) -> u32 {
-        self.last_generation
-    }
-
-    /// Whether any slot is open and not filled.
-    pub fn any_waiting(&self) -> bool {
-        self.slots.iter().any(|(_, slot)| slot.value.is_none())
-    }
-
     fn slot_mut(&mut self, key: SlotKey) -> Option<&mut Slot<M, T>> {
         self.slots.get_mut(key.index).filter(|slot| slot.generation == key.generation)
     }

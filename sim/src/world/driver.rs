@@ -110,8 +110,10 @@ impl World {
         let mut processed = 0;
         // The first entry advances time. The others are those that are due at that same time.
         while processed == 0 || (!self.ended && self.timeline.is_due()) {
+            let previous = self.now();
             // The queue is never empty, because it holds an `End` entry until the run has ended.
             let entry = self.timeline.pop().expect("the end is always due");
+            self.count_idle_time(previous);
             self.process_entry(entry);
             processed += 1;
             if processed >= ENTRIES_PER_BATCH && stop.load(Ordering::Relaxed) {

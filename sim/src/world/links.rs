@@ -156,6 +156,17 @@ impl World {
         }
     }
 
+    /// Whether a frame that has been sent may still arrive.
+    pub(crate) fn has_frames_in_flight(&self) -> bool {
+        self.last_arrival_due >= self.now()
+    }
+
+    /// The time by which all frames that have been sent will have arrived.
+    #[cfg(feature = "external")]
+    pub(crate) const fn last_arrival_due(&self) -> SimTime {
+        self.last_arrival_due
+    }
+
     pub(super) fn deliver(&mut self, handle: FrameHandle) {
         match self.network.deliver(self.timeline.now(), handle) {
             Delivery::Delivered { frame, duplicate, again: second_delivery } => {

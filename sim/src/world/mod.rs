@@ -158,13 +158,12 @@ pub struct World {
     resource_audit: Option<ResourceAudit>,
     /// Whether the disk operations of a node that is not ready yet take practically no time.
     has_instant_boots: bool,
-    /// Present once the run has passed its planned end with a backlog. The run then continues while the
-    /// backlog shrinks, to tell a slow system from a stuck one.
+    /// Present once the run has passed its planned end with unfinished work.
     drain: Option<Drain>,
     /// Whether the run ended with work in progress, which is then not a violation.
     is_abandoned: bool,
-    /// The latest deadline that the protection waits for. Until then, a run without progress is not stuck.
-    awaited_until: SimTime,
+    /// The latest time given to [`World::await_until`].
+    progress_at: SimTime,
     /// The latest arrival time of any frame sent so far. After it, no frame is in flight.
     last_arrival_due: SimTime,
     ended: bool,

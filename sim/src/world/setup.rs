@@ -92,7 +92,7 @@ impl World {
                 has_instant_boots: plan.protection.has_instant_boots(&plan),
                 drain: None,
                 is_abandoned: false,
-                awaited_until: crate::units::SimTime(0),
+                progress_at: SimTime(0),
                 last_arrival_due: SimTime(0),
                 ended: false,
                 actor: Actor::World("nothing was due yet"),

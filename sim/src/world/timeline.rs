@@ -94,6 +94,8 @@ pub struct Timeline {
     buckets: [Vec<(SimTime, QueueEntry)>; 64],
     /// One bit for each non-empty bucket.
     occupied_buckets: u64,
+    /// When the last disk operation, computation or frame that has been scheduled ends.
+    hardware_busy_until: SimTime,
 }
 
 impl Default for Timeline {
@@ -103,6 +105,7 @@ impl Default for Timeline {
             due_now: VecDeque::new(),
             buckets: [const { Vec::new() }; 64],
             occupied_buckets: 0,
+            hardware_busy_until: SimTime(0),
         }
     }
 }
@@ -115,7 +118,18 @@ impl Timeline {
 
     /// Schedules an entry. A time in the past means now.
     pub fn schedule(&mut self, at: SimTime, entry: QueueEntry) {
+        if matches!(entry, QueueEntry::Disk(_) | QueueEntry::Deliver { .. }) {
+            self.occupy_hardware(at);
+        }
         self.insert(at.max(self.now), entry);
+    }
+
+    pub fn occupy_hardware(&mut self, until: SimTime) {
+        self.hardware_busy_until = self.hardware_busy_until.max(until);
+    }
+
+    pub fn is_hardware_busy(&self) -> bool {
+        self.now <= self.hardware_busy_until
     }
 
     /// Whether another entry is due now.

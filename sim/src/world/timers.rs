@@ -100,6 +100,7 @@ impl World {
             let slowed = starts_at..ends_at.min(SimTime::from_us(self.plan.quiesce_us));
             self.record_cause(fault, |causes, by| causes.hold(Queue::Work(node), slowed, by));
         }
+        self.timeline.occupy_hardware(ends_at);
         self.timeline.schedule(ends_at, QueueEntry::Timer(key));
         Some(key)
     }

@@ -26,6 +26,10 @@ enum Behaviour {
     CrashesOnPacketsAfterRestart,
     StopsReading,
     HandlesSlowly,
+    /// Uses its processor for hours before it becomes ready.
+    OpensAfterComputing,
+    /// Node 1 never stops using its processor, and so never becomes ready.
+    ComputesForEver,
     /// Resends every message once a minute for a day, and never decides the packets of node 0.
     KeepsResending,
     /// Asserts at each packet that the clocks of `std::time` agree with those of its host.
@@ -50,6 +54,10 @@ impl Program for Behaviour {
                 Self::HangsOnReopen if restarted => return,
                 Self::ReopensSlowly if restarted => peer.host().sleep(Duration::from_secs(300)).await,
                 Self::StopsReading => return peer.ready(),
+                Self::OpensAfterComputing if restarted => sign(&peer, 1_000_000_000).await,
+                Self::ComputesForEver if restarted && peer.id() == NodeId(1) => loop {
+                    sign(&peer, 1_000).await;
+                },
                 _ => {}
             }
             let booted = Instant::now();
@@ -90,6 +98,10 @@ impl Program for Behaviour {
             }
         })
     }
+}
+
+async fn sign(peer: &Peer, signatures: u32) {
+    peer.host().charge(groundhog_engine::host::Work { signatures, ..Default::default() }).await;
 }
 
 async fn resend_for_a_day(peer: Peer, message: Message) {
@@ -159,6 +171,14 @@ fn a_shrinking_backlog_is_drained_and_a_stuck_one_fails() {
         violated(&run_behaviour(Behaviour::StopsReading, NO_CRASHES)),
         ["program/explained", "recovery/delivers"]
     );
+}
+
+#[test]
+fn waiting_for_a_processor_is_not_being_stuck_unless_it_never_ends() {
+    let slow = run_behaviour(Behaviour::OpensAfterComputing, SOME_CRASHES);
+    assert!(slow.has_passed(), "{:?}", slow.violations);
+    assert!(Duration::from_nanos(slow.covered.0) > Duration::from_secs(3_600), "{:?}", slow.covered);
+    assert_eq!(violated(&run_behaviour(Behaviour::ComputesForEver, SOME_CRASHES)), ["recovery/ready"]);
 }
 
 #[test]
