@@ -57,18 +57,25 @@ fn fails_calls_without_writer(config: GuardConfig) -> Option<bool> {
     )
 }
 
-/// The verdicts on messages that rotate the filters. With `has_failures`, the first message of each batch
-/// fails once. Every rotation is at such a message.
+/// The verdicts on messages that rotate the filters, which the first acceptance of a batch does. With
+/// `has_failures`, some messages of each batch fail once before it.
 fn filter_verdicts(config: GuardConfig, has_failures: bool) -> Option<Vec<Verdict>> {
+    const FAILING_EVERY: usize = 32;
     let machine = MemoryMachine::new();
     let guard = open(&machine, config)?;
     let mut verdicts = Vec::new();
+    let mut replays = Vec::new();
     for batch in filter_messages().chunks(MESSAGES_PER_BATCH) {
         if has_failures {
             machine.fail("create", "", DiskErrorKind::Io);
-            judge_all(&machine, &guard, &batch[..1])?;
+            let failing = Vec::from_iter(batch.iter().step_by(FAILING_EVERY).copied());
+            judge_all(&machine, &guard, &failing)?;
         }
-        verdicts.extend(judge_all(&machine, &guard, batch)?);
+        // An immediate retry would redo whatever the rollback failed to undo. Replays therefore come first, and
+        // the first failed message last.
+        let (first, others) = batch.split_at(1);
+        verdicts.extend(judge_all(&machine, &guard, &[&replays, others, first].concat())?);
+        replays.extend_from_slice(first);
     }
     close(&machine, guard);
     Some(verdicts)
