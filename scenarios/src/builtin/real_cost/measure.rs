@@ -63,7 +63,7 @@ impl Settings {
             messages: 4_000,
             rounds: 15,
             bursts_per_round: 16,
-            max_time_percent: 300,
+            max_time_percent: 175,
         }
     }
 

@@ -195,7 +195,8 @@ pub(super) struct GuardNode {
 }
 
 impl GuardNode {
-    pub const CAPACITY: u64 = Limits::DEFAULT.max_peers as u64;
+    /// A scan of the default table would take less time than the rest of a message.
+    pub const CAPACITY: u64 = 4 * Limits::DEFAULT.max_peers as u64;
 
     pub fn with_files(capacity: u64) -> Result<Self> {
         Self::open(capacity, None)
@@ -210,7 +211,8 @@ impl GuardNode {
         let pace = Pace::new(2 * capacity, Limits::DEFAULT.max_peer_age_ms);
         let host = machine.host();
         let root = DiskPath::new("store");
-        let config = GuardConfig { crypto: CRYPTO, ..GuardConfig::new(NETWORK, NODE.account()) };
+        let mut config = GuardConfig { crypto: CRYPTO, ..GuardConfig::new(NETWORK, NODE.account()) };
+        config.limits.max_peers = Self::CAPACITY.try_into()?;
         let guard = match journal {
             Some(options) => machine.finish(Guard::open_journal(&host, root, config, options))??,
             None => machine.finish(Guard::open(&host, root, config))??,
