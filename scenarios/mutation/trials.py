@@ -1,7 +1,7 @@
 """Defines the trials, and runs one with a mutant enabled.
 
 A trial is one groundhog command that may detect (kill) a mutant: a range of seeds of a scenario, a baseline
-check, a sweep, or the regression corpus of a protection.
+check, a sweep, or the regression corpus or the real costs of a protection.
 """
 
 import json
@@ -44,7 +44,7 @@ REACHED = re.compile(r"reached-mutant (\w+)\n")
 
 @dataclass(frozen=True)
 class Trial:
-    # A scenario's name, `corpus` or `sweep`, optionally followed by a space and details.
+    # A scenario's name, `corpus`, `real-costs` or `sweep`, optionally followed by a space and details.
     name: str
     # Trials of a later stage run only for mutants that survived the earlier stages.
     stage: int
@@ -52,10 +52,12 @@ class Trial:
     # The files that the result depends on, apart from the binary.
     inputs: tuple[Path, ...]
     killing_codes: tuple[int, ...] = (FAILED,)
+    # Trials run in parallel, so each must keep to one core.
+    options: tuple[str, ...] = ("--jobs=1",)
 
     @property
     def scenario(self) -> str:
-        """The scenario's name, `corpus` or `sweep`."""
+        """The first word of the name."""
         return self.name.split()[0]
 
     def is_kill(self, result: "TrialResult") -> bool:
@@ -109,9 +111,11 @@ def scenario_trials(root: Path, protection: str, seeds: int) -> list[Trial]:
 
 
 def nightly_trials(root: Path, work: Path, protection: str, seeds: int) -> list[Trial]:
-    """The corpus, baselines and new seeds of `nightly`, split so that a run can skip some and stop early."""
+    """The phases of `nightly`, split so that a run can skip some and stop early."""
     corpus = corpus_trials(root, work, protection)
     trials = [replace(trial, name=f"corpus {protection}", stage=0) for trial in corpus]
+    real_costs = ("bench", "retained", f"--protection={protection}")
+    trials.append(Trial(f"real-costs {protection}", 0, real_costs, (), (SLOWER,), options=()))
     baselines = root / "scenarios/baselines"
     for file, seeds_per_thousand in scenario_files(root, protection):
         baseline = baselines / f"{file.stem}.json"
@@ -168,7 +172,7 @@ def run_trial(binary: Path, trial: Trial, mutant_id: str, timeout: float | None)
     with tempfile.TemporaryDirectory() as reports:
         try:
             process = subprocess.run(
-                [binary, *trial.arguments, "--jobs=1"],
+                [binary, *trial.arguments, *trial.options],
                 cwd=reports,
                 env=os.environ | {"MUTANT": mutant_id},
                 capture_output=True,
