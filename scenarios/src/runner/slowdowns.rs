@@ -85,10 +85,15 @@ fn run_seeds(
     run_settings: &RunSettings,
     monitor: &Monitor,
 ) -> Vec<TargetResults> {
-    // Unlike in the rest of a nightly run, each seed has the signatures that its scenario specifies.
+    // Unlike in the rest of a nightly run, each seed has the signatures and limits that its scenario specifies.
     let plain_targets = targets
         .iter()
-        .map(|target| Target { swarm: false, ed25519_one_in: None, ..target.clone() })
+        .map(|target| Target {
+            swarm: false,
+            ed25519_one_in: None,
+            small_limits_one_in: None,
+            ..target.clone()
+        })
         .collect();
     let campaign = Campaign {
         targets: plain_targets,

@@ -18,6 +18,7 @@ pub mod registration;
 pub mod scenario_file;
 pub mod simulate;
 pub mod sizing;
+pub mod small_limits;
 pub mod target;
 
 /// An invalid argument or input file. The command prints it and exits with code 2.

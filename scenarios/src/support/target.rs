@@ -6,12 +6,14 @@ use crate::compat;
 use crate::support::catalogue::{CATALOGUE, lacks_program, other_exec_scenarios, plans, questions};
 use crate::support::print::text;
 use crate::support::scenario_file::{self, Setting, nearest};
+use crate::support::small_limits;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::input::{has_extension, read_text};
 use groundhog_sim::plan::generator::generate_checked;
-use groundhog_sim::plan::{Crypto, Dice, Plan, PlanError, Scenario, generate, generate_swarm};
+use groundhog_sim::plan::{Crypto, Dice, Key, Plan, PlanError, Scenario, generate, generate_swarm};
 use groundhog_sim::protection::{self, Protected};
 use groundhog_sim::run::Nondeterminism;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 use std::path::Path;
@@ -29,6 +31,10 @@ pub struct Target {
     /// If set, one seed in this many keeps the scenario's Ed25519 signatures. The others sign with a keyed
     /// hash, which is a faster stand-in.
     pub ed25519_one_in: Option<NonZeroU64>,
+    /// If set, one seed in this many has [`small_limits`].
+    pub small_limits_one_in: Option<NonZeroU64>,
+    /// Each value but 0 runs the same plans with another task order, and other jitter of disks and links.
+    pub repetition: u64,
 }
 
 /// Where plans come from.
@@ -40,22 +46,59 @@ pub enum Source {
 
 impl Target {
     fn new(argument: &str, source: Source) -> Self {
-        Self { argument: argument.to_owned(), source, pristine: false, swarm: false, ed25519_one_in: None }
+        Self {
+            argument: argument.to_owned(),
+            source,
+            pristine: false,
+            swarm: false,
+            ed25519_one_in: None,
+            small_limits_one_in: None,
+            repetition: 0,
+        }
     }
 
     /// The plan of one seed, with the injected bugs. A fixed plan ignores `seed`.
     pub fn plan(&self, seed: u64, bugs: &[Bug]) -> Plan {
         let plan = match &self.source {
-            Source::Scenario(scenario) if self.swarm => generate_swarm(scenario, seed),
-            Source::Scenario(scenario) => generate(scenario, seed),
+            Source::Scenario(scenario) if self.swarm => generate_swarm(&self.for_seed(scenario, seed), seed),
+            Source::Scenario(scenario) => generate(&self.for_seed(scenario, seed), seed),
             Source::Plan(plan) => (**plan).clone(),
         };
         self.with_options(plan, seed, bugs)
     }
 
+    fn for_seed<'a>(&self, scenario: &'a Scenario, seed: u64) -> Cow<'a, Scenario> {
+        match &self.small_limits(seed)[..] {
+            [] => Cow::Borrowed(scenario),
+            limits => Cow::Owned(small_limits::applied(scenario, limits)),
+        }
+    }
+
+    fn small_limits(&self, seed: u64) -> Vec<(&'static Key, i64)> {
+        let (Some(one_in), Some(scenario)) = (self.small_limits_one_in, self.as_scenario()) else {
+            return Vec::new();
+        };
+        small_limits::choose(scenario, seed, one_in.get())
+    }
+
+    /// The values of `--set` with which `run` generates the plan of this seed.
+    pub fn settings_of_seed(&self, seed: u64) -> Vec<String> {
+        let limits = self.small_limits(seed).into_iter();
+        let mut settings = Vec::from_iter(limits.map(|(key, value)| format!("{}={value}", key.path)));
+        if self.replaces_ed25519(seed) {
+            settings.push("crypto=keyed-hash".to_owned());
+        }
+        settings
+    }
+
     fn with_options(&self, mut plan: Plan, seed: u64, bugs: &[Bug]) -> Plan {
         if self.replaces_ed25519(seed) {
             plan.crypto = Crypto::KeyedHash;
+        }
+        if self.repetition > 0 {
+            plan.schedule_seed = Dice::new(plan.schedule_seed, "repetition", self.repetition).bits();
+            // A task order alone hardly moves messages relative to faults. The plan's seed sets the jitter.
+            plan.seed ^= self.repetition << u32::BITS;
         }
         // With several targets, a bug may belong to another target's protection.
         let protection = self.protection();
@@ -71,14 +114,14 @@ impl Target {
     /// Like [`Self::plan`], but validates it, without generating all of it if it is too large.
     pub fn checked_plan(&self, seed: u64, bugs: &[Bug]) -> std::result::Result<Plan, PlanError> {
         let plan = match &self.source {
-            Source::Scenario(scenario) => generate_checked(scenario, seed, self.swarm)?,
+            Source::Scenario(scenario) => generate_checked(&self.for_seed(scenario, seed), seed, self.swarm)?,
             Source::Plan(plan) => plan.check().map(|()| (**plan).clone())?,
         };
         Ok(self.with_options(plan, seed, bugs))
     }
 
     /// Whether this seed runs as if with `--set crypto=keyed-hash`.
-    pub fn replaces_ed25519(&self, seed: u64) -> bool {
+    fn replaces_ed25519(&self, seed: u64) -> bool {
         let (Some(one_in), Some(scenario)) = (self.ed25519_one_in, self.as_scenario()) else { return false };
         let may_use_ed25519 = scenario.crypto.iter().any(|(crypto, _)| *crypto == Crypto::Ed25519);
         // Use a random stream derived from the seed, instead of `seed % one_in`. A scenario may run only

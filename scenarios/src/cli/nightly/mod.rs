@@ -109,12 +109,11 @@ fn parse_shard(text: &str) -> Result<Shard, String> {
 /// The command that repeats one seed of a nightly run.
 pub fn repeat_command(target: &Target, seed: u64, bugs: &[Bug]) -> String {
     let bug_options: Vec<&str> = bugs.iter().flat_map(|bug| ["--bug", bug.id()]).collect();
-    // To save time, a nightly run signs with a keyed hash in most seeds. The command must do the same.
-    let crypto_options: &[&str] =
-        if target.replaces_ed25519(seed) { &["--set", "crypto=keyed-hash"] } else { &[] };
+    let settings = target.settings_of_seed(seed);
+    let set_options: Vec<&str> = settings.iter().flat_map(|setting| ["--set", setting]).collect();
     let seed = seed.to_string();
     let run: [&str; 5] = ["run", &target.argument, "--seed", &seed, "--swarm"];
-    let run = command(run.iter().chain(&bug_options).chain(crypto_options));
+    let run = command(run.into_iter().chain(bug_options).chain(set_options));
     with_program(run + &passed_options(&["max-memory", "watchdog"]))
 }
 

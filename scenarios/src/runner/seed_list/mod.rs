@@ -40,11 +40,17 @@ pub struct NightlySpec {
     /// absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ed25519_one_in: Option<NonZeroU64>,
+    /// One seed in this many shrinks limits of the engine, in the built-in scenarios. None does if this is absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub small_limits_one_in: Option<NonZeroU64>,
 }
 
 /// The default of [`NightlySpec::ed25519_one_in`]. Signing takes up to 60 % of a run, so the other seeds
 /// replace signatures with a cheaper keyed hash, which gives the same verdicts.
 pub const ED25519_ONE_IN: NonZeroU64 = NonZeroU64::new(8).expect("it is not zero");
+
+/// The default of [`NightlySpec::small_limits_one_in`].
+pub const SMALL_LIMITS_ONE_IN: NonZeroU64 = NonZeroU64::new(4).expect("it is not zero");
 
 /// The number of seeds reserved for each day, which is more than any nightly run uses.
 pub const SEEDS_PER_DAY: u64 = 100_000_000;
@@ -63,12 +69,13 @@ impl NightlySpec {
     pub fn targets(&self) -> Result<Vec<Target>, String> {
         let found = self.shares.iter().map(|(name, _)| target::find(name, &[]));
         let mut targets = found.collect::<Result<Vec<_>, _>>()?.concat();
-        // Only unmodified built-in scenarios switch to the keyed hash. A user's scenario or program runs with
-        // the signatures that it asks for.
+        // Only unmodified built-in scenarios are changed. A user's scenario or program runs with the signatures
+        // and the limits that it asks for.
         let is_third_party = REGISTERED.get().is_some();
         if !is_third_party {
             for target in targets.iter_mut().filter(|target| target.pristine) {
                 target.ed25519_one_in = self.ed25519_one_in;
+                target.small_limits_one_in = self.small_limits_one_in;
             }
         }
         target::with_swarm(targets, true)
@@ -107,36 +114,47 @@ mod tests {
             commit: None,
             backlog: Backlog::default(),
             ed25519_one_in: Some(ED25519_ONE_IN),
+            small_limits_one_in: Some(SMALL_LIMITS_ONE_IN),
+        }
+    }
+
+    fn target_of(name: &str, spec: NightlySpec) -> Target {
+        NightlySpec { shares: vec![(name.to_owned(), 1_000)], ..spec }.targets().unwrap().remove(0)
+    }
+
+    #[test]
+    fn the_settings_of_a_seed_give_its_plan() {
+        for name in ["chunked-transfers", "journal-crashes", "registry-full", "retry-storm"] {
+            let small_limits_one_in = NonZeroU64::new(2);
+            let nightly = target_of(name, NightlySpec { small_limits_one_in, ..spec(None) });
+            for seed in 0..8 {
+                let settings = nightly.settings_of_seed(seed);
+                let parsed = Vec::from_iter(settings.iter().map(|text| target::parse_setting(text).unwrap()));
+                let repeated = target::with_swarm(target::find(name, &parsed).unwrap(), true).unwrap();
+                assert!(nightly.plan(seed, &[]) == repeated[0].plan(seed, &[]), "{name} {seed} {settings:?}");
+            }
         }
     }
 
     #[test]
-    fn most_seeds_of_a_built_in_scenario_replace_ed25519_with_the_keyed_hash() {
-        let spec = NightlySpec { shares: vec![("crash-mid-batch".to_owned(), 1_000)], ..spec(None) };
-        let nightly = spec.targets().unwrap().remove(0);
-        let target_with = |setting| {
-            let found = target::find("crash-mid-batch", &[target::parse_setting(setting).unwrap()]).unwrap();
-            target::with_swarm(found, true).unwrap().remove(0)
+    fn most_seeds_of_a_built_in_scenario_use_the_keyed_hash_and_some_have_small_limits() {
+        let nightly = target_of("chunked-transfers", spec(None));
+        let seeds_with = |prefix: &str| {
+            let has_setting =
+                |seed: &u64| nightly.settings_of_seed(*seed).iter().any(|text| text.starts_with(prefix));
+            (0..800).filter(has_setting).count()
         };
-        let hashed = target_with("crypto=keyed-hash");
-        let signed = target_with("crypto=ed25519");
-        // Each nightly plan must be the one that `--set crypto=...` gives, so that a user can reproduce it.
-        for seed in 0..16 {
-            let expected = if nightly.replaces_ed25519(seed) { &hashed } else { &signed };
-            assert_eq!(nightly.plan(seed, &[]).to_json(), expected.plan(seed, &[]).to_json(), "seed {seed}");
-        }
-        let signed_seeds = (0..800).filter(|seed| !nightly.replaces_ed25519(*seed)).count();
-        // One in eight of 800 seeds is about 100.
-        assert!((70..130).contains(&signed_seeds), "{signed_seeds}");
+        assert!((670..730).contains(&seeds_with("crypto=keyed-hash")));
+        assert!((160..240).contains(&seeds_with("config.")));
+        assert!((5..40).contains(&seeds_with("config.lane_window=2")));
     }
 
     #[test]
-    fn every_seed_keeps_ed25519_in_a_scenario_file_or_if_ed25519_one_in_is_absent() {
+    fn no_seed_is_changed_in_a_scenario_file_or_under_an_older_list() {
         let file = concat!(env!("CARGO_MANIFEST_DIR"), "/catalogue/crash-mid-batch.toml");
-        for (name, ed25519_one_in) in [(file, Some(ED25519_ONE_IN)), ("crash-mid-batch", None)] {
-            let spec = NightlySpec { shares: vec![(name.to_owned(), 1_000)], ed25519_one_in, ..spec(None) };
-            let target = spec.targets().unwrap().remove(0);
-            assert!((0..16).all(|seed| !target.replaces_ed25519(seed)), "{name}");
+        let older = NightlySpec { ed25519_one_in: None, small_limits_one_in: None, ..spec(None) };
+        for target in [target_of(file, spec(None)), target_of("crash-mid-batch", older)] {
+            assert!((0..32).all(|seed| target.settings_of_seed(seed).is_empty()), "{}", target.argument);
         }
     }
 
