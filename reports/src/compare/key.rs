@@ -3,6 +3,7 @@
 //! A key is the metric's path in `summary.json`, joined with spaces, such as `latency control p99_ns`. Keys
 //! are part of the baseline format and never reworded. Text for people comes from [`MetricKey::label`].
 
+use super::noise::NOISE;
 use crate::totals::ATTACKERS;
 use groundhog_sim::latency::LADDER;
 use groundhog_sim::metrics::{BYTES, CRYPTOGRAPHY, DISK_OPERATIONS, EFFECT_PREFIX, REFUSED_MESSAGES};
@@ -42,6 +43,11 @@ impl<'a> MetricKey<'a> {
             // Injected bugs, violations and losses.
             _ => self.is_omitted_when_zero(),
         }
+    }
+
+    /// Whether this is the noise of a metric, which a baseline keeps and a comparison does not list.
+    pub fn is_noise(&self) -> bool {
+        matches!(self.segments[..], [NOISE, _, ..])
     }
 
     /// Whether this metric counts refusals, or messages that a kind of fault cost.

@@ -165,7 +165,10 @@ impl Measured {
     /// Serialises these metrics as a baseline file that records `reason`.
     pub fn baseline(&self, reason: &str) -> String {
         let mut baseline = Self { reason: Some(reason.to_owned()), ..self.clone() };
-        baseline.figures.retain(|key, value| MetricKey::new(key).is_in_baselines() && !value.is_null());
+        baseline.figures.retain(|key, value| {
+            let key = MetricKey::new(key);
+            (key.is_in_baselines() || key.is_noise()) && !value.is_null()
+        });
         serde_json::to_string_pretty(&baseline).expect("a baseline serializes to JSON") + "\n"
     }
 }

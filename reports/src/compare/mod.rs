@@ -6,6 +6,7 @@
 mod brief;
 mod key;
 mod measured;
+mod noise;
 mod render;
 mod scenario;
 mod side;

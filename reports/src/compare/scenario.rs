@@ -21,7 +21,7 @@ use std::ops::Range;
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Pair<'a> {
     /// The metric's key.
-    figure: &'a str,
+    pub(super) figure: &'a str,
     /// Null if the first side lacks the metric.
     pub(super) before: &'a Value,
     /// Null if the second side lacks the metric.

@@ -4,6 +4,7 @@
 //! Three kinds of metric have thresholds: latency percentiles, costs per delivered message, and the share of
 //! messages that were not delivered.
 
+use super::key::MetricKey;
 use super::render::relative_change;
 use super::{DIFFERENT_SEEDS_MESSAGE, Measured, ScenarioPair};
 use crate::failure::{Exit, Failure};
@@ -89,6 +90,31 @@ impl Measured {
         universal.all(|cost| self.figures.contains_key(&cost.key()))
     }
 
+    /// The value of every metric that can have a threshold. Costs and the share of messages are in millionths.
+    pub(super) fn limited_metrics(&self) -> BTreeMap<String, u64> {
+        let mut metrics = BTreeMap::new();
+        for name in self.figures.keys() {
+            let key = MetricKey::new(name);
+            if key.is_in_baselines() && key.percentile_label().is_some() {
+                metrics.extend(self.number(name).map(|value_ns| (name.clone(), value_ns)));
+            }
+        }
+        for cost in &COSTS {
+            metrics.extend(
+                self.ratio(&cost.key(), DELIVERED_KEY).map(|value| (cost.threshold.to_owned(), value)),
+            );
+        }
+        metrics.extend(self.ratio(DELIVERED_KEY, OFFERED_KEY).map(|value| (UNDELIVERED.to_owned(), value)));
+        metrics
+    }
+
+    /// Divides one metric by another, in millionths. `None` if either is missing, or the denominator is zero.
+    fn ratio(&self, numerator_key: &str, denominator_key: &str) -> Option<u64> {
+        let numerator = u128::from(self.number(numerator_key)?) * u128::from(MILLION);
+        let denominator = u128::from(self.number(denominator_key)?);
+        u64::try_from(numerator.checked_div(denominator)?).ok()
+    }
+
     /// The value of a metric that is a whole number, such as `events`.
     pub fn number(&self, key: &str) -> Option<u64> {
         self.figures.get(key).and_then(Value::as_u64)
@@ -120,26 +146,28 @@ impl ScenarioPair<'_> {
         for label in latency_labels() {
             let Some(percent) = thresholds.get(label) else { continue };
             for latency in self.latencies(label) {
-                let row = latency.metric.row();
-                slowdowns.extend(self.check_rise(
-                    Limited::Latency,
-                    row,
-                    latency.before_ns,
-                    latency.after_ns,
-                    *percent,
-                ));
+                let noise = before.noise(latency.metric.figure);
+                let change = Change { before: latency.before_ns, after: latency.after_ns, noise };
+                slowdowns.extend(self.check_rise(Limited::Latency, latency.metric.row(), &change, *percent));
             }
         }
+        let change_of_ratio = |numerator_key: &str, denominator_key: &str, threshold: &str| {
+            Some(Change {
+                before: before.ratio(numerator_key, denominator_key)?,
+                after: after.ratio(numerator_key, denominator_key)?,
+                noise: before.noise(threshold),
+            })
+        };
         for cost in &COSTS {
-            let Some(per_message) = ratios(before, after, &cost.key(), DELIVERED_KEY) else { continue };
+            let Some(change) = change_of_ratio(&cost.key(), DELIVERED_KEY, cost.threshold) else { continue };
             let Some(percent) = thresholds.get(cost.threshold) else { continue };
             let metric = format!("{} per message", cost.threshold.replace('_', " "));
-            let Ratios { before, after } = per_message;
+            let Change { before, after, .. } = change;
             let value = |millionths| measurement(to_f64(millionths) / to_f64(MILLION));
             let row = vec![metric, value(before), value(after), relative_change(before, after)];
-            slowdowns.extend(self.check_rise(Limited::Cost, row, before, after, *percent));
+            slowdowns.extend(self.check_rise(Limited::Cost, row, &change, *percent));
         }
-        if let Some(delivered) = ratios(before, after, DELIVERED_KEY, OFFERED_KEY)
+        if let Some(delivered) = change_of_ratio(DELIVERED_KEY, OFFERED_KEY, UNDELIVERED)
             && let Some(points) = thresholds.get(UNDELIVERED)
         {
             slowdowns.extend(self.check_delivered_share(&delivered, *points));
@@ -147,31 +175,37 @@ impl ScenarioPair<'_> {
         slowdowns
     }
 
-    /// Returns a slowdown if the metric rose by more than `percent`.
+    /// Returns a slowdown if the metric rose by more than `percent` and its noise.
     fn check_rise(
         &self,
         limited: Limited,
         row: Vec<String>,
-        before: u64,
-        after: u64,
+        change: &Change,
         percent: u64,
     ) -> Option<Slowdown> {
+        let Change { before, after, noise } = *change;
         let rise = after.saturating_sub(before);
-        let severity = excess_severity(rise, before, percent)?;
-        let amount =
-            if before == 0 { "from zero".to_owned() } else { format!("by {}", percentage(rise, before)) };
-        let description = format!("rose {amount}; the limit is {percent} %");
+        let severity = excess_severity(rise.saturating_sub(noise), before, percent)?;
+        let description = if before == 0 {
+            format!("rose from zero; the limit is {percent} %")
+        } else {
+            let noise = describe_noise(noise, before);
+            format!("rose by {}; the limit is {percent} %{noise}", percentage(rise, before))
+        };
         Some(self.slowdown(limited, row, description, severity))
     }
 
-    /// Returns a slowdown if the share of delivered messages fell by more than `points` percentage points.
-    fn check_delivered_share(&self, delivered: &Ratios, points: u64) -> Option<Slowdown> {
+    /// Returns a slowdown if the share of delivered messages fell by more than `points` percentage points and
+    /// its noise.
+    fn check_delivered_share(&self, delivered: &Change, points: u64) -> Option<Slowdown> {
         // The shares are in millionths, so a percentage point is one percent of a million.
         let fall = delivered.before.saturating_sub(delivered.after);
-        let severity = excess_severity(fall, MILLION, points)?;
+        let severity = excess_severity(fall.saturating_sub(delivered.noise), MILLION, points)?;
         let before = percentage(delivered.before, MILLION);
         let after = percentage(delivered.after, MILLION);
-        let description = format!("fell from {before} to {after}; the limit is {points} percentage points");
+        let noise = describe_noise(delivered.noise, MILLION);
+        let description =
+            format!("fell from {before} to {after}; the limit is {points} percentage points{noise}");
         let row = vec!["delivered messages".to_owned(), before, after, String::new()];
         Some(self.slowdown(Limited::Losses, row, description, severity))
     }
@@ -213,20 +247,15 @@ const OFFERED_KEY: &str = "intended";
 
 const MILLION: u64 = 1_000_000;
 
-/// The ratio of two metrics on each side of a comparison, in millionths.
-struct Ratios {
+/// A metric on each side of a comparison, and its noise on the first.
+struct Change {
     before: u64,
     after: u64,
+    noise: u64,
 }
 
-/// Divides one metric by another on each side. `None` if a side lacks either, or the denominator is zero.
-fn ratios(before: &Measured, after: &Measured, numerator_key: &str, denominator_key: &str) -> Option<Ratios> {
-    let ratio = |side: &Measured| {
-        let numerator = u128::from(side.number(numerator_key)?) * u128::from(MILLION);
-        let denominator = u128::from(side.number(denominator_key)?);
-        u64::try_from(numerator.checked_div(denominator)?).ok()
-    };
-    Some(Ratios { before: ratio(before)?, after: ratio(after)? })
+fn describe_noise(noise: u64, base: u64) -> String {
+    if noise == 0 { String::new() } else { format!(" plus {} of noise", percentage(noise, base)) }
 }
 
 /// `change` in thousandths of the permitted change, which is `percent` of `base`. `None` if it is permitted.

@@ -194,6 +194,34 @@ fn costs_are_judged_per_delivered_message_and_deliveries_per_intended_one() {
 }
 
 #[test]
+fn a_slowdown_must_exceed_the_noise_of_a_stored_baseline_as_well_as_the_threshold() {
+    let run = measure_campaign(&[("a", &[passing_outcome(0)])]).remove(0);
+    let latency = run.figures.keys().find(|key| key.ends_with("p50_ns")).unwrap().clone();
+    let with = |key: &str, value: u64| {
+        let mut changed = run.clone();
+        for key in [&latency, "disk-operations flushes", "intended", "dispatched"] {
+            changed.figures.insert(key.to_owned(), 100.into());
+        }
+        changed.figures.insert(key.to_owned(), value.into());
+        changed
+    };
+    for (key, repetitions, tolerated, too_much, limit) in [
+        (latency.as_str(), [90, 110], 155, 156, "15 % plus 40.0 % of noise"),
+        ("disk-operations flushes", [105, 110], 130, 131, "10 % plus 20.0 % of noise"),
+        ("intended", [100, 125], 172, 173, "2 percentage points plus 40.0 % of noise"),
+    ] {
+        let mut baseline = with(key, 100);
+        assert!(!comparison_failures(&[baseline.clone()], &[with(key, tolerated)]).is_empty(), "{key}");
+        baseline.record_noise(&repetitions.map(|value| with(key, value)).each_ref());
+        let stored = [serde_json::from_str(&baseline.baseline("first")).unwrap()];
+        assert!(first_line(&stored, &[with(key, 100)]).contains("Nothing differs"), "{key}");
+        assert!(comparison_failures(&stored, &[with(key, tolerated)]).is_empty(), "{key}");
+        let failures = comparison_failures(&stored, &[with(key, too_much)]);
+        assert!(failures[0].saw.ends_with(limit), "{failures:?}");
+    }
+}
+
+#[test]
 fn sides_with_too_few_messages_pass_only_if_no_metric_differs_or_one_is_a_baseline() {
     let mut before = passing_outcome(7);
     before.figures.shift_remove("latency");

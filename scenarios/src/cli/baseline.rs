@@ -1,6 +1,6 @@
 //! `groundhog baseline`: checks scenarios against their baselines, and saves new ones.
 //!
-//! A baseline is a JSON file with the approved metrics and fingerprints of some seeds of one scenario.
+//! A baseline is a JSON file with the approved metrics, noise and fingerprints of some seeds of one scenario.
 //!
 //! `check` reruns the seeds and reports slowdowns. `update` rewrites only the baselines that changed.
 
@@ -8,6 +8,7 @@ use crate::runner::baselines::Baselines;
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::campaign::series::Seeds;
 use crate::runner::exit::{interrupted, print_answer, print_failures};
+use crate::runner::noise;
 use crate::runner::options::Jobs;
 use crate::runner::results::failures::withhold_baseline_updates;
 use crate::runner::seed_list;
@@ -91,7 +92,9 @@ fn check(arguments: &Check) -> Result<Exit> {
     let all_target_indices = Vec::from_iter(0..targets.len());
     let (seeds_by_target, missing_baselines) =
         slowdowns::baseline_seeds(&targets, &all_target_indices, &baselines);
-    let Measurements { finished, mut failures, .. } = measure(&targets, &seeds_by_target, arguments.jobs)?;
+    let monitor = Monitor::listen(Limits::NONE)?;
+    let Measurements { finished, mut failures, .. } =
+        measure(&targets, &seeds_by_target, arguments.jobs, &monitor);
     let approved = slowdowns::baselines_of(&finished, &targets, &baselines);
     print_changes(&approved, &finished, arguments.verbose);
     let (_within_thresholds, threshold_failures) = slowdowns::judge(&approved, &finished, &targets);
@@ -113,17 +116,21 @@ fn check(arguments: &Check) -> Result<Exit> {
 }
 
 /// Runs the listed seeds of each target. An interrupt is reported as a failure.
-fn measure(targets: &[Target], seeds_by_target: &[FixedSeeds], jobs: Jobs) -> Result<Measurements> {
-    let monitor = Monitor::listen(Limits::NONE)?;
+fn measure(
+    targets: &[Target],
+    seeds_by_target: &[FixedSeeds],
+    jobs: Jobs,
+    monitor: &Monitor,
+) -> Measurements {
     let run_settings = RunSettings::stopped_by(&monitor.stop);
     let on_forced_exit = || print_failures(&[interrupted("before completion")], /* json */ false);
     let mut measurements = monitor.enforce_limits(&on_forced_exit, || {
-        slowdowns::measure(targets, seeds_by_target, jobs.threads(), &run_settings, &monitor)
+        slowdowns::measure(targets, seeds_by_target, jobs.threads(), &run_settings, monitor)
     });
     if monitor.is_stopped() {
         measurements.failures.push(interrupted("before completion"));
     }
-    Ok(measurements)
+    measurements
 }
 
 fn print_changes(before: &[Measured], after: &[Measured], verbose: bool) {
@@ -137,8 +144,11 @@ fn update(arguments: &Update) -> Result<Exit> {
     let folder = arguments.baselines.clone().or_else(|| repository_folder(FOLDER));
     let folder = folder.ok_or("specify the baseline folder with --baselines")?;
     if let Some(run_folder) = &arguments.run {
-        let saved_results = measured(run_folder)?;
-        return save(&folder, &saved_results, arguments);
+        let changes = Changes::find(&folder, measured(run_folder)?, arguments)?;
+        if !changes.results.is_empty() {
+            text::err("note: a saved run shows no noise; `baseline update --scenario` measures it\n");
+        }
+        return changes.write(&folder, &arguments.reason);
     }
     let targets = seed_list::select(&arguments.scenario)?;
     // The folder may be new or empty. Then only the built-in baselines are loaded.
@@ -146,12 +156,20 @@ fn update(arguments: &Update) -> Result<Exit> {
     let baselines = Baselines::load(has_files.then_some(&*folder))?;
     let seeds_of = |target: &Target| seeds_to_save(target, &baselines);
     let seeds_by_target: Vec<FixedSeeds> = targets.iter().map(seeds_of).enumerate().collect();
-    let measurements = measure(&targets, &seeds_by_target, arguments.jobs)?;
+    let monitor = Monitor::listen(Limits::NONE)?;
+    let measure =
+        |targets: &[Target], seeds: &[FixedSeeds]| measure(targets, seeds, arguments.jobs, &monitor);
+    let measurements = measure(&targets, &seeds_by_target);
     if !measurements.failures.is_empty() {
         text::out("No baseline was written, because not every seed passed.\n");
         return Ok(print_failures(&measurements.failures, /* json */ false));
     }
-    save(&folder, &measurements.finished, arguments)
+    let mut changes = Changes::find(&folder, measurements.finished, arguments)?;
+    noise::record(&mut changes.results, &targets, measure);
+    if monitor.is_stopped() {
+        return Ok(print_failures(&[interrupted("before any baseline was written")], /* json */ false));
+    }
+    changes.write(&folder, &arguments.reason)
 }
 
 /// The seeds of the target's baseline, or its first seeds if it has no baseline yet.
@@ -163,37 +181,53 @@ fn seeds_to_save(target: &Target, baselines: &Baselines) -> Vec<u64> {
     }
 }
 
-/// Prints how the new results (`after`) differ from the baselines in `folder`, and writes those that changed.
-fn save(folder: &Path, after: &[Measured], Update { reason, verbose, .. }: &Update) -> Result<Exit> {
-    if let Some(result) = after.iter().find(|result| result.has_bugs()) {
-        return Err(
-            format!("{} ran with an injected bug, so it cannot be a baseline", result.scenario).into()
-        );
+/// The results that replace their baselines, and the file name of each by scenario.
+struct Changes {
+    results: Vec<Measured>,
+    file_names: BTreeMap<String, String>,
+}
+
+impl Changes {
+    /// Prints how the new results (`after`) differ from the baselines in `folder`, and keeps those that do. If
+    /// the seeds were run now, it also keeps those whose baseline lacks noise.
+    fn find(folder: &Path, after: Vec<Measured>, arguments: &Update) -> Result<Self> {
+        if let Some(result) = after.iter().find(|result| result.has_bugs()) {
+            return Err(
+                format!("{} ran with an injected bug, so it cannot be a baseline", result.scenario).into()
+            );
+        }
+        let mut file_names = BTreeMap::new();
+        for result in &after {
+            file_names.insert(result.scenario.clone(), baseline_file_name(folder, &result.scenario, &after)?);
+        }
+
+        let existing_files = file_names.values().map(|name| folder.join(name)).filter(|path| path.exists());
+        let mut before = existing_files.map(|path| measured(&path)).collect::<Result<Vec<_>, _>>()?.concat();
+        check_same_seeds(&before, &after)?;
+        print_changes(&before, &after, arguments.verbose);
+
+        if arguments.run.is_none() {
+            before.retain(Measured::has_noise);
+        }
+        let (comparison, _threshold_failures) = compare(&before, &after);
+        let is_unchanged = |scenario: &str| {
+            comparison.scenarios.iter().any(|pair| pair.scenario == scenario && pair.is_same())
+        };
+        let results = after.iter().filter(|result| !is_unchanged(&result.scenario)).cloned().collect();
+        Ok(Self { results, file_names })
     }
-    let mut file_names = BTreeMap::new();
-    for result in after {
-        file_names.insert(result.scenario.as_str(), baseline_file_name(folder, &result.scenario, after)?);
+
+    fn write(&self, folder: &Path, reason: &str) -> Result<Exit> {
+        let file = |result: &Measured| (self.file_names[&result.scenario].clone(), result.baseline(reason));
+        let files = Vec::from_iter(self.results.iter().map(file));
+        write_files(folder, &files)?;
+
+        let names: Vec<&str> = files.iter().map(|(name, _)| name.as_str()).collect();
+        let wrote = format!("wrote {} to {}", counted(files.len() as u64, "baseline"), folder.display());
+        let colon = if names.is_empty() { "" } else { ": " };
+        let summary = format!("{wrote}{colon}{}", text::first_of(&names, MAX_LISTED_FILES));
+        print_answer(&format!("{}\n", wrapped(&summary, text::width(), 2)))
     }
-    let file_name_of = |result: &Measured| file_names[result.scenario.as_str()].clone();
-
-    let existing_files =
-        after.iter().map(|result| folder.join(file_name_of(result))).filter(|path| path.exists());
-    let before: Vec<_> = existing_files.map(|path| measured(&path)).collect::<Result<Vec<_>, _>>()?.concat();
-    check_same_seeds(&before, after)?;
-    print_changes(&before, after, *verbose);
-
-    let (comparison, _threshold_failures) = compare(&before, after);
-    let is_unchanged =
-        |scenario: &str| comparison.scenarios.iter().any(|pair| pair.scenario == scenario && pair.is_same());
-    let changed = after.iter().filter(|result| !is_unchanged(&result.scenario));
-    let files: Vec<_> = changed.map(|result| (file_name_of(result), result.baseline(reason))).collect();
-    write_files(folder, &files)?;
-
-    let names: Vec<&str> = files.iter().map(|(name, _)| name.as_str()).collect();
-    let wrote = format!("wrote {} to {}", counted(files.len() as u64, "baseline"), folder.display());
-    let colon = if names.is_empty() { "" } else { ": " };
-    let summary = format!("{wrote}{colon}{}", text::first_of(&names, MAX_LISTED_FILES));
-    print_answer(&format!("{}\n", wrapped(&summary, text::width(), 2)))
 }
 
 /// Rejects results that ran other seeds than their baseline, because their metrics are not comparable.
