@@ -16,6 +16,7 @@ use clap::Args;
 use groundhog_reports::{Exit, table};
 use groundhog_sim::metrics::EFFECT_PREFIX;
 use groundhog_sim::plan::script;
+use std::collections::BTreeMap;
 
 /// The column at which the text after a label starts.
 const LABEL_WIDTH: usize = 18;
@@ -36,28 +37,11 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         return print_file(&query);
     }
     let terms = names::all_terms();
-    let look_up_exactly = |query: &str| -> Vec<&Term> {
-        let matches = |name: &str| normalised(name) == normalised(query);
-        // Some terms were released under another id, which is still accepted.
-        let is_match =
-            |term: &&Term| matches(term.name) || behaviours::released_id(term.name).is_some_and(matches);
-        terms.iter().filter(is_match).collect()
-    };
-    let look_up = |query: &str| {
-        let mut definitions = spellings(query).into_iter().map(|word| look_up_exactly(&word));
-        definitions.find(|found| !found.is_empty()).unwrap_or_default()
-    };
-    // The key `deviations.NAME` bounds the tolerated deviation NAME, and shares its definition.
-    let name = query.strip_prefix("deviations.").unwrap_or(&query);
-    // Likewise for the metric of a kind of fault.
-    let name = name.strip_prefix(EFFECT_PREFIX).unwrap_or(name);
-    // The fields of a script are described with its kinds.
-    let is_field = name.split('.').next() == Some(script::SECTION) && look_up(name).is_empty();
-    let name = if is_field { script::SECTION } else { name };
-    let mut definitions = look_up(crate::compat::invariant(name));
+    let index = Index::new(&terms);
+    let mut definitions = index.definitions(&query);
     if definitions.is_empty() {
         // The name of a nightly metric has several words, such as "latency control p99". Explain each.
-        let by_word: Vec<_> = query.split(' ').map(look_up).collect();
+        let by_word: Vec<_> = query.split(' ').map(|word| index.definitions(word)).collect();
         if by_word.iter().any(Vec::is_empty) {
             return Err(unknown_term_error(&query, &terms).into());
         }
@@ -68,6 +52,37 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         sections.push(describe_incident(incident)?);
     }
     print_answer(&sections.join("\n"))
+}
+
+/// Terms by their normalised names.
+struct Index<'t>(BTreeMap<String, Vec<&'t Term>>);
+
+impl<'t> Index<'t> {
+    fn new(terms: &'t [Term]) -> Self {
+        let mut by_name: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for term in terms {
+            // Some terms were released under another id, which is still accepted.
+            for name in std::iter::once(term.name).chain(behaviours::released_id(term.name)) {
+                by_name.entry(normalised(name)).or_default().push(term);
+            }
+        }
+        Self(by_name)
+    }
+
+    fn look_up(&self, name: &str) -> Option<&Vec<&'t Term>> {
+        spellings(name).iter().find_map(|spelling| self.0.get(&normalised(spelling)))
+    }
+
+    fn definitions(&self, query: &str) -> Vec<&'t Term> {
+        // The key `deviations.NAME` bounds the tolerated deviation NAME, and shares its definition.
+        let name = query.strip_prefix("deviations.").unwrap_or(query);
+        // Likewise for the metric of a kind of fault.
+        let name = name.strip_prefix(EFFECT_PREFIX).unwrap_or(name);
+        // The fields of a script are described with its kinds.
+        let is_field = name.split('.').next() == Some(script::SECTION) && self.look_up(name).is_none();
+        let name = if is_field { script::SECTION } else { name };
+        self.look_up(crate::compat::invariant(name)).cloned().unwrap_or_default()
+    }
 }
 
 fn print_file(name: &str) -> Result<Exit> {

@@ -93,15 +93,29 @@ fn event_kinds(folder: &Path) -> Vec<String> {
 
 /// The words that `groundhog explain` does not know.
 fn unknown_words(words: &BTreeSet<String>) -> Vec<&String> {
-    let explains =
-        |terms: &[&str]| groundhog(&[&["explain"], terms].concat()).status.code() == Some(exit::SUCCESS);
-    // One call with many words succeeds only if it explains each, and is much quicker than a call for each.
-    let is_single_word = |term: &str| !term.contains(' ');
-    let single_words: Vec<&str> =
-        words.iter().map(String::as_str).filter(|term| is_single_word(term)).collect();
-    let explains_single_words = explains(&single_words);
-    let is_explained = |term: &str| (explains_single_words && is_single_word(term)) || explains(&[term]);
-    words.iter().filter(|term| !is_explained(term)).collect()
+    // Some phrases are explained only word by word. Keep them from splitting the batch of single words.
+    let (phrases, single_words): (Vec<_>, Vec<_>) = words.iter().partition(|word| word.contains(' '));
+    [unknown_among(&single_words), unknown_among(&phrases)].concat()
+}
+
+/// One call with many terms succeeds only if it explains each, and is much quicker than a call for each. If it
+/// fails, the terms are bisected.
+fn unknown_among<'t>(terms: &[&'t String]) -> Vec<&'t String> {
+    let explains = |query: &str| groundhog(&["explain", query]).status.code() == Some(exit::SUCCESS);
+    match terms {
+        [] => Vec::new(),
+        [term] if explains(term) => Vec::new(),
+        [term] => vec![term],
+        _ => {
+            // Spaces separate the terms of a query, and a hyphen matches a space within a term.
+            let hyphenated = Vec::from_iter(terms.iter().map(|term| term.replace(' ', "-")));
+            if explains(&hyphenated.join(" ")) {
+                return Vec::new();
+            }
+            let (first_half, second_half) = terms.split_at(terms.len() / 2);
+            [unknown_among(first_half), unknown_among(second_half)].concat()
+        }
+    }
 }
 
 #[test]
@@ -142,12 +156,12 @@ fn every_word_of_real_outputs_is_explained() {
 
     // Terminal output: passing runs, a small failure that is shrunk, a large one, runs that end early, and a
     // sweep.
-    let failing = ["run", "crash-mid-batch", "--seed", "0", "--bug", "early-release"];
+    let failing =
+        ["run", "crash-mid-batch", "--seed", "0", "--bug", "early-release", "--set", "crypto=keyed-hash"];
     for arguments in [
         &["run", "mail-flood", "-v"][..],
         &["run", "crash-mid-batch", "--seeds", "4", "-v", "--swarm"],
-        &[&failing[..], &["--set", "nodes=8", "--set", "load.bursts=40", "--set", "crypto=keyed-hash"]]
-            .concat(),
+        &[&failing[..], &["--set", "nodes=8", "--set", "load.bursts=40"]].concat(),
         &[&failing[..], &["--no-shrink"]].concat(),
         &["run", "crash-mid-batch", "--seed", "0", "--max-polls", "50"],
         &["run", "crash-mid-batch", "--seed", "0", "--watchdog", "1ms"],
