@@ -58,13 +58,17 @@ pub struct Reader<'a> {
     text: &'a str,
     /// All valid keys.
     known: Vec<&'a str>,
+    /// The sections of those keys, in their order.
+    sections: Vec<&'a str>,
     assignments: Vec<Assignment<'a>>,
 }
 
 impl<'a> Reader<'a> {
     /// Parses the TOML in `text`. `file` names it in errors, and `known` lists the valid keys.
     pub fn new(file: &'a str, text: &'a str, known: Vec<&'a str>) -> Result<Self> {
-        let mut reader = Self { file, text, known, assignments: Vec::new() };
+        let mut sections = Vec::from_iter(known.iter().filter_map(|key| Some(key.split_once('.')?.0)));
+        sections.dedup();
+        let mut reader = Self { file, text, known, sections, assignments: Vec::new() };
         let table = DeTable::parse(text).map_err(|error| {
             let offset = error.span().map_or(0, |span| span.start);
             ScenarioError { location: reader.file_and_line(offset), message: error.message().to_owned() }
@@ -143,7 +147,7 @@ impl<'a> Reader<'a> {
     }
 
     fn sections(&self) -> impl Iterator<Item = &'a str> {
-        self.known.iter().filter_map(|key| key.split_once('.')).map(|(section, _)| section)
+        self.sections.iter().copied()
     }
 
     /// Fails for the first unknown key, with a suggestion.
