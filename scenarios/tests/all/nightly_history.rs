@@ -1,12 +1,12 @@
 //! The history file of `groundhog nightly`, which has one JSON line per run, loses no entry, and no stored
 //! verdict contradicts the exit code.
 
-use crate::common::{assert_exit, exit, groundhog_in, history_verdicts, saved_verdict};
+use crate::common::{TINY_SCENARIO, assert_exit, exit, groundhog_in, history_verdicts, saved_verdict};
 use std::fs;
 use std::process::Command;
 
 const NIGHTLY: &[&str] =
-    &["nightly", "handler-rejects", "--from", "5", "--seeds", "2", "--history", "history.jsonl"];
+    &["nightly", TINY_SCENARIO, "--from", "5", "--seeds", "2", "--history", "history.jsonl"];
 
 #[test]
 fn a_last_entry_without_a_newline_is_read_and_kept() {

@@ -1,8 +1,8 @@
 //! Nightly runs survive signals, lost shards, midnight and upgrades.
 
 use crate::common::{
-    TERMINATE, assert_exit, command, exit, groundhog_in, history_verdicts, saved_verdict, send_signal,
-    stdout_json,
+    TERMINATE, TINY_SCENARIO, assert_exit, command, exit, groundhog_in, history_verdicts, saved_verdict,
+    send_signal, stdout_json,
 };
 use serde_json::{Value, json};
 use std::fs;
@@ -71,7 +71,8 @@ fn a_run_resumed_after_sigterm_has_the_results_of_an_uninterrupted_one() {
 fn run_shard(folder: &Path, number: u32, first_seed: u64) {
     let options = format!("--seeds 4 --from {first_seed} --shard {number}/2 --out {number}");
     let options: Vec<&str> = options.split(' ').collect();
-    assert_exit(&groundhog_in(folder, &[NIGHTLY, &options].concat()), exit::SUCCESS, "PASSED");
+    let nightly = [&["nightly", TINY_SCENARIO], &options[..]].concat();
+    assert_exit(&groundhog_in(folder, &nightly), exit::SUCCESS, "PASSED");
 }
 
 /// Overwrites the start of a field's value in a run's saved state, after MessagePack's one-byte type marker.

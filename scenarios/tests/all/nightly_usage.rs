@@ -17,7 +17,7 @@ fn run_line(folder: &Path, line: &str) -> Output {
 fn write_scenario(folder: &Path, name: &str, flush_us: u64) {
     let text = format!(
         "format = 1\nname = \"{name}\"\nprotection = \"guard\"\nnodes = 3\ncrypto = \"keyed-hash\"\nseeds_per_thousand = 200\n\
-         [traffic]\nrate_per_s = 20\nduration_ms = 2000\n[machines]\nflush_us = {flush_us}\n"
+         [traffic]\nrate_per_s = 20\nsenders = 2\nduration_ms = 1000\n[machines]\nflush_us = {flush_us}\n"
     );
     fs::create_dir_all(folder.join("mine")).unwrap();
     fs::write(folder.join(format!("mine/{name}.toml")), text).unwrap();

@@ -11,6 +11,10 @@ pub const SMALL_SEARCH: &str = "size steady-registry --vary traffic.rate_per_s=1
     --by registry.max_entries=15,50 --set traffic.duration_ms=4000 --set traffic.warmup_ms=4000 \
     --set registry.valid_for_s=2 --set crypto=keyed-hash";
 
+/// The path of a scenario for tests that only need a nightly run's verdict. Unlike a built-in scenario, it adds
+/// no regression cases, self-test or baseline to the run.
+pub const TINY_SCENARIO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/all/common/tiny.toml");
+
 /// Builds the command without running it.
 pub fn command(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_groundhog"));

@@ -3,7 +3,8 @@
 //!
 //! Environment variables control the mocks:
 //!
-//! - `MOCK_WORKLOAD` is what the nightly run executes, so that a test does not depend on the machine's speed.
+//! - `MOCK_SCENARIO` and the options in `MOCK_WORKLOAD` are what the nightly run executes, so that a test does not
+//!   depend on the machine's speed.
 //! - `MOCK_LOST` has one digit for each task that never starts. Slurm counts from 1, Kubernetes from 0.
 //! - `MOCK_TIME_LIMIT` makes Slurm send SIGTERM to every task.
 //! - `MOCK_REJECT` makes Kubernetes reject the job.
@@ -12,7 +13,9 @@
 mod bisect;
 mod github;
 
-use crate::common::{assert_exit, exit, history_verdicts, saved_verdict, single_spaced, stdout};
+use crate::common::{
+    TINY_SCENARIO, assert_exit, exit, history_verdicts, saved_verdict, single_spaced, stdout,
+};
 use regex_lite::Regex;
 use std::ffi::OsStr;
 use std::fs;
@@ -20,9 +23,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 // Each is the name and value of an environment variable.
-const PASSING: (&str, &str) = ("MOCK_WORKLOAD", "handler-rejects --seeds 4");
-const FAILING: (&str, &str) = ("MOCK_WORKLOAD", "handler-rejects --seeds 4 --bug no-registry");
-const ENDLESS: (&str, &str) = ("MOCK_WORKLOAD", "handler-rejects");
+const PASSING: (&str, &str) = ("MOCK_WORKLOAD", "--seeds 4");
+const FAILING: (&str, &str) = ("MOCK_WORKLOAD", "--seeds 4 --bug no-registry");
+const ENDLESS: (&str, &str) = ("MOCK_WORKLOAD", "");
 const IMAGE: (&str, &str) = ("IMAGE", "groundhog");
 
 fn recipe_path(name: &str) -> PathBuf {
@@ -35,7 +38,11 @@ fn mocked_command(program: impl AsRef<OsStr>, folder: &Path) -> Command {
         format!("{}/tests/all/recipes/mocks:{}", env!("CARGO_MANIFEST_DIR"), std::env::var("PATH").unwrap());
     let mut command = Command::new(program);
     command.current_dir(folder).env_clear().env("PATH", path).env("HOME", folder);
-    command.envs([("REAL_GROUNDHOG", env!("CARGO_BIN_EXE_groundhog")), PASSING]);
+    command.envs([
+        ("REAL_GROUNDHOG", env!("CARGO_BIN_EXE_groundhog")),
+        ("MOCK_SCENARIO", TINY_SCENARIO),
+        PASSING,
+    ]);
     // No test here looks at a minimal case.
     command.env("GROUNDHOG_SHRINK_TIME", "1ms");
     command
