@@ -17,9 +17,13 @@ const SMALL: [&str; 9] = [
     "--no-shrink",
 ];
 
-/// Writes three result folders: `before`, an identical `same`, and `after` with slower flushes.
-fn write_results(folder: &Path, seed_options: &[&str]) {
-    for (out_folder, flush_us) in [("before", "200"), ("same", "200"), ("after", "9000")] {
+const BEFORE: (&str, &str) = ("before", "200");
+const SAME: (&str, &str) = ("same", "200");
+const AFTER: (&str, &str) = ("after", "9000");
+
+/// Writes a result folder for each pair of a name and a flush time.
+fn write_results(folder: &Path, results: &[(&str, &str)], seed_options: &[&str]) {
+    for (out_folder, flush_us) in results {
         let flush_setting = format!("machines.flush_us={flush_us}");
         let output = groundhog_in(
             folder,
@@ -40,7 +44,7 @@ fn assert_exit_with(output: &Output, code: i32, expected: &str) {
 fn a_slowdown_fails_until_the_baseline_is_updated() {
     let folder = tempfile::tempdir().expect("a folder");
     let run = |arguments: &[&str]| groundhog_in(folder.path(), arguments);
-    write_results(folder.path(), &["--seeds", "2"]);
+    write_results(folder.path(), &[BEFORE, SAME, AFTER], &["--seeds", "2"]);
 
     // The comparison names the metric, the first differing seed and the changed setting.
     assert_exit_with(&run(&["compare", "before", "same"]), exit::SUCCESS, "Nothing differs in 1 scenario.");
@@ -107,7 +111,7 @@ fn a_slowdown_fails_until_the_baseline_is_updated() {
 #[test]
 fn comparing_with_another_version_names_the_first_differing_event() {
     let folder = tempfile::tempdir().expect("a folder");
-    write_results(folder.path(), &["--seed", "1"]);
+    write_results(folder.path(), &[BEFORE, AFTER], &["--seed", "1"]);
     // Imitate another version with a wrapper that changes the plan's schedule seed, so that the same plan
     // runs differently.
     let wrapper = folder.path().join("other");

@@ -25,7 +25,16 @@ fn run_small(options: &[&str]) -> Output {
 }
 
 /// Settings with so many queued sends that two map iteration orders cannot agree on all of them by chance.
-const BUSY: &[&str] = &["--set", "nodes=6", "--set", "load.bursts=240", "--set", "load.streams=4"];
+const BUSY: &[&str] = &[
+    "--set",
+    "nodes=6",
+    "--set",
+    "load.bursts=240",
+    "--set",
+    "load.streams=4",
+    "--set",
+    "crypto=keyed-hash",
+];
 
 /// Runs the busy scenario with extra options.
 fn run_busy(options: &[&str]) -> Output {
@@ -257,44 +266,47 @@ fn sample_scenarios() -> [String; 4] {
 
 #[test]
 fn runs_in_one_process_do_not_affect_each_other() {
-    assert_independent_of_earlier_runs(&sample_scenarios());
-    assert_independent_of_parallel_runs(&sample_scenarios());
+    assert_independent(&sample_scenarios());
 }
 
 #[test]
-#[ignore = "exhaustive: runs every scenario ten times"]
+#[ignore = "exhaustive: runs every scenario eight times"]
 fn exhaustive_runs_in_one_process_do_not_affect_each_other_in_any_scenario() {
     let scenarios = scenario_names();
     assert!(scenarios.len() >= 3, "{scenarios:?}");
     assert!(SHORTENED.iter().all(|(name, _)| scenarios.iter().any(|known| known == name)), "{scenarios:?}");
-    assert_independent_of_earlier_runs(&scenarios);
-    assert_independent_of_parallel_runs(&scenarios);
+    assert_independent(&scenarios);
 }
 
-/// Runs seeds A, B and A in this process, and A alone in another.
-fn assert_independent_of_earlier_runs(scenarios: &[String]) {
-    for scenario in scenarios {
-        let plan_a = shortened_plan(scenario, "11");
-        let plan_b = shortened_plan(scenario, "12");
-        let [first_a, only_b, second_a] = [&plan_a, &plan_b, &plan_a].map(outcome);
-        assert!(first_a == second_a, "{scenario}: an earlier run changed the outcome");
-        // The two seeds must differ, unless the scenario is a fixed plan that ignores the seed.
-        assert_eq!(first_a.fingerprint == only_b.fingerprint, plan_a == plan_b, "{scenario}");
-        let (fingerprint, metrics) = run_in_fresh_process(&plan_a);
-        assert_eq!(fingerprint, hex(&first_a.fingerprint), "{scenario}");
-        assert_eq!(metrics, first_a.values(), "{scenario}");
-    }
+fn assert_independent(scenarios: &[String]) {
+    let runs =
+        Vec::from_iter(scenarios.iter().flat_map(|scenario| assert_independent_of_earlier_runs(scenario)));
+    assert_independent_of_parallel_runs(&runs);
 }
 
-/// Runs two seeds of each scenario one at a time, and then each of them twice, all in parallel.
-fn assert_independent_of_parallel_runs(scenarios: &[String]) {
-    let plans: Vec<Plan> =
-        scenarios.iter().flat_map(|name| ["11", "12"].map(|seed| shortened_plan(name, seed))).collect();
-    let alone: Vec<Outcome> = plans.iter().map(outcome).collect();
+/// Runs seeds A, B and A in this process, and A alone in another. Returns the plans and outcomes of A and B.
+fn assert_independent_of_earlier_runs(scenario: &str) -> [(Plan, Outcome); 2] {
+    let plan_a = shortened_plan(scenario, "11");
+    let plan_b = shortened_plan(scenario, "12");
+    let [first_a, only_b, second_a] = [&plan_a, &plan_b, &plan_a].map(outcome);
+    assert!(first_a == second_a, "{scenario}: an earlier run changed the outcome");
+    // The two seeds must differ, unless the scenario is a fixed plan that ignores the seed.
+    assert_eq!(first_a.fingerprint == only_b.fingerprint, plan_a == plan_b, "{scenario}");
+    let (fingerprint, metrics) = run_in_fresh_process(&plan_a);
+    assert_eq!(fingerprint, hex(&first_a.fingerprint), "{scenario}");
+    assert_eq!(metrics, first_a.values(), "{scenario}");
+    [(plan_a, first_a), (plan_b, only_b)]
+}
+
+/// Runs each plan twice, all in parallel, and expects the outcome that it had alone.
+fn assert_independent_of_parallel_runs(runs: &[(Plan, Outcome)]) {
     std::thread::scope(|scope| {
-        let running: Vec<_> =
-            plans.iter().chain(&plans).map(|plan| scope.spawn(move || outcome(plan))).collect();
-        for (parallel, alone) in running.into_iter().zip(alone.iter().chain(&alone)) {
+        let running: Vec<_> = runs
+            .iter()
+            .chain(runs)
+            .map(|(plan, alone)| (scope.spawn(move || outcome(plan)), alone))
+            .collect();
+        for (parallel, alone) in running {
             assert!(parallel.join().expect("the run ends") == *alone);
         }
     });

@@ -5,14 +5,28 @@ use groundhog_sim::plan::Key;
 use groundhog_sim::protection;
 use serde_json::Value;
 use std::collections::BTreeMap;
+use std::sync::Mutex;
 
 type Settings = BTreeMap<String, String>;
 
 /// The summary of a small scenario that has only these settings.
 fn run(protection: &str, settings: &Settings) -> Value {
+    // Most keys are compared with the same run without faults.
+    static SUMMARIES: Mutex<BTreeMap<(String, Settings), Value>> = Mutex::new(BTreeMap::new());
+    let key = (protection.to_owned(), settings.clone());
+    if let Some(summary) = SUMMARIES.lock().unwrap().get(&key) {
+        return summary.clone();
+    }
+    let summary = run_uncached(protection, settings);
+    SUMMARIES.lock().unwrap().insert(key, summary.clone());
+    summary
+}
+
+fn run_uncached(protection: &str, settings: &Settings) -> Value {
     let folder = tempfile::tempdir().unwrap();
-    let scenario =
-        format!("format = 1\nname = 'm'\nnodes = 6\ncrypto = 'keyed-hash'\nprotection = '{protection}'");
+    let scenario = format!(
+        "format = 1\nname = 'm'\nnodes = 6\ncrypto = 'keyed-hash'\nprotection = '{protection}'\nload.messages = 4"
+    );
     std::fs::write(folder.path().join("m.toml"), scenario).unwrap();
     let options = Vec::from_iter(settings.iter().map(|(key, value)| format!("--set={key}={value}")));
     let mut arguments = vec!["run", "m.toml", "--json", "--no-shrink"];

@@ -6,6 +6,7 @@
 use proc_macro2::{Delimiter, TokenStream, TokenTree};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 /// The imports that may close a cycle, because the simulator calls back into a protection through them. Each
 /// is the importing module and the item.
@@ -111,10 +112,8 @@ fn module_body(src: &Path, module: &[String], body: &TokenTree) -> TokenStream {
     tokenize(&if file.exists() { file } else { folder.join("mod.rs") })
 }
 
-/// The import graph of the crate whose `lib.rs` has the tokens `root`.
-fn build_graph(src: &Path, root: TokenStream) -> Graph {
-    let mut imports = Vec::new();
-    collect_imports(src, &[], root, &mut imports);
+/// The import graph of a crate.
+fn build_graph(imports: &[Import]) -> Graph {
     let (reexports, imports): (Vec<_>, Vec<_>) = imports.iter().partition(|import| import.module.is_empty());
     let mut graph = Graph::new();
     for Import { module, item } in imports {
@@ -131,18 +130,21 @@ fn build_graph(src: &Path, root: TokenStream) -> Graph {
     graph
 }
 
-fn crate_graph(name: &str) -> Graph {
+fn crate_imports(name: &str) -> Vec<Import> {
     let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(name).join("src");
-    let graph = build_graph(&src, tokenize(&src.join("lib.rs")));
-    assert!(!graph.is_empty(), "found no imports in {name}");
-    graph
-}
-
-fn simulator_imports() -> Vec<Import> {
-    let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("../sim/src");
     let mut imports = Vec::new();
     collect_imports(&src, &[], tokenize(&src.join("lib.rs")), &mut imports);
     imports
+}
+
+/// Tests share these, because tokenizing the simulator takes seconds.
+static SIMULATOR_IMPORTS: LazyLock<Vec<Import>> = LazyLock::new(|| crate_imports("sim"));
+
+fn crate_graph(name: &str) -> Graph {
+    let graph =
+        if name == "sim" { build_graph(&SIMULATOR_IMPORTS) } else { build_graph(&crate_imports(name)) };
+    assert!(!graph.is_empty(), "found no imports in {name}");
+    graph
 }
 
 /// The shortest chain of imports from one module to another, by breadth-first search.
@@ -189,7 +191,7 @@ fn the_core_of_the_simulator_imports_no_built_in_protection() {
 
 #[test]
 fn plans_use_compat_only_for_old_names_and_the_old_format() {
-    let mut imports = simulator_imports();
+    let mut imports = Vec::from_iter(&*SIMULATOR_IMPORTS);
     imports.retain(|import| {
         import.module.first().is_some_and(|top| top == "plan") && import.item[0] == "compat"
     });
@@ -199,7 +201,7 @@ fn plans_use_compat_only_for_old_names_and_the_old_format() {
 
 #[test]
 fn the_model_of_streams_imports_no_invariant() {
-    let mut imports = simulator_imports();
+    let mut imports = Vec::from_iter(&*SIMULATOR_IMPORTS);
     imports.retain(|import| import.module.join("::").starts_with("protections::streams::model"));
     assert!(!imports.is_empty());
     for Import { module, item } in imports {
@@ -232,7 +234,7 @@ const EXTERNAL_PARTS: [&str; 12] = [
 fn the_parts_of_external_are_layers_and_their_files_have_no_cycle() {
     let rank = |part: &str| EXTERNAL_PARTS.iter().position(|known| *known == part);
     let mut files = Graph::new();
-    for Import { module, item } in simulator_imports() {
+    for Import { module, item } in &*SIMULATOR_IMPORTS {
         let ([from_top, from @ ..], [to_top, to @ ..]) = (&module[..], &item[..]) else { continue };
         // The root only re-exports, and a path to the root is a visibility.
         if from_top != "external" || to_top != "external" || from.is_empty() || to.is_empty() {
@@ -252,7 +254,9 @@ fn the_parts_of_external_are_layers_and_their_files_have_no_cycle() {
 fn every_form_of_import_can_close_a_cycle() {
     let has_cycle = |code: &str| {
         let root = format!("pub use a::Exported; mod a {{ use crate::b::B; }} mod b {{ {code} }}");
-        shortest_cycle(&build_graph(Path::new(""), root.parse().expect("valid Rust"))).is_some()
+        let mut imports = Vec::new();
+        collect_imports(Path::new(""), &[], root.parse().expect("valid Rust"), &mut imports);
+        shortest_cycle(&build_graph(&imports)).is_some()
     };
     for code in [
         "use crate::a;",

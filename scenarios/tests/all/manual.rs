@@ -71,7 +71,9 @@ fn no_file_cites_an_absent_document() {
         }
         // A `released_id` looks like a catalogue entry, but must stay for compatibility.
         for line in read(&path).lines().filter(|line| !line.starts_with("released_id = ")) {
-            let names_absent_page = page_path.find_iter(line).any(|page| !root.join(page.as_str()).exists());
+            // The plain search spares most lines the much slower pattern.
+            let names_absent_page = line.contains("docs/")
+                && page_path.find_iter(line).any(|page| !root.join(page.as_str()).exists());
             if names_absent_page || citation.is_match(line) {
                 offending_lines.push(format!("{}: {line}", path.display()));
             }
