@@ -60,7 +60,8 @@ fn invalid_profiles_are_rejected_with_their_cause() {
 #[test]
 fn a_failure_keeps_its_profile_in_the_repeat_command_and_the_plan() {
     let folder = tempfile::tempdir().unwrap();
-    let line = "run crash-mid-batch --seed 0 --bug early-release --profile laptop-ssd --no-shrink";
+    let line =
+        "run crash-mid-batch --seed 0 --bug early-release --profile laptop-ssd --set nodes=4 --no-shrink";
     let failed = run_expecting(folder.path(), line, exit::FAILED);
     assert!(repeat_command(&stdout(&failed)).contains("--profile laptop-ssd"), "{}", stdout(&failed));
     let again = run_expecting(
@@ -115,7 +116,7 @@ fn a_guard_under_an_open_load_is_predicted_to_keep_up() {
     let profile = "format = 1\n[machines]\nflush_us = 1\nflush_directory_us = 1\nmetadata_us = 1\nsignature_ns = 1\nverification_ns = 1";
     fs::write(folder.path().join("fast.toml"), profile).unwrap();
     let line = "bench admissions --dir . --predict --profile fast.toml --guard --load 50 --in-flight 8 --threads 1 \
-                --repeats 1 --seconds 0.2 --json";
+                --repeats 1 --seconds 0.1 --json";
     let row = &stdout_json(&run_expecting(folder.path(), line, exit::SUCCESS))["rows"][1];
     let offered = row["offered_per_s"].as_u64().unwrap();
     let simulated = row["admissions_per_s"]["simulated"]["median"].as_u64().unwrap();

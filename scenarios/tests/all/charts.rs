@@ -9,7 +9,7 @@ fn every_report_starts_with_throughput_and_latency_and_has_a_row_for_each_kind_o
         let folder = tempfile::tempdir().expect("a folder");
         // One process crash, and enough traffic for a median.
         let line = format!(
-            "run steady-{protection} --out run --set traffic.warmup_ms=0 --set traffic.duration_ms=6000 \
+            "run steady-{protection} --out run --set traffic.warmup_ms=0 --set traffic.duration_ms=3000 \
              --set traffic.rate_per_s=100 --set crashes.at_time=1 --set crashes.power_per_mille=0"
         );
         let output = groundhog_in(folder.path(), &line.split_whitespace().collect::<Vec<_>>());

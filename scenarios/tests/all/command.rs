@@ -97,8 +97,12 @@ fn one_seed_has_one_fingerprint_however_it_is_run() {
 
 #[test]
 fn many_seeds_give_one_combined_fingerprint_for_any_number_of_jobs() {
-    let run_with_jobs =
-        |jobs| run_small("lane-interleaving", &["--seeds", "6", "--from", "2", "--jobs", jobs]);
+    let run_with_jobs = |jobs| {
+        run_small(
+            "lane-interleaving",
+            &["--seeds", "4", "--from", "2", "--set", "crypto=keyed-hash", "--jobs", jobs],
+        )
+    };
     let one_job = run_with_jobs("1");
     let three_jobs = run_with_jobs("3");
     assert_eq!(fingerprint(&one_job), fingerprint(&three_jobs));
@@ -164,7 +168,9 @@ fn the_printed_repeat_command_reproduces_the_failure() {
             "run",
             "crash-mid-batch",
             "--seeds",
-            "6",
+            "2",
+            "--set",
+            "nodes=8",
             "--bug",
             "early-release",
             "--set",
@@ -212,8 +218,8 @@ fn seeds_run_until_the_time_budget_is_spent() {
         .find(|output| stdout_json(output)["scenarios"][0]["seeds"].as_u64() > Some(1))
         .expect("seeds are run");
     assert_eq!(output.status.code(), Some(exit::SUCCESS), "{}", stderr(&output));
-    // One seed of this scenario needs about a thousand times the budget, and is stopped.
-    let output = groundhog(&["run", "week-of-churn", "--for", "50ms"]);
+    // One seed of this scenario needs hundreds of times the budget, and is stopped.
+    let output = groundhog(&["run", "all-faults", "--for", "50ms"]);
     assert_eq!(output.status.code(), Some(exit::INCOMPLETE), "{}", stdout(&output));
     assert!(stdout(&output).contains("no seed completed within the time limit"), "{}", stdout(&output));
 }

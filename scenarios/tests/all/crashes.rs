@@ -93,7 +93,7 @@ fn a_restart_is_followed_by_replays_unless_the_scenario_turns_them_off() {
     ] {
         let folder = tempfile::tempdir().expect("a temporary directory");
         for (setting, is_replayed) in [("", true), ("--set crashes.recent_replays=0", false)] {
-            let short_with_crashes = "--set traffic.duration_ms=1000 --set crashes.at_time=6";
+            let short_with_crashes = "--set traffic.warmup_ms=0 --set traffic.senders=4 --set traffic.duration_ms=1000 --set crashes.at_time=6";
             let line = format!("run {scenario} --seeds 3 --no-shrink --json {short_with_crashes} {setting}");
             let summary =
                 stdout_json(&groundhog_in(folder.path(), &line.split_whitespace().collect::<Vec<_>>()));

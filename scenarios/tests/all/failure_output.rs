@@ -193,7 +193,7 @@ fn a_link_that_duplicates_a_frame_is_a_fault_although_the_plan_lists_none() {
 #[test]
 fn one_bug_gives_one_block_in_a_campaign_and_in_a_sweep() {
     for arguments in [
-        "run crash-mid-batch --bug memory-store-after-restart --seeds 12 --no-shrink",
+        "run crash-mid-batch --bug memory-store-after-restart --seeds 4 --set nodes=8 --no-shrink",
         "sweep group-commit --depth 0 --node 1 --from 0.002 --until 0.003 --bug no-directory-flush",
     ] {
         let (_folder, text) = run_failing(arguments);

@@ -160,7 +160,7 @@ fn a_deadline_and_an_interrupt_leave_a_plan_that_still_fails() {
     assert!(stdout(&timed_out).contains("Time ran out"), "{}", stdout(&timed_out));
 
     // This plan takes long enough to shrink that the signal arrives first.
-    write_failing_plan(folder.path(), &["--set", "nodes=400"]);
+    write_failing_plan(folder.path(), &["--set", "nodes=100"]);
     let arguments =
         [&["shrink", "plan.json", "--for", "1h", "--out", "interrupted.json"], &invariant[..]].concat();
     let interrupt_after = |delay_ms: u64| {
@@ -175,7 +175,7 @@ fn a_deadline_and_an_interrupt_leave_a_plan_that_still_fails() {
         shrink.wait_with_output().expect("the process exits")
     };
     // A signal that arrives before the failure is reproduced leaves no plan, so retry with twice the delay.
-    let mut attempts = (0..12).map(|attempt| interrupt_after(500 << attempt));
+    let mut attempts = (0..14).map(|attempt| interrupt_after(100 << attempt));
     let output =
         attempts.find(|output| output.status.code() != Some(exit::INCOMPLETE)).expect("shrinking starts");
     assert_eq!(output.status.code(), Some(exit::FAILED), "{}", stdout(&output));

@@ -122,7 +122,7 @@ fn a_gauge_leads_to_the_answer_of_a_key_that_is_not_its_limit() {
 #[test]
 fn an_allowed_share_lowers_the_estimate_from_the_peak_to_a_quantile() {
     let first_estimate = |requirement: &str| {
-        let load = "--set traffic.arrivals=poisson --set traffic.duration_ms=60s --seeds 1 --confirm-seeds 1";
+        let load = "--set traffic.arrivals=poisson --set traffic.duration_ms=60s --seeds 1 --confirm-seeds 1 --precision 50";
         let question =
             format!("{load} --vary registry.max_entries=2..2000 --long-run 0 --require {requirement}");
         // The first two trials are the low end and the middle of the range.

@@ -101,12 +101,14 @@ fn only_the_plans_of_earlier_releases_have_exemptions() {
     assert!(exemptions_of(&released)[0].contains("store_note"));
 }
 
-/// A plan, the node to crash, and the time of the first crash point in seconds.
-type Sweep = (&'static str, &'static str, &'static str);
+/// A plan, the node to crash, and the options that limit the time of the crash points.
+type Sweep = (&'static str, &'static str, &'static [&'static str]);
 
 /// The streams are admitted long before they are retired, so this sweep starts late.
-const RETIRING: Sweep = ("retirement-batch", "1", "6.4");
-const TAKING: Sweep = ("custody-take", "0", "0");
+const RETIRING: Sweep = ("retirement-batch", "1", &["--from", "6.4"]);
+/// Only the batch that removes the records and markers of those streams.
+const REMOVING: Sweep = ("retirement-batch", "1", &["--from", "6.4", "--until", "6.6"]);
+const TAKING: Sweep = ("custody-take", "0", &[]);
 
 #[test]
 fn both_plans_pass_at_every_crash_point_of_the_receiver() {
@@ -115,12 +117,12 @@ fn both_plans_pass_at_every_crash_point_of_the_receiver() {
     }
 }
 
-/// Sweeps the crash points of `node` from the time `from_seconds` with an injected bug, and returns the
+/// Sweeps the crash points of `node` within `period` with an injected bug, and returns the
 /// failures.
-fn sweep_failures(folder: &Path, plan: &str, node: &str, from_seconds: &str, bug: &str) -> Vec<Value> {
-    let sweep = ["sweep", plan, "--depth", "0", "--node", node, "--from", from_seconds, "--bug", bug];
+fn sweep_failures(folder: &Path, plan: &str, node: &str, period: &[&str], bug: &str) -> Vec<Value> {
+    let sweep = ["sweep", plan, "--depth", "0", "--node", node, "--bug", bug];
     let options = ["--out", "swept", "--no-shrink", "--json"];
-    let output = groundhog_in(folder, &[&sweep[..], &options].concat());
+    let output = groundhog_in(folder, &[&sweep[..], period, &options].concat());
     assert_eq!(output.status.code(), Some(exit::FAILED), "{plan} {bug}: {}", stdout(&output));
     let summary = stdout_json(&output);
     assert_eq!(
@@ -132,7 +134,7 @@ fn sweep_failures(folder: &Path, plan: &str, node: &str, from_seconds: &str, bug
 
 #[test]
 fn a_sweep_detects_an_injected_bug_and_saves_a_plan_that_reproduces_it() {
-    assert_detected(&[(RETIRING, "record-removed-before-marker", "store/markers")]);
+    assert_detected(&[(REMOVING, "record-removed-before-marker", "store/markers")]);
 }
 
 #[test]
@@ -150,9 +152,9 @@ fn exhaustive_sweeps_detect_the_other_injected_bugs_of_both_plans() {
 
 /// Asserts that each sweep violates the invariant with the injected bug, and that its saved plan fails again.
 fn assert_detected(cases: &[(Sweep, &str, &str)]) {
-    for &((plan, node, from_seconds), bug, invariant) in cases {
+    for &((plan, node, period), bug, invariant) in cases {
         let folder = temporary_folder();
-        let failures = sweep_failures(folder.path(), plan, node, from_seconds, bug);
+        let failures = sweep_failures(folder.path(), plan, node, period, bug);
         // A failure is headed by one invariant, `what`, and its details list the others that were violated.
         let names_invariant = |failure: &&Value| {
             let detail = |name: &str| failure["details"][name].as_str().unwrap_or_default();

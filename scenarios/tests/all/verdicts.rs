@@ -70,7 +70,7 @@ fn a_failure_beyond_a_guarantee_names_the_key_that_accepts_it() {
         ("handler-rejects --set crashes.at_time=8", "deviations.handled-again-after-restart"),
         ("two-allocators --set deviations.forks-by-two-allocators=0", "deviations.forks-by-two-allocators"),
     ] {
-        let line = format!("run {settings} --seeds 2 --no-shrink --json");
+        let line = format!("run {settings} --set crypto=keyed-hash --seeds 2 --no-shrink --json");
         let description =
             stdout_json(&run_expecting(folder.path(), &line, exit::FAILED))["failures"][0]["saw"].to_string();
         assert!(

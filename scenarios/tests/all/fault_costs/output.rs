@@ -62,8 +62,8 @@ fn a_short_delegation_is_explained() {
 fn a_comparison_has_a_report_with_both_sides() {
     let folder = tempfile::tempdir().unwrap();
     let run = |line: &str| groundhog_in(folder.path(), &Vec::from_iter(line.split(' ')));
-    run("run crash-mid-batch --out a");
-    run("run crash-mid-batch --set machines.flush_us=9000 --out b");
+    run("run crash-mid-batch --set nodes=8 --out a");
+    run("run crash-mid-batch --set nodes=8 --set machines.flush_us=9000 --out b");
     assert_eq!(run("compare a b --out both").status, run("compare a b").status);
     for chart in ["latency-of-the-delivered-messages", "throughput", "messages-that-each-fault-cost"] {
         let svg = fs::read_to_string(folder.path().join(format!("both/charts/crash-mid-batch-{chart}.svg")))

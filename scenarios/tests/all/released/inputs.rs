@@ -101,7 +101,9 @@ fn a_plan_that_fitted_its_disk_still_does() {
 #[test]
 fn a_sizing_question_is_answered() {
     let fixtures = Fixtures::copy_of(THIRD_RELEASE);
-    let answer = stdout(&fixtures.run("size questions/lease-length.toml --csv", exit::SUCCESS));
+    let answer = stdout(
+        &fixtures.run("size questions/lease-length.toml --set traffic.duration_ms=1s --csv", exit::SUCCESS),
+    );
     assert!(answer.contains("leases.skipped") && answer.lines().count() > 12, "{answer}");
     assert_eq!(
         stdout_json(&fixtures.run("plan questions/registry-entries.toml", exit::SUCCESS))["protection"],
