@@ -78,7 +78,7 @@ fn bypasses_stall(now: &Now<'_>, (from, to, class): StreamEndpoints) -> bool {
 }
 
 impl Monitor for StalledClass {
-    reads!(World { FaultBegan FaultEnded Ready FrameSent FrameLost } Seen { Unverified Answered AdmissionAbandoned Dispatched });
+    reads!(World { FaultBegan FaultEnded Ready FrameSent FrameLost } Seen { Unverified Answered AdmissionAbandoned Dispatched Link });
 
     fn begin(&mut self, plan: &Plan) -> bool {
         self.bound_ns = bound::max_delay_ns(plan);
@@ -116,7 +116,11 @@ impl Monitor for StalledClass {
             }
             // The remaining events matter only for messages that are being timed.
             _ if self.timed.is_empty() => {}
-            Event::Seen(Observed::Dispatched { message: Some(message), .. }) => {
+            // A message that a full mailbox drops has also reached the application.
+            Event::Seen(
+                Observed::Dispatched { message: Some(message), .. }
+                | Observed::Link { event: LinkEvent::Dropped { message: Some(message) }, .. },
+            ) => {
                 if let Some(timed) = self.timed.swap_remove(message) {
                     self.check_delay(*message, timed, now, findings);
                 }

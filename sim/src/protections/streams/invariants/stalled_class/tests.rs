@@ -24,6 +24,7 @@ struct OtherFault {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Fate {
     Dispatched,
+    DroppedAtOnce,
     StillInFlight,
 }
 
@@ -79,6 +80,10 @@ fn violations_after(class: Class, wait_us: u64, other: Option<OtherFault>, fate:
             ledger.view.delayed_until = Some(SimTime::from_us(1_000_000 + wait_us));
         }
     }
+    if fate == Fate::DroppedAtOnce {
+        let event = LinkEvent::Dropped { message: Some(message(0)) };
+        ledger.event(&Event::Seen(Observed::Link { node: NodeId(RECEIVER), life: Life(0), event }));
+    }
     ledger.wait_us(wait_us);
     if fate == Fate::Dispatched {
         ledger.message_dispatched(message(0), &first_transaction());
@@ -102,6 +107,11 @@ fn an_unstalled_class_must_not_exceed_the_bound() {
         let descriptions = violations_after(Class::E2e, LONG_WAIT_US, None, fate);
         assert!(descriptions.len() == 1 && descriptions[0].contains("took over 500 ms"), "{descriptions:?}");
     }
+}
+
+#[test]
+fn a_message_that_a_full_mailbox_has_dropped_is_not_still_in_flight() {
+    assert_eq!(violations_after(Class::E2e, LONG_WAIT_US, None, Fate::DroppedAtOnce), Vec::<String>::new());
 }
 
 #[test]
