@@ -91,7 +91,7 @@ fn run_seeds(
         .map(|target| Target {
             swarm: false,
             ed25519_one_in: None,
-            small_limits_one_in: None,
+            small_limit_seeds: None,
             ..target.clone()
         })
         .collect();
@@ -206,6 +206,15 @@ pub fn judge(
         for (label, slowdown) in ["worst", "second", "third"].into_iter().zip(&slowdowns) {
             let Failure { what: subject, saw: change, .. } = slowdown;
             failure = failure.detail(label, format!("{subject} {change}"));
+        }
+        let lacks_noise = |target: &&Target| {
+            baselines
+                .iter()
+                .any(|baseline| baseline.scenario == target.scenario_name() && !baseline.has_noise())
+        };
+        if slower.iter().any(lacks_noise) {
+            failure = failure
+                .detail("note", "a baseline records no noise, so reordered events alone may cause this");
         }
         let names = targets_to_name(&slower).map(|target| target.argument.as_str());
         // The command repeats the user's `--baselines` option, if there was one.

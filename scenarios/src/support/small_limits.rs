@@ -3,6 +3,7 @@
 
 use crate::support::scenario_file::conflict;
 use groundhog_sim::plan::{Dice, Draw, Key, Scenario};
+use std::num::NonZeroU64;
 
 /// The keys that limit a number of entries. Limits on bytes and times are left out, because with a value of
 /// [`SMALL_VALUES`] no message would pass.
@@ -38,11 +39,19 @@ const SMALL_VALUES: [i64; 4] = [1, 2, 3, 8];
 /// The chance that each limit shrinks. A small limit can keep traffic from the others, so most stay as they are.
 const SHRUNK_PER_MILLE: u64 = 333;
 
-/// The limits that this seed shrinks, with their values. One seed in `one_in` may have any.
-pub fn choose(scenario: &Scenario, seed: u64, one_in: u64) -> Vec<(&'static Key, i64)> {
+/// Which seeds of a nightly run may have small limits.
+#[derive(Clone, Copy, Debug)]
+pub struct Seeds {
+    pub one_in: NonZeroU64,
+    /// The first seed keeps its limits, because it may be the only one of a scenario.
+    pub first: u64,
+}
+
+/// The limits that this seed shrinks, with their values.
+pub fn choose(scenario: &Scenario, seed: u64, seeds: Seeds) -> Vec<(&'static Key, i64)> {
     // All scenarios of a nightly run have the same seeds, and should not all shrink the same limits.
     let mut dice = Dice::new(seed, &format!("small limits of {}", scenario.name), 0);
-    if dice.below(one_in) != 0 {
+    if seed == seeds.first || dice.below(seeds.one_in.get()) != 0 {
         return Vec::new();
     }
     let mut limits = Vec::new();

@@ -31,8 +31,7 @@ pub struct Target {
     /// If set, one seed in this many keeps the scenario's Ed25519 signatures. The others sign with a keyed
     /// hash, which is a faster stand-in.
     pub ed25519_one_in: Option<NonZeroU64>,
-    /// If set, one seed in this many has [`small_limits`].
-    pub small_limits_one_in: Option<NonZeroU64>,
+    pub small_limit_seeds: Option<small_limits::Seeds>,
     /// Each value but 0 runs the same plans with another task order, and other jitter of disks and links.
     pub repetition: u64,
 }
@@ -52,7 +51,7 @@ impl Target {
             pristine: false,
             swarm: false,
             ed25519_one_in: None,
-            small_limits_one_in: None,
+            small_limit_seeds: None,
             repetition: 0,
         }
     }
@@ -74,11 +73,12 @@ impl Target {
         }
     }
 
-    fn small_limits(&self, seed: u64) -> Vec<(&'static Key, i64)> {
-        let (Some(one_in), Some(scenario)) = (self.small_limits_one_in, self.as_scenario()) else {
+    /// The limits of the engine that this seed shrinks, with their values.
+    pub fn small_limits(&self, seed: u64) -> Vec<(&'static Key, i64)> {
+        let (Some(seeds), Some(scenario)) = (self.small_limit_seeds, self.as_scenario()) else {
             return Vec::new();
         };
-        small_limits::choose(scenario, seed, one_in.get())
+        small_limits::choose(scenario, seed, seeds)
     }
 
     /// The values of `--set` with which `run` generates the plan of this seed.

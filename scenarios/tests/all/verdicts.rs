@@ -50,6 +50,16 @@ fn a_nightly_run_prints_failures_when_it_finds_them_and_shrinks_those_of_random_
 }
 
 #[test]
+fn the_repeat_command_of_a_nightly_seed_shows_its_small_limits() {
+    let folder = tempdir().expect("a folder");
+    // The second shard has only the second seed.
+    let line = "nightly same-id-everywhere --from 1 --seeds 2 --shard 2/2 --bug no-registry";
+    let log = stderr(&run_expecting(folder.path(), line, exit::FAILED));
+    let repeat = log.lines().find_map(|line| line.split_once("repeat with ")).expect("a failure").1;
+    assert!(repeat.contains(" --set registry.max_entries="), "{repeat}");
+}
+
+#[test]
 fn shards_of_the_random_phase_add_up_to_the_whole() {
     let folder = tempdir().expect("a folder");
     let nightly = "nightly handler-rejects --from 0 --seeds 2 --random-runs 5";

@@ -6,7 +6,7 @@ use super::run_identity::ShardSet;
 use super::unfinished::is_skipped_work;
 use super::{OtherResults, Results, State};
 use crate::runner::campaign::monitor::Reason;
-use crate::runner::campaign::tally::Tally;
+use crate::runner::campaign::tally::{Tally, TargetResults};
 use crate::runner::seed_list::Shard;
 use crate::support::names;
 use crate::support::target::Target;
@@ -189,8 +189,11 @@ impl Results<'_> {
                 Failure::new(Exit::NothingChecked, "seeds", description).repeat(&self.repeat_all_command),
             );
         }
-        for target_results in &tally.by_target {
-            failures.extend(failures::nothing_checked_failure(&target_results.totals));
+        for (target, TargetResults { totals, .. }) in self.targets.iter().zip(&tally.by_target) {
+            // Small limits may rightly refuse every message. Only a shard can lack other seeds.
+            if totals.fingerprints.keys().any(|seed| target.small_limits(*seed).is_empty()) {
+                failures.extend(failures::nothing_checked_failure(totals));
+            }
         }
         failures
     }

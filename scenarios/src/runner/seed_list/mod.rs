@@ -14,6 +14,7 @@ pub use shares::{weighted_by_cost, weighted_by_history};
 use crate::runner::backlog::Backlog;
 use crate::runner::campaign::series;
 use crate::support::registration::REGISTERED;
+use crate::support::small_limits;
 use crate::support::target::{self, Target};
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroU64;
@@ -75,7 +76,9 @@ impl NightlySpec {
         if !is_third_party {
             for target in targets.iter_mut().filter(|target| target.pristine) {
                 target.ed25519_one_in = self.ed25519_one_in;
-                target.small_limits_one_in = self.small_limits_one_in;
+                target.small_limit_seeds = self
+                    .small_limits_one_in
+                    .map(|one_in| small_limits::Seeds { one_in, first: self.first_seed });
             }
         }
         target::with_swarm(targets, true)
@@ -147,6 +150,15 @@ mod tests {
         assert!((670..730).contains(&seeds_with("crypto=keyed-hash")));
         assert!((160..240).contains(&seeds_with("config.")));
         assert!((5..40).contains(&seeds_with("config.lane_window=2")));
+    }
+
+    #[test]
+    fn the_first_seed_keeps_its_limits() {
+        let nightly = target_of(
+            "chunked-transfers",
+            NightlySpec { small_limits_one_in: NonZeroU64::new(1), ..spec(None) },
+        );
+        assert!(nightly.small_limits(5).is_empty() && !nightly.small_limits(6).is_empty());
     }
 
     #[test]
