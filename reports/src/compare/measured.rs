@@ -91,10 +91,16 @@ pub fn measured(path: &Path) -> Result<Vec<Measured>, CompareError> {
 /// Loads one baseline file.
 fn load_baseline(path: &Path) -> Result<Measured, CompareError> {
     let text = read_text(path).map_err(read_error(path))?;
-    serde_json::from_str(&text).map_err(|error| {
+    let baseline: Measured = serde_json::from_str(&text).map_err(|error| {
         let problem = format!("not a baseline (to compare a run, pass its folder): {error}");
         CompareError(path.to_owned(), problem)
-    })
+    })?;
+    match baseline.invalid_noise() {
+        Some(key) => {
+            Err(CompareError(path.to_owned(), format!("`{key}` must be a whole number, at least 0")))
+        }
+        None => Ok(baseline),
+    }
 }
 
 /// Loads each scenario from the summary that `groundhog run --out` wrote to `folder`.

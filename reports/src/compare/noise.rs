@@ -2,12 +2,14 @@
 //! jitter.
 //!
 //! A harmless change of the code also moves events, so that faults hit other messages. A baseline therefore
-//! stores the range of each metric that can have a threshold, and a slowdown must exceed its threshold plus its noise.
+//! stores the noise of each metric that can have a threshold, and a slowdown must exceed its threshold plus its noise.
 
 use super::Measured;
+use super::key::MetricKey;
+use crate::format::percentage;
 use std::collections::BTreeMap;
 
-/// The first segment of the keys under which a baseline stores ranges.
+/// The first segment of the keys under which a baseline stores noise.
 pub(super) const NOISE: &str = "noise";
 
 /// The key of the number of repetitions.
@@ -26,7 +28,8 @@ impl Measured {
             let values = others.iter().filter_map(|metrics| metrics.get(&metric).copied());
             let range = values.clone().fold(own, u64::max) - values.fold(own, u64::min);
             if range > 0 {
-                self.figures.insert(format!("{NOISE} {metric}"), range.into());
+                self.figures
+                    .insert(format!("{NOISE} {metric}"), range.saturating_mul(NOISE_PER_RANGE).into());
             }
         }
     }
@@ -37,8 +40,18 @@ impl Measured {
         self.figures.contains_key(REPETITIONS_KEY)
     }
 
+    /// The key of a stored noise that is not a whole number, and would otherwise count as none.
+    pub(super) fn invalid_noise(&self) -> Option<&String> {
+        self.figures.keys().find(|key| MetricKey::new(key).is_noise() && self.number(key).is_none())
+    }
+
     /// The noise of an entry of `limited_metrics`, in the same unit.
     pub(super) fn noise(&self, metric: &str) -> u64 {
-        self.number(&format!("{NOISE} {metric}")).unwrap_or(0).saturating_mul(NOISE_PER_RANGE)
+        self.number(&format!("{NOISE} {metric}")).unwrap_or(0)
     }
+}
+
+/// The words that follow a threshold if `noise` raises it.
+pub(super) fn describe_noise(noise: u64, base: u64) -> String {
+    if noise == 0 { String::new() } else { format!(" plus {} for noise", percentage(noise, base)) }
 }

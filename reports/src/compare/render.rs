@@ -2,6 +2,7 @@
 //! diverge and the metrics that differ.
 
 use super::key::MetricKey;
+use super::noise::describe_noise;
 use super::scenario::LatencyPair;
 use super::thresholds::Limited;
 use super::{Comparison, Pair, ScenarioPair};
@@ -69,7 +70,9 @@ impl Comparison<'_> {
         let rise = percentage(latency.after_ns - latency.before_ns, latency.before_ns);
         let change = format!("{} of {scenario} rose by {rise}", latency.metric.key().label());
         if latency.is_up_to_p99() {
-            format!("Slower: {change}, which exceeds no threshold.")
+            let pair = self.scenarios.iter().find(|pair| pair.scenario == scenario);
+            let noise = describe_noise(pair.map_or(0, |pair| pair.noise_ns(&latency)), latency.before_ns);
+            format!("Slower: {change}, which exceeds no threshold{noise}.")
         } else {
             format!("Not slower (compared: {compared}), but {change}.")
         }

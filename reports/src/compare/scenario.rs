@@ -21,7 +21,7 @@ use std::ops::Range;
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Pair<'a> {
     /// The metric's key.
-    pub(super) figure: &'a str,
+    figure: &'a str,
     /// Null if the first side lacks the metric.
     pub(super) before: &'a Value,
     /// Null if the second side lacks the metric.
@@ -59,8 +59,7 @@ pub struct ScenarioPair<'a> {
     pub(crate) has_same_seeds: bool,
     /// Whether there is a seed that both ran.
     pub(super) has_common_seed: bool,
-    /// Whether the first side is a baseline.
-    has_baseline: bool,
+    before: &'a Measured,
     /// Whether both sides recorded fingerprints.
     pub(super) has_fingerprints: bool,
     /// Whether the plans of two single runs differ, because the scenario or the generator changed.
@@ -114,7 +113,7 @@ impl<'a> ScenarioPair<'a> {
             scenario: &after.scenario,
             has_same_seeds,
             has_common_seed: after.fingerprints.keys().any(|seed| before.fingerprints.contains_key(seed)),
-            has_baseline: before.is_baseline(),
+            before,
             has_fingerprints,
             has_different_plans: has_same_seeds && plans_differ(before, after),
             first_seed: if has_fingerprints { first_differing_seed(before, after) } else { None },
@@ -161,7 +160,7 @@ impl<'a> ScenarioPair<'a> {
         let is_percentile =
             |pair: &Pair<'_>| labels_up_to_p99().any(|label| self.percentile_label(pair) == Some(label));
         let has_latency = self.metrics.iter().any(|pair| !pair.before.is_null() && is_percentile(pair));
-        self.has_baseline && self.has_common_seed && self.has_same_seeds && !has_latency
+        self.before.is_baseline() && self.has_common_seed && self.has_same_seeds && !has_latency
     }
 
     /// The label of a latency metric, such as `p99` or `max`. Returns `None` for other metrics and for
@@ -185,6 +184,10 @@ impl<'a> ScenarioPair<'a> {
             let (before_ns, after_ns) = metric.as_integers()?;
             Some(LatencyPair { metric, before_ns, after_ns })
         })
+    }
+
+    pub(super) fn noise_ns(&self, latency: &LatencyPair<'_>) -> u64 {
+        self.before.noise(latency.metric.figure)
     }
 
     /// Every row of a latency histogram that rose. Empty if the sides ran different seeds.

@@ -5,6 +5,7 @@
 //! messages that were not delivered.
 
 use super::key::MetricKey;
+use super::noise::describe_noise;
 use super::render::relative_change;
 use super::{DIFFERENT_SEEDS_MESSAGE, Measured, ScenarioPair};
 use crate::failure::{Exit, Failure};
@@ -146,7 +147,7 @@ impl ScenarioPair<'_> {
         for label in latency_labels() {
             let Some(percent) = thresholds.get(label) else { continue };
             for latency in self.latencies(label) {
-                let noise = before.noise(latency.metric.figure);
+                let noise = self.noise_ns(&latency);
                 let change = Change { before: latency.before_ns, after: latency.after_ns, noise };
                 slowdowns.extend(self.check_rise(Limited::Latency, latency.metric.row(), &change, *percent));
             }
@@ -252,10 +253,6 @@ struct Change {
     before: u64,
     after: u64,
     noise: u64,
-}
-
-fn describe_noise(noise: u64, base: u64) -> String {
-    if noise == 0 { String::new() } else { format!(" plus {} of noise", percentage(noise, base)) }
 }
 
 /// `change` in thousandths of the permitted change, which is `percent` of `base`. `None` if it is permitted.

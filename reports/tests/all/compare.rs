@@ -206,9 +206,9 @@ fn a_slowdown_must_exceed_the_noise_of_a_stored_baseline_as_well_as_the_threshol
         changed
     };
     for (key, repetitions, tolerated, too_much, limit) in [
-        (latency.as_str(), [90, 110], 155, 156, "15 % plus 40.0 % of noise"),
-        ("disk-operations flushes", [105, 110], 130, 131, "10 % plus 20.0 % of noise"),
-        ("intended", [100, 125], 172, 173, "2 percentage points plus 40.0 % of noise"),
+        (latency.as_str(), [90, 110], 155, 156, "15 % plus 40.0 % for noise"),
+        ("disk-operations flushes", [105, 110], 130, 131, "10 % plus 20.0 % for noise"),
+        ("intended", [100, 125], 172, 173, "2 percentage points plus 40.0 % for noise"),
     ] {
         let mut baseline = with(key, 100);
         assert!(!comparison_failures(&[baseline.clone()], &[with(key, tolerated)]).is_empty(), "{key}");
@@ -218,7 +218,21 @@ fn a_slowdown_must_exceed_the_noise_of_a_stored_baseline_as_well_as_the_threshol
         assert!(comparison_failures(&stored, &[with(key, tolerated)]).is_empty(), "{key}");
         let failures = comparison_failures(&stored, &[with(key, too_much)]);
         assert!(failures[0].saw.ends_with(limit), "{failures:?}");
+        if key == latency {
+            let line = first_line(&stored, &[with(key, tolerated)]);
+            assert!(line.contains("exceeds no threshold plus 40.0 % for noise"), "{line}");
+        }
     }
+}
+
+#[test]
+fn a_baseline_with_invalid_noise_is_refused() {
+    let mut baseline = measure_campaign(&[("a", &[passing_outcome(0)])]).remove(0);
+    baseline.figures.insert("noise flushes".to_owned(), (-5).into());
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("a.json"), baseline.baseline("first")).unwrap();
+    let error = measured(folder.path()).unwrap_err().to_string();
+    assert!(error.contains("`noise flushes` must be a whole number"), "{error}");
 }
 
 #[test]

@@ -146,7 +146,7 @@ fn update(arguments: &Update) -> Result<Exit> {
     if let Some(run_folder) = &arguments.run {
         let changes = Changes::find(&folder, measured(run_folder)?, arguments)?;
         if !changes.results.is_empty() {
-            text::err("note: a saved run shows no noise; `baseline update --scenario` measures it\n");
+            text::err("note: these baselines will record no noise; `baseline update --scenario` adds it\n");
         }
         return changes.write(&folder, &arguments.reason);
     }
@@ -161,7 +161,7 @@ fn update(arguments: &Update) -> Result<Exit> {
         |targets: &[Target], seeds: &[FixedSeeds]| measure(targets, seeds, arguments.jobs, &monitor);
     let measurements = measure(&targets, &seeds_by_target);
     if !measurements.failures.is_empty() {
-        text::out("No baseline was written, because not every seed passed.\n");
+        text::out("No baseline was written, because not every seed finished and passed.\n");
         return Ok(print_failures(&measurements.failures, /* json */ false));
     }
     let mut changes = Changes::find(&folder, measurements.finished, arguments)?;

@@ -65,6 +65,9 @@ fn a_slowdown_fails_until_the_printed_command_accepts_it() {
     assert_exit(&run_in_shell_at(folder, repeat_command(&text)), exit::METRIC_MISSED, "a latency ");
     let accept = text.lines().find_map(|line| line.trim().strip_prefix("keep")).unwrap();
     assert_exit(&run_in_shell_at(folder, accept), exit::SUCCESS, "wrote 1 baseline");
+    assert!(
+        fs::read_to_string(folder.join("kept/a.json")).unwrap().contains("\"noise latency packet p50_ns\"")
+    );
     assert_exit(&run_line(folder, nightly), exit::SUCCESS, "PASSED");
 
     // With `--baselines`, a new scenario without a baseline leaves the run incomplete.
@@ -150,11 +153,15 @@ fn a_run_reports_that_it_continues_one_that_timed_out() {
 }
 
 #[test]
-fn built_in_baselines_have_the_costs_that_nightly_runs_compare() {
+fn built_in_baselines_have_the_costs_and_noise_that_nightly_runs_compare() {
     let baselines =
         groundhog_reports::measured(&Path::new(env!("CARGO_MANIFEST_DIR")).join("baselines")).unwrap();
     for baseline in baselines {
-        assert!(baseline.has_costs(), "run `groundhog baseline update` for {}", baseline.scenario);
+        assert!(
+            baseline.has_costs() && baseline.has_noise(),
+            "run `groundhog baseline update` for {}",
+            baseline.scenario
+        );
     }
 }
 
