@@ -45,6 +45,9 @@ fn custody_take_takes_one_of_three_mails_after_a_failed_batch_and_a_lease_gap() 
     for expected in ["\"taken\":1", "\"held\":3", "\"failed-flush\":1", "\"lease/gap-after-crash\":1"] {
         assert!(text.contains(expected), "{expected} in {text}");
     }
+    let arguments = ["run", "custody-take", "--bug", "custody-not-undone", "--no-shrink"];
+    let output = groundhog_in(temporary_folder().path(), &arguments);
+    assert_eq!(output.status.code(), Some(exit::FAILED), "the batch that fails puts mail into custody");
 }
 
 #[test]
