@@ -60,6 +60,14 @@ fn the_repeat_command_of_a_nightly_seed_shows_its_small_limits() {
 }
 
 #[test]
+fn a_shard_does_not_fail_because_small_limits_refused_every_message() {
+    let folder = tempdir().expect("a folder");
+    let line = "nightly guard-defaults --from 55 --seeds 2 --shard 2/2 --random-runs 0 --json";
+    let summary = stdout_json(&run_expecting(folder.path(), line, exit::SUCCESS));
+    assert_eq!(summary["scenarios"][0]["verdict"], "NOTHING CHECKED");
+}
+
+#[test]
 fn shards_of_the_random_phase_add_up_to_the_whole() {
     let folder = tempdir().expect("a folder");
     let nightly = "nightly handler-rejects --from 0 --seeds 2 --random-runs 5";
