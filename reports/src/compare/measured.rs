@@ -95,7 +95,7 @@ fn load_baseline(path: &Path) -> Result<Measured, CompareError> {
         let problem = format!("not a baseline (to compare a run, pass its folder): {error}");
         CompareError(path.to_owned(), problem)
     })?;
-    match baseline.invalid_noise() {
+    match baseline.invalid_number() {
         Some(key) => {
             Err(CompareError(path.to_owned(), format!("`{key}` must be a whole number, at least 0")))
         }

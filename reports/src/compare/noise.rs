@@ -5,7 +5,6 @@
 //! stores the noise of each metric that can have a threshold, and a slowdown must exceed its threshold plus its noise.
 
 use super::Measured;
-use super::key::MetricKey;
 use crate::format::percentage;
 use std::collections::BTreeMap;
 
@@ -38,11 +37,6 @@ impl Measured {
     #[doc(hidden)]
     pub fn has_noise(&self) -> bool {
         self.figures.contains_key(REPETITIONS_KEY)
-    }
-
-    /// The key of a stored noise that is not a whole number, and would otherwise count as none.
-    pub(super) fn invalid_noise(&self) -> Option<&String> {
-        self.figures.keys().find(|key| MetricKey::new(key).is_noise() && self.number(key).is_none())
     }
 
     /// The noise of an entry of `limited_metrics`, in the same unit.

@@ -72,7 +72,7 @@ impl Comparison<'_> {
         if latency.is_up_to_p99() {
             let pair = self.scenarios.iter().find(|pair| pair.scenario == scenario);
             let noise = describe_noise(pair.map_or(0, |pair| pair.noise_ns(&latency)), latency.before_ns);
-            format!("Slower: {change}, which exceeds no threshold{noise}.")
+            format!("Within the thresholds{noise}: {change}.")
         } else {
             format!("Not slower (compared: {compared}), but {change}.")
         }

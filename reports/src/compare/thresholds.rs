@@ -91,6 +91,20 @@ impl Measured {
         universal.all(|cost| self.figures.contains_key(&cost.key()))
     }
 
+    /// The key of a value that thresholds need as a whole number, but that is something else. Its check would
+    /// be skipped silently.
+    pub(super) fn invalid_number(&self) -> Option<&String> {
+        let is_needed = |name: &str| {
+            let key = MetricKey::new(name);
+            key.is_noise()
+                || (key.is_in_baselines() && key.percentile_label().is_some())
+                || [DELIVERED_KEY, OFFERED_KEY].contains(&name)
+                || COSTS.iter().any(|cost| cost.key() == name)
+        };
+        let is_invalid = |value: &Value| !value.is_null() && !value.is_u64();
+        self.figures.iter().find(|(name, value)| is_needed(name) && is_invalid(value)).map(|(name, _)| name)
+    }
+
     /// The value of every metric that can have a threshold. Costs and the share of messages are in millionths.
     pub(super) fn limited_metrics(&self) -> BTreeMap<String, u64> {
         let mut metrics = BTreeMap::new();

@@ -220,19 +220,24 @@ fn a_slowdown_must_exceed_the_noise_of_a_stored_baseline_as_well_as_the_threshol
         assert!(failures[0].saw.ends_with(limit), "{failures:?}");
         if key == latency {
             let line = first_line(&stored, &[with(key, tolerated)]);
-            assert!(line.contains("exceeds no threshold plus 40.0 % for noise"), "{line}");
+            assert!(line.starts_with("Within the thresholds plus 40.0 % for noise: "), "{line}");
         }
     }
 }
 
 #[test]
-fn a_baseline_with_invalid_noise_is_refused() {
-    let mut baseline = measure_campaign(&[("a", &[passing_outcome(0)])]).remove(0);
-    baseline.figures.insert("noise flushes".to_owned(), (-5).into());
+fn a_baseline_with_an_invalid_number_is_refused() {
     let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("a.json"), baseline.baseline("first")).unwrap();
-    let error = measured(folder.path()).unwrap_err().to_string();
-    assert!(error.contains("`noise flushes` must be a whole number"), "{error}");
+    let valid = measure_campaign(&[("a", &[passing_outcome(0)])]).remove(0);
+    for key in ["noise flushes", "latency e2e p50_ns", "disk-operations flushes", "dispatched"] {
+        for value in [serde_json::json!(-5), serde_json::json!("5")] {
+            let mut baseline = valid.clone();
+            baseline.figures.insert(key.to_owned(), value);
+            fs::write(folder.path().join("a.json"), baseline.baseline("first")).unwrap();
+            let error = measured(folder.path()).unwrap_err().to_string();
+            assert!(error.contains(&format!("`{key}` must be a whole number")), "{error}");
+        }
+    }
 }
 
 #[test]
@@ -410,7 +415,7 @@ fn the_headline_and_the_brief_table_rest_on_the_same_rows() {
     };
     for (key, percent, headline, row) in [
         ("latency e2e p50_ns", 20, "Slower: a latency e2e p50 rose", "latency e2e p50"),
-        ("latency e2e p50_ns", 2, "Slower: latency e2e p50 of a rose", "latency e2e p50"),
+        ("latency e2e p50_ns", 2, "Within the thresholds: latency e2e p50 of a rose", "latency e2e p50"),
         ("latency e2e max_ns", 2, "but latency e2e max of a rose", "latency e2e max"),
     ] {
         let text = raised(key, percent);
