@@ -15,7 +15,6 @@ use crate::runner::seed_list;
 use crate::runner::slowdowns::{self, FixedSeeds, Measurements};
 use crate::support::Result;
 use crate::support::file_names::{hashed_stem, stem_among};
-use crate::support::invocation::command;
 use crate::support::print::text::{self, wrapped};
 use crate::support::registration::repository_folder;
 use crate::support::simulate::RunSettings;
@@ -146,14 +145,15 @@ fn update(arguments: &Update) -> Result<Exit> {
     if let Some(run_folder) = &arguments.run {
         let changes = Changes::find(&folder, measured(run_folder)?, arguments)?;
         if !changes.results.is_empty() {
-            text::err("note: these baselines will record no noise; `baseline update --scenario` adds it\n");
+            text::err("note: a run's folder has no noise; to record it, use --scenario instead\n");
         }
         return changes.write(&folder, &arguments.reason);
     }
     let targets = seed_list::select(&arguments.scenario)?;
     // The folder may be new or empty. Then only the built-in baselines are loaded.
     let has_files = folder.read_dir().is_ok_and(|mut files| files.next().is_some());
-    let baselines = Baselines::load(has_files.then_some(&*folder))?;
+    let baselines = Baselines::load(has_files.then_some(&*folder))
+        .map_err(|error| format!("{error}; restore or delete that baseline first"))?;
     let seeds_of = |target: &Target| seeds_to_save(target, &baselines);
     let seeds_by_target: Vec<FixedSeeds> = targets.iter().map(seeds_of).enumerate().collect();
     let monitor = Monitor::listen(Limits::NONE)?;
@@ -224,8 +224,11 @@ impl Changes {
 
         let names: Vec<&str> = files.iter().map(|(name, _)| name.as_str()).collect();
         let wrote = format!("wrote {} to {}", counted(files.len() as u64, "baseline"), folder.display());
-        let colon = if names.is_empty() { "" } else { ": " };
-        let summary = format!("{wrote}{colon}{}", text::first_of(&names, MAX_LISTED_FILES));
+        let summary = if names.is_empty() {
+            format!("{wrote}: all are current")
+        } else {
+            format!("{wrote}: {}", text::first_of(&names, MAX_LISTED_FILES))
+        };
         print_answer(&format!("{}\n", wrapped(&summary, text::width(), 2)))
     }
 }
@@ -237,10 +240,8 @@ fn check_same_seeds(baselines: &[Measured], results: &[Measured]) -> Result<()> 
         if let Some(baseline) = baselines.iter().find(|baseline| baseline.scenario == *scenario)
             && !baseline.fingerprints.keys().eq(result.fingerprints.keys())
         {
-            let rerun = command(["run", scenario.as_str(), "--seeds", "10", "--out", "out/today"]);
-            return Err(
-                format!("{scenario} ran different seeds than its baseline; rerun it with `{rerun}`").into()
-            );
+            let advice = "to run those of the baseline, use --scenario instead of a run's folder";
+            return Err(format!("{scenario} ran different seeds than its baseline; {advice}").into());
         }
     }
     Ok(())

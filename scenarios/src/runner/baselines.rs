@@ -28,7 +28,7 @@ impl Baselines {
             let recorded_seeds = baseline.fingerprints.len() as u64;
             if recorded_seeds == 0 || baseline.number("seeds") != Some(recorded_seeds) {
                 let scenario = &baseline.scenario;
-                let why = "does not list all of its seeds, so they cannot be repeated; use 1 to 100 seeds";
+                let why = "does not list all of its seeds, so they cannot be repeated (it can list 1 to 100)";
                 return Err(format!("the baseline of {scenario} {why}").into());
             }
         }

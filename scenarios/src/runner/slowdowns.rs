@@ -9,7 +9,7 @@ use crate::runner::campaign::monitor::Monitor;
 use crate::runner::campaign::tally::{Tally, TargetResults};
 use crate::runner::results::{causes, failures};
 use crate::support::external::with_program;
-use crate::support::invocation::{command, passed_options};
+use crate::support::invocation::{command, passed_options, quote};
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
 use crate::support::simulate::RunSettings;
@@ -117,9 +117,10 @@ fn run_seeds(
 /// The metrics of a target whose seeds all finished, in the form in which a baseline stores them.
 fn metrics_of(target: &Target, totals: &Totals) -> Measured {
     let totals = Totals { may_rise_percent: target.may_rise_percent(), ..totals.clone() };
-    // This command is stored in baselines, so it must not depend on how Groundhog was invoked.
-    let check_command = format!("groundhog baseline check {}", target.scenario_name());
-    Measured::of_totals(&totals, &check_command)
+    // This command is stored in baselines, so it must not depend on where Groundhog is installed.
+    let options = passed_options(&["baselines"]);
+    let check_command = format!("groundhog baseline check {}{options}", quote(&target.argument));
+    Measured::of_totals(&totals, &with_program(check_command))
 }
 
 /// The seeds of each selected target that has a baseline, the cheapest first. A missing baseline is a failure

@@ -83,7 +83,11 @@ fn a_slowdown_fails_until_the_baseline_is_updated() {
         exit::SUCCESS,
         "wrote 1 baseline to baselines: lane-interleaving.json",
     );
-    assert_exit_with(&update("same", "again"), exit::SUCCESS, "wrote 0 baselines to baselines");
+    assert_exit_with(
+        &update("same", "again"),
+        exit::SUCCESS,
+        "wrote 0 baselines to baselines: all are current",
+    );
     assert_eq!(saved_reason(), "it begins");
     assert_exit_with(
         &run(&["compare", "baselines", "after"]),
@@ -97,6 +101,9 @@ fn a_slowdown_fails_until_the_baseline_is_updated() {
         exit::SUCCESS,
         "Nothing differs",
     );
+
+    run(&[&SMALL[..], &["--seeds", "1", "--out", "fewer"]].concat());
+    assert_exit_with(&update("fewer", "no"), exit::ERROR, "use --scenario instead");
 
     // Results with an injected bug can be compared, but cannot become a baseline.
     let bug = ["--seeds", "2", "--bug", "early-release", "--out", "bug"];
@@ -148,4 +155,6 @@ fn invalid_inputs_are_named_in_the_error() {
         exit::ERROR,
         "specify the baseline folder",
     );
+    let update = ["baseline", "update", "--baselines", ".", "--reason", "x"];
+    assert_exit_with(&run(&update), exit::ERROR, "restore or delete that baseline");
 }

@@ -65,9 +65,9 @@ fn a_slowdown_fails_until_the_printed_command_accepts_it() {
     assert_exit(&run_in_shell_at(folder, repeat_command(&text)), exit::METRIC_MISSED, "a latency ");
     let accept = text.lines().find_map(|line| line.trim().strip_prefix("keep")).unwrap();
     assert_exit(&run_in_shell_at(folder, accept), exit::SUCCESS, "wrote 1 baseline");
-    assert!(
-        fs::read_to_string(folder.join("kept/a.json")).unwrap().contains("\"noise latency packet p50_ns\"")
-    );
+    let stored = fs::read_to_string(folder.join("kept/a.json")).unwrap();
+    assert!(stored.contains("\"noise latency packet p50_ns\""), "{stored}");
+    assert!(stored.contains("\"groundhog baseline check mine/a.toml --baselines kept\""), "{stored}");
     assert_exit(&run_line(folder, nightly), exit::SUCCESS, "PASSED");
 
     // With `--baselines`, a new scenario without a baseline leaves the run incomplete.

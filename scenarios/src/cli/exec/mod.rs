@@ -117,7 +117,7 @@ fn mention_program_options(command: Command) -> Command {
     let note = "For an external program, end the line with `-- COMMAND`. The options of `exec`, such as --server, then apply, \
         and --help lists them.";
     let text = command.get_after_help().map_or(note.to_owned(), |existing| format!("{existing}\n\n{note}"));
-    command.after_help(text)
+    command.after_help(text).mut_subcommands(mention_program_options)
 }
 
 /// Adds `-- COMMAND` and its options to the other commands, if the command line uses it. Otherwise their help
