@@ -12,14 +12,15 @@ use std::time::{Duration, Instant};
 
 /// The batches of one sample of a calibration, which has many samples.
 const BATCHES_PER_ROUND: usize = 21;
-/// The batches of a measurement that is taken once.
-const BATCHES_ALONE: usize = 125;
 /// A batch must be much shorter than a time slice of the scheduler, so that most are not preempted.
 const CALLS_PER_BATCH: u32 = 4;
 
 /// The time to verify one signature while all cores do so. Cores that share hardware are slower then.
+#[cfg(feature = "builtin")]
 pub fn verification_ns() -> u64 {
-    time_verification(BATCHES_ALONE)
+    // Unlike a calibration, this has only one sample.
+    const BATCHES: usize = 125;
+    time_verification(BATCHES)
 }
 
 fn time_verification(batches: usize) -> u64 {

@@ -12,6 +12,7 @@ mod probe;
 mod simulated;
 mod spread;
 
+#[cfg(feature = "builtin")]
 pub use cpu::{thread_time_ns, verification_ns};
 pub use simulated::SimulatedMachine;
 
