@@ -155,9 +155,26 @@ fn a_reason_to_refuse_that_applies_to_every_value_is_given_before_any_trial() {
 }
 
 #[test]
-fn a_range_that_would_be_clamped_is_refused_before_any_run() {
+fn the_part_of_a_range_that_is_not_clamped_is_searched() {
+    let result = search("guard-skew --vary clocks.offset_ms=1s..2h", "", exit::SUCCESS);
+    assert_eq!(result["last_good"], 300_000, "{result}");
+    assert_mentions(&result["notes"][0], "was searched, because the trials cannot apply 2 h");
+}
+
+#[test]
+fn there_is_no_answer_if_every_value_up_to_the_clamp_passes() {
+    for range in ["1s..2h", "-2h..2h"] {
+        let question = format!("guard-skew --vary clocks.offset_ms={range}");
+        let result = search(&question, "guard.clock_tolerance_ms=1m", exit::INCOMPLETE);
+        assert_mentions(&result["answer"], "passes, and the trials cannot apply");
+        assert_mentions(&result["answer"], "raise guard.clock_tolerance_ms");
+    }
+}
+
+#[test]
+fn a_range_that_is_clamped_throughout_is_refused_before_any_run() {
     // Any run would exceed the limit on polls.
-    let question = "steady-streams --vary clocks.offset_ms=100..10m --require refused==0 --max-polls 1";
+    let question = "steady-streams --vary clocks.offset_ms=10m..20m --require refused==0 --max-polls 1";
     let result = search(question, "clocks.skewed_per_mille=500", exit::INCOMPLETE);
     assert_mentions(&result["answer"], "cannot apply 10 min");
     assert_mentions(&result["answer"], "raise config.clock_tolerance_ms");

@@ -20,6 +20,12 @@ pub fn find(
     finding: &Finding,
 ) -> Option<String> {
     let verdicts = finding.decisive();
+    if let Some(narrowed) = &search.narrowed
+        && verdicts.boundary().is_none()
+    {
+        let [low, high] = narrowed.ends.map(|value| experiment.varied.readable(value));
+        return Some(format!("every tested value from {low} to {high} passes, and {}", narrowed.reason));
+    }
     let answer_values = match verdicts.boundary() {
         Some(boundary) => vec![boundary.good],
         // Every tested value passed, so the answer rests on all of them.
@@ -39,21 +45,6 @@ pub fn find(
                 .into_iter()
                 .find_map(|value| too_short(experiment, checks, search, value))
         })
-}
-
-/// Objects before a search if the `adjustments` of a plan reduce `value`, an end of the range.
-pub fn clamped(experiment: &Experiment<'_>, value: i64, mut adjustments: Vec<Adjustment>) -> Option<String> {
-    adjustments.retain(|adjustment| {
-        adjustment.key == experiment.varied.path() && adjustment.applied.is_some() && !adjustment.harmless
-    });
-    if adjustments.is_empty() {
-        return None;
-    }
-    Some(format!(
-        "the trials cannot apply {}, so narrow the range or lift the limit: {}",
-        experiment.varied.readable(value),
-        adjustment_lines(&adjustments).join("; ")
-    ))
 }
 
 /// Objects before a search if the plans at both `ends` of its range weaken the same setting.

@@ -211,7 +211,8 @@ impl Analysis<'_> {
         let required = self.requirements();
         let (listed, values) = match &self.experiment.values {
             Values::Range { low, high } => {
-                ("", format!("from {} to {}", self.readable(*low), self.readable(*high)))
+                let [low, high] = self.search.searched_part([*low, *high]).map(|value| self.readable(value));
+                ("", format!("from {low} to {high}"))
             }
             Values::List(values) => {
                 let values: Vec<String> = values.iter().map(|value| self.readable(*value)).collect();

@@ -29,6 +29,10 @@ impl Analysis<'_> {
     /// What was changed for the trials without casting doubt on the answer.
     pub(super) fn notes(&self, finding: &Finding) -> Vec<String> {
         let mut notes = Vec::from_iter(self.describe_adjustments(finding, /* harmless */ true));
+        if let Some(narrowed) = &self.search.narrowed {
+            let [low, high] = narrowed.ends.map(|value| self.readable(value));
+            notes.push(format!("Only {low} to {high} was searched, because {}.", narrowed.reason));
+        }
         if let Some(trial) = self.representative(finding, |trial| !trial.lengthening.cycles.is_empty()) {
             let Lengthening { settings, cycles } = &trial.lengthening;
             let value = self.readable(trial.value);

@@ -24,6 +24,7 @@ use crate::support::sizing::steady_state::{Lengthening, Lengths};
 use groundhog_reports::Failure;
 use groundhog_sim::plan::cycles::Load;
 use groundhog_sim::plan::{Adjustment, Scenario};
+use refusals::NarrowedRange;
 use serde::Serialize;
 
 /// The metrics that are reported unless the question names others.
@@ -164,9 +165,16 @@ pub struct SearchTrials {
     pub estimate: Option<Estimate>,
     /// Why the search was abandoned, as a clause.
     pub refusal: Option<String>,
+    /// Set if only a part of the range was searched.
+    pub narrowed: Option<NarrowedRange>,
 }
 
 impl SearchTrials {
+    /// The ends of the part of the `requested` range that is searched.
+    pub fn searched_part(&self, requested: [i64; 2]) -> [i64; 2] {
+        self.narrowed.as_ref().map_or(requested, |narrowed| narrowed.ends)
+    }
+
     /// The most thorough passing trial of a value, apart from its long run.
     pub fn passing_trial(&self, value: i64) -> &Trial {
         let found = self.trials_of(value).rfind(|trial| trial.passed() && trial.phase != Phase::Long);

@@ -1,22 +1,75 @@
-//! Refuses a range before its search, if the plans of its ends show that the trials would not test the question.
+//! Narrows or refuses a range before its search, if its plans show that the trials would not test the question.
 
 use super::simulation::{Simulation, Stop};
 use crate::cli::size::experiment::Values;
 use crate::cli::size::objections;
 use crate::support::sizing::search::Phase;
+use groundhog_reports::adjustment_lines;
+use groundhog_sim::plan::Adjustment;
+
+/// The part of a range whose values the plans apply as requested.
+pub struct NarrowedRange {
+    pub ends: [i64; 2],
+    /// Why the rest is left out, as a clause with a remedy.
+    pub reason: String,
+}
 
 impl Simulation<'_> {
-    /// Ends a search before its first run if the plans would not apply the value at one of the `ends` of its range.
-    pub(super) fn refuse_clamped(&mut self, ends: [i64; 2]) -> Result<(), Stop> {
-        let objection = |value, phase| {
-            let adjustments = self.experiment.planned_adjustments(&self.new_trial(value, phase).ok()?.target);
-            objections::clamped(self.experiment, value, adjustments)
+    /// Returns the part of a range that the plans apply. If there is none, ends the search before its first run.
+    pub(super) fn narrow_to_applied(&mut self, requested: [i64; 2]) -> Result<[i64; 2], Stop> {
+        let clamps = requested.map(|end| self.clamps(end));
+        let Some(index) = clamps.iter().position(|clamps| !clamps.is_empty()) else { return Ok(requested) };
+        let reason = format!(
+            "the trials cannot apply {}: {}",
+            self.experiment.varied.readable(requested[index]),
+            adjustment_lines(&clamps[index]).join("; ")
+        );
+        // If both ends are clamped, the values that replace them may be inside the range.
+        let [low, high] = requested;
+        let replacements = clamps.iter().flatten().filter_map(|clamp| clamp.applied);
+        let mut candidates = requested.into_iter().chain(replacements.map(|value| value.clamp(low, high)));
+        if let Some(applied) = candidates.find(|value| self.clamps(*value).is_empty()) {
+            let ends = requested.map(|end| self.furthest_applied(applied, end));
+            if ends[0] < ends[1] {
+                self.search.narrowed = Some(NarrowedRange { ends, reason });
+                return Ok(ends);
+            }
+        }
+        self.search.refusal = Some(reason);
+        Err(Stop::Refused)
+    }
+
+    /// Bisects for the value nearest to `end` that the plans apply.
+    fn furthest_applied(&self, mut applied: i64, end: i64) -> i64 {
+        if self.clamps(end).is_empty() {
+            return end;
+        }
+        let mut clamped = end;
+        while applied.abs_diff(clamped) > 1 {
+            let middle = applied.midpoint(clamped);
+            if self.clamps(middle).is_empty() {
+                applied = middle;
+            } else {
+                clamped = middle;
+            }
+        }
+        applied
+    }
+
+    /// The adjustments with which a plan replaces `value` by an easier one.
+    fn clamps(&self, value: i64) -> Vec<Adjustment> {
+        let clamps_in = |phase| {
+            // An invalid trial is an error only if the search comes to it.
+            let Ok(open) = self.new_trial(value, phase) else { return Vec::new() };
+            let mut adjustments = self.experiment.planned_adjustments(&open.target);
+            adjustments.retain(|Adjustment { key, applied, harmless, .. }| {
+                key == self.experiment.varied.path() && applied.is_some() && !harmless
+            });
+            adjustments
         };
+        let clamps = clamps_in(Phase::Search);
         // Trials may yet be lengthened, so a value counts as clamped only if it is in a long run too.
-        self.search.refusal = ends.into_iter().find_map(|value| {
-            objection(value, Phase::Search).filter(|_| objection(value, Phase::Long).is_some())
-        });
-        if self.search.refusal.is_some() { Err(Stop::Refused) } else { Ok(()) }
+        if clamps.is_empty() || clamps_in(Phase::Long).is_empty() { Vec::new() } else { clamps }
     }
 
     /// Ends a search of a range at once if the reason to withhold its answer applies to both ends.
@@ -26,7 +79,7 @@ impl Simulation<'_> {
         let longest_phase = if self.experiment.long_run == Some(0) { decisive_phase } else { Phase::Long };
         let mut adjusted = Vec::new();
         let mut longest = Vec::new();
-        for value in [low, high] {
+        for value in self.search.searched_part([low, high]) {
             // An end may be too large to lengthen. That is an error only if the search comes to it.
             let Ok(mut decisive) = self.new_trial(value, decisive_phase) else { return Ok(()) };
             let Ok(long_run) = self.new_trial(value, longest_phase) else { return Ok(()) };

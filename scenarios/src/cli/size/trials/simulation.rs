@@ -113,7 +113,7 @@ impl Simulation<'_> {
                 return Ok(());
             }
         };
-        self.refuse_clamped([low, high])?;
+        let [low, high] = self.narrow_to_applied([low, high])?;
         let (finding, mut result) = search::search(self, low, high, experiment.options);
         // The result of a hurried search depends on the speed of the machine, so it is never a final answer.
         if finding.was_hurried && result.is_ok() {
