@@ -132,7 +132,7 @@ fn an_allowed_share_lowers_the_estimate_from_the_peak_to_a_quantile() {
 }
 
 #[test]
-fn a_trial_that_ended_early_has_no_metrics() {
+fn a_trial_that_ended_early_reports_what_it_measured() {
     let load = "--set traffic.rate_per_s=100 --set traffic.duration_ms=60s --set time.settle_ms=100";
     let result =
         run_search(&format!("{load} --vary registry.max_entries=100..400 --long-run 0"), exit::SUCCESS);
@@ -140,9 +140,29 @@ fn a_trial_that_ended_early_has_no_metrics() {
     let mut trials = result["trials"].as_array().expect("trials").iter();
     let failed = trials.find(|trial| trial["value"] == 299).expect("the failing value");
     assert!(failed["ended_early"] == true && failed["messages"].as_u64() < Some(6_000), "{result}");
-    assert_eq!((&failed["verdict"], &failed["metrics"]["refused"]), (&"fail".into(), &Value::Null));
+    assert!(failed["verdict"] == "fail" && failed["metrics"]["refused"].as_f64() >= Some(1.0), "{result}");
     let cause = "a run ended early because refused==0 could no longer hold. Full: held-ids (299 of 299).";
     assert!(result["binding_limit"].as_str().is_some_and(|text| text.contains(cause)), "{result}");
+}
+
+#[test]
+fn a_trial_that_ended_in_its_warm_up_has_metrics_and_is_marked_in_csv() {
+    let load = "--set traffic.rate_per_s=100 --set traffic.warmup_ms=60s --set time.settle_ms=100";
+    let question = "--vary registry.max_entries=100..400 --long-run 0 --show offered,p50";
+    let csv = stdout(&run_with_scenario(&format!("size small.toml {load} {question} --csv"), exit::SUCCESS));
+    let rows = Vec::from_iter(csv.lines().map(|line| Vec::from_iter(line.split(','))));
+    assert_eq!(rows[0][4..], ["refused", "offered_per_s", "p50_ns", "verdict", "long_run", "ended_early"]);
+    let ended = rows.iter().find(|row| row[9] == "true").unwrap_or_else(|| panic!("{csv}"));
+    let [refused, offered, p50_ns] = [4, 5, 6].map(|column| ended[column].parse::<f64>().expect("a number"));
+    assert!(refused >= 1.0 && (99.0..101.0).contains(&offered) && (1.0..1e8).contains(&p50_ns), "{csv}");
+}
+
+#[test]
+fn early_ends_do_not_hide_the_violation_for_which_no_value_passes() {
+    // The registry is full long before its first id expires.
+    let question = "size steady-registry --bug never-makes-room --set registry.valid_for_s=600 \
+                    --vary registry.max_entries=100..800 --require refused==0";
+    run_with_scenario(question, exit::FAILED);
 }
 
 #[test]

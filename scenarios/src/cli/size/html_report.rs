@@ -62,7 +62,7 @@ impl Results<'_> {
             point.seeds = trial.seeds;
             point.is_confirmation = trial.phase == Phase::Confirm;
             point.measured = self.columns.iter().filter_map(measured).collect();
-            let sparse_columns = self.columns.iter().filter(|column| trial.is_sparse(column));
+            let sparse_columns = self.columns.iter().filter(|column| column.is_sparse(&trial.metrics));
             point.sparse = sparse_columns.map(|column| column.label.clone()).collect();
             chart.trials.push(point);
         }

@@ -134,8 +134,7 @@ impl<'a> Results<'a> {
                 let mut result = format!("{phase}{}", verdict_word(trial.verdict()));
                 if trial.metrics.has_ended_early {
                     result.push('*');
-                    footnotes
-                        .insert("  * ended once a requirement could no longer hold, so it has no metrics\n");
+                    footnotes.insert("  * measured only until a requirement could no longer hold\n");
                 }
                 row.push(result);
             }
@@ -144,7 +143,7 @@ impl<'a> Results<'a> {
             }
             for column in &self.columns {
                 let mut cell = column.unit.format(trial.reported(column));
-                if trial.is_sparse(column) {
+                if column.is_sparse(&trial.metrics) {
                     cell.insert(0, '~');
                     footnotes.insert("  ~ fewer than ten samples are above it\n");
                 }
@@ -166,7 +165,7 @@ impl<'a> Results<'a> {
         };
         let metrics: Vec<String> = self.columns.iter().map(heading).collect();
         let head = self.keys().chain(["phase", "seeds", "result"]).chain(metrics.iter().map(String::as_str));
-        let head = head.chain(["verdict", "long_run"]);
+        let head = head.chain(["verdict", "long_run", "ended_early"]);
         let mut rows = Vec::new();
         for (search, _) in &self.searches {
             for trial in search.trials.iter().filter(|trial| trial.phase != Phase::Long) {
@@ -181,6 +180,7 @@ impl<'a> Results<'a> {
                 row.push(
                     search.long_run(trial.value).map_or("", |long| verdict_word(long.verdict())).to_owned(),
                 );
+                row.push(trial.metrics.has_ended_early.to_string());
                 rows.push(row);
             }
         }

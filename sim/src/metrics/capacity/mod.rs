@@ -150,7 +150,7 @@ impl CapacityMeter {
             new_figures.push((RECOVERY, figure));
         }
         if let Some(mut steady) = self.steady.take() {
-            if let Some(figure) = self.loss_limit.as_ref().and_then(LossLimit::figure) {
+            if let Some(figure) = self.loss_limit.as_ref().and_then(|limit| limit.figure(end)) {
                 new_figures.push((ENDED_EARLY, figure));
                 steady.utilisation.end_at(end);
             }

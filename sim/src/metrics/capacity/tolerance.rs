@@ -8,7 +8,7 @@ use crate::plan::traffic::schedule_of;
 use crate::units::SimTime;
 
 /// Counts the `runs` that ended early, because they exceeded their [`Tolerance`]. Their other metrics cover
-/// only a part of the plan.
+/// only a part of the plan, in which the traffic ran for `traffic-us`.
 #[doc(hidden)]
 pub const ENDED_EARLY: &str = "groundhog-ended-early";
 
@@ -35,6 +35,7 @@ pub(crate) struct LossLimit {
     messages: u64,
     /// A refusal or loss is final once its message is this old.
     final_after_ns: u64,
+    traffic_start_us: u64,
     is_exceeded: bool,
 }
 
@@ -61,6 +62,7 @@ impl LossLimit {
             only_refusals: tolerance.only_refusals,
             messages: tolerance.messages.max(share.try_into().ok()?),
             final_after_ns: settle_us.saturating_add(tolerance.retry_time_us).saturating_mul(1_000),
+            traffic_start_us: plan.actions.iter().map(|action| action.at_us).min()?,
             is_exceeded: false,
         })
     }
@@ -73,7 +75,8 @@ impl LossLimit {
     }
 
     /// The metric [`ENDED_EARLY`], if the limit has ended the run.
-    pub fn figure(&self) -> Option<Figure> {
-        self.is_exceeded.then(|| Figure::new("Ended early", "runs", Shape::Counts([("runs", 1)].into())))
+    pub fn figure(&self, end: SimTime) -> Option<Figure> {
+        let counts = [("runs", 1), ("traffic-us", end.as_us().saturating_sub(self.traffic_start_us))];
+        self.is_exceeded.then(|| Figure::new("Ended early", "runs", Shape::Counts(counts.into())))
     }
 }

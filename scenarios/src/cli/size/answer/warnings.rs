@@ -151,7 +151,10 @@ impl Analysis<'_> {
         if trial.metrics.messages <= 0.0 {
             return Some(format!("No message was offered at {value}. Lengthen the load."));
         }
-        let name = &self.checks.iter().find(|check| trial.is_sparse(&check.column))?.column.name;
+        if trial.metrics.has_ended_early {
+            return None;
+        }
+        let name = &self.checks.iter().find(|check| check.column.is_sparse(&trial.metrics))?.column.name;
         Some(format!(
             "At {value}, fewer than ten samples are above {name}. Lengthen the load or raise {}.",
             self.seeds_option()

@@ -22,6 +22,7 @@ use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::{Finding, Phase, Reading};
 use crate::support::sizing::steady_state::{Lengthening, Lengths};
 use groundhog_reports::Failure;
+use groundhog_sim::metrics::UTILISATION;
 use groundhog_sim::plan::cycles::Load;
 use groundhog_sim::plan::{Adjustment, Scenario};
 use refusals::NarrowedRange;
@@ -88,14 +89,11 @@ impl Trial {
         self.stretch_factor.is_some()
     }
 
-    /// The value to report for a metric. `None` if there was nothing to measure, or a run ended early.
+    /// The value to report for a metric. `None` if there was nothing to measure.
     pub fn reported(&self, column: &Column) -> Option<f64> {
-        if self.metrics.has_ended_early { None } else { column.value(&self.metrics) }
-    }
-
-    /// Whether the reported value is a percentile with too few samples above it.
-    pub fn is_sparse(&self, column: &Column) -> bool {
-        !self.metrics.has_ended_early && column.is_sparse(&self.metrics)
+        // A run that has ended in its warm-up has measured no utilisation.
+        let is_unmeasured = self.metrics.measured_s <= 0.0 && UTILISATION.contains(&column.name.as_str());
+        if is_unmeasured { None } else { column.value(&self.metrics) }
     }
 
     /// The messages of a whole run. Without one, they are derived from the rate.

@@ -3,7 +3,7 @@
 use super::long_runs::Scales;
 use super::{SearchTrials, Trial};
 use crate::cli::size::confirmation;
-use crate::cli::size::experiment::{Experiment, scenario_of};
+use crate::cli::size::experiment::{Experiment, Values, scenario_of};
 use crate::cli::size::long_run::{self, Stretch};
 use crate::cli::size::runs::{OverTime, run_command};
 use crate::cli::size::sampling::Randomness;
@@ -40,6 +40,7 @@ pub struct OpenTrial {
     pub trial: Trial,
     pub settings: Vec<Setting>,
     pub target: Target,
+    pub may_end_early: bool,
     /// The results of its seeds so far.
     pub pooled: Option<TargetResults>,
     /// For each requirement, what each seed measured.
@@ -125,7 +126,9 @@ impl OpenTrial {
             repeat: String::new(),
         };
         let samples = vec![Vec::new(); experiment.requirements.len()];
-        Ok(Self { trial, settings, target, pooled: None, samples })
+        // Listed values are run for their metrics.
+        let may_end_early = matches!(experiment.values, Values::Range { .. });
+        Ok(Self { trial, settings, target, may_end_early, pooled: None, samples })
     }
 
     /// Makes the runs of a new trial end early in the measured time. `None` if that saves little, or changes the

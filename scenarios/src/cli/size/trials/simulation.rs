@@ -119,11 +119,28 @@ impl Simulation<'_> {
         if finding.was_hurried && result.is_ok() {
             result = Err(Stop::OutOfTime);
         }
+        if result.is_ok() && finding.decisive().answer_values().is_empty() {
+            result = self.complete_one_trial();
+        }
         match result {
             Ok(()) => self.search.finding = Some(finding),
             Err(_) => self.search.partial_finding = Some(finding),
         }
         result
+    }
+
+    /// Repeats in full the trial that went furthest before it ended early. A bug may be why no value passes, and its
+    /// violation may come long after the first loss.
+    fn complete_one_trial(&mut self) -> Result<(), Stop> {
+        let ended_early = self.search.trials.iter().filter(|trial| trial.metrics.has_ended_early);
+        let furthest = ended_early.max_by_key(|trial| trial.metrics.messages as u64);
+        let Some(&Trial { value, phase, .. }) = furthest else { return Ok(()) };
+        let mut whole = self.new_trial(value, phase).map_err(Stop::Invalid)?;
+        whole.may_end_early = false;
+        let goal = if self.experiment.is_decisive(phase) { Goal::Prove } else { Goal::Guide };
+        while self.run_next_seeds(std::slice::from_mut(&mut whole), phase, goal)? {}
+        self.close_trial(whole);
+        Ok(())
     }
 
     pub(super) fn new_trial(&self, value: i64, phase: Phase) -> Result<OpenTrial> {
@@ -211,8 +228,7 @@ impl Simulation<'_> {
 
     /// The losses at which the next seeds of these trials may end early.
     fn tolerance(&self, open_trials: &[OpenTrial], goal: Goal) -> Option<Tolerance> {
-        // Listed values are run for their metrics.
-        if matches!(self.experiment.values, Values::List(_)) {
+        if open_trials.iter().any(|open| !open.may_end_early) {
             return None;
         }
         let mut tolerances = Vec::new();

@@ -129,7 +129,27 @@ impl Metrics {
         metrics.add_counts("faults", &totals.faults, whole_run);
         metrics.add_short_names(totals, &traffic);
         metrics.add_warmup_refusals(totals, &traffic);
+        if has_ended_early && traffic.period.messages == 0 {
+            metrics.measure_warmup(totals);
+        }
         metrics
+    }
+
+    /// Makes the metrics of the measured time cover the warm-up, for runs that ended in it.
+    fn measure_warmup(&mut self, totals: &Totals) {
+        let offered = count_in(totals, WARMUP, "offered");
+        let undelivered = count_in(totals, WARMUP, "undelivered");
+        let seconds = count_in(totals, ENDED_EARLY, "traffic-us") as f64 / 1e6;
+        let warmup = Period { seeds: self.seeds, messages: offered, seconds };
+        self.add("offered", warmup.rate(offered));
+        self.add("goodput", warmup.rate(offered - undelivered));
+        self.add("delivered", warmup.count(offered - undelivered));
+        self.add("undelivered", warmup.count(undelivered));
+        if let Some(Shape::Counts(refusals)) = shape_of(totals, WARMUP_REFUSALS) {
+            self.add("refused", warmup.count(refusals.values().sum()));
+            self.add_counts(REFUSED_MESSAGES, refusals, warmup);
+        }
+        self.add_overall_latency(shape_of(totals, "latency"), undelivered);
     }
 
     /// Adds the heading of every figure, and the metrics of those that hold measurements.
@@ -172,13 +192,17 @@ impl Metrics {
             self.add("refused", measured.count(count_in(totals, THROUGHPUT, "refused")));
             self.add("backlog", Metric::Level(count_in(totals, BACKLOG, "at-end") as f64 / self.seeds));
         }
-        // The plain `p50`, `p99` and so on cover all classes, and count from the intended send time.
-        let mut pooled = Latency::default();
         let latency = shape_of(totals, STEADY_LATENCY).or_else(|| shape_of(totals, "latency"));
+        self.add_overall_latency(latency, missing);
+    }
+
+    /// Adds the plain `p50`, `p99` and so on, which cover all classes and count from the intended send time.
+    fn add_overall_latency(&mut self, latency: Option<&Shape>, undelivered: u64) {
+        let mut pooled = Latency::default();
         if let Some(Shape::Latency(classes)) = latency {
             classes.values().for_each(|class| pooled.add(class));
         }
-        self.add_percentiles("", &pooled.from_intended, missing);
+        self.add_percentiles("", &pooled.from_intended, undelivered);
     }
 
     /// Adds the refusals of the warm-up to those of the measured time, if they matter.
