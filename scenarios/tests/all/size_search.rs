@@ -287,6 +287,7 @@ fn an_invalid_question_exits_with_2_and_names_the_cause() {
         ("--vary registry.max_entries=9..1", "LO must be less than HI"),
         ("--vary registry.max_entries=1..1.5", "expected an integer"),
         ("--vary traffic.arrivals=constant,poisson", "numeric key"),
+        ("--vary nodes=2..3 --vary traffic.senders=1..9", "--by traffic.senders=a,b,c"),
         ("--set registry.max_entries=5", "only one of"),
         ("--confirm-seeds 0", "--long-run needs a confirmation"),
     ] {

@@ -283,6 +283,20 @@ fn an_answer_under_a_flood_states_that_the_streams_were_open_and_advice_names_th
 }
 
 #[test]
+fn an_answer_states_the_retries_that_it_assumes() {
+    for (protection, key) in [("registry", "tries"), ("receipts", "attempts"), ("guard", "copies")] {
+        let assumptions = |times: u32| {
+            let question = format!("steady-{protection} --vary traffic.rate_per_s=0.1 --require refused==0");
+            let settings = format!("traffic.senders=1 {protection}.{key}={times}");
+            search(&question, &settings, exit::SUCCESS)["assumes"].take()
+        };
+        let expected = format!("up to 2 times; for senders without retries, set {protection}.{key}=1");
+        assert_mentions(&assumptions(2), &expected);
+        assert!(!assumptions(1).to_string().contains("retries"));
+    }
+}
+
+#[test]
 fn a_large_run_that_fails_grossly_ends_early() {
     let question =
         "steady-receipts --vary traffic.rate_per_s=0.001..100 --require undelivered==0 --precision 100";

@@ -56,4 +56,6 @@ pub use files::trace::outside_server_warning;
 pub use node::http::judge::has_never_matched;
 pub use process::stderr::split_abort_reason;
 pub use protection::protection;
+#[doc(hidden)]
+pub use protection::service::has_retrying_senders;
 pub use system::workspace::{shut_down, spawn_in_own_group};

@@ -1,9 +1,10 @@
-//! Writes the `assumes` line of `size`: the arrivals, faults and bursts under which an answer holds.
+//! Writes the `assumes` line of `size`: the arrivals, retries, faults and bursts under which an answer holds.
 
 use super::confirmation::has_traffic;
 use super::experiment::{exact_time, key_of, keyword_value, max_value};
 use super::trials::Trial;
 use crate::support::sizing::steady_state::has_script;
+use groundhog_sim::external::has_retrying_senders;
 use groundhog_sim::metrics::FaultSize;
 use groundhog_sim::plan::keys::streams::{ADVERSARIES, HANDLERS, MAIL};
 use groundhog_sim::plan::keys::{CLOCKS, TRAFFIC};
@@ -33,7 +34,15 @@ const ABSENCES: &str = "Each absence gets mail.origins times mail.mails mails, h
 
 const STALL_TIMING: &str = "Each custody stall loses 64 mails, and sends its mail from 1/8 to 5/8 of an absence, so it does not test their lifetime.";
 
-/// Sentences about the scenario of a trial. `None` if it has neither traffic nor faults.
+/// The keys that make a sender repeat a message, and the messages that each applies to.
+const RETRY_KEYS: [(&str, &str); 4] = [
+    ("registry.tries", "each message"),
+    ("receipts.attempts", "each message"),
+    ("guard.copies", "each message"),
+    ("load.copies", "each message of a burst"),
+];
+
+/// Sentences about the scenario of a trial. `None` if it has no traffic, retries or faults.
 pub fn describe(trial: &Trial) -> Option<String> {
     let scenario = &trial.scenario;
     let mut sentences = Vec::new();
@@ -42,6 +51,7 @@ pub fn describe(trial: &Trial) -> Option<String> {
     } else if !Series::all(scenario).is_empty() {
         sentences.push(NO_TRAFFIC.to_owned());
     }
+    sentences.extend(describe_retries(scenario));
     if has_script(scenario) {
         sentences.push(SCRIPT.to_owned());
     }
@@ -55,6 +65,16 @@ pub fn describe(trial: &Trial) -> Option<String> {
         sentences.push(STALL_TIMING.to_owned());
     }
     (!sentences.is_empty()).then(|| sentences.join(" "))
+}
+
+/// A retry can overcome a refusal, and adds load. So a limit may be too low for senders that behave otherwise.
+fn describe_retries(scenario: &Scenario) -> Option<String> {
+    if has_retrying_senders() {
+        return Some("A sender retries each event until it is acknowledged.".to_owned());
+    }
+    let (key, messages) = RETRY_KEYS.into_iter().find(|(key, _)| max_value(scenario, key) > 1)?;
+    let times = max_value(scenario, key);
+    Some(format!("A sender tries {messages} up to {times} times; for senders without retries, set {key}=1."))
 }
 
 fn describe_traffic(trial: &Trial) -> Vec<String> {

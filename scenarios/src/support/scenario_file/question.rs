@@ -32,7 +32,8 @@ pub(super) const KEYS: [&str; 8] = [
 pub struct Question {
     /// The load or limit to vary: search a range, or run every value of a list
     #[arg(long, value_name = "KEY=LO..HI|KEY=a,b,c", value_parser = Axis::parse)]
-    pub vary: Option<Axis>,
+    // A list, so that `size` can reject a second one with advice.
+    pub vary: Vec<Axis>,
     /// A requirement that a trial must meet, such as 'p99<100ms' or 'undelivered<=0.1%'; repeatable
     #[arg(long, value_name = "EXPR", value_parser = Requirement::parse)]
     pub require: Vec<Requirement>,
@@ -70,7 +71,7 @@ impl Question {
         let requirement = |value: &Value<'_>| parse_string(value, Requirement::parse);
         let axis = |value: &Value<'_>| parse_string(value, Axis::parse_list);
         Ok(Self {
-            vary: reader.read(vary, |value| parse_string(value, Axis::parse))?,
+            vary: Vec::from_iter(reader.read(vary, |value| parse_string(value, Axis::parse))?),
             require: reader.read(require, |value| read_list(value, requirement))?.unwrap_or_default(),
             by: reader.read(by, |value| read_list(value, axis))?.unwrap_or_default(),
             show: reader.read(show, |value| read_list(value, string))?.unwrap_or_default(),
@@ -86,7 +87,7 @@ impl Question {
     /// Takes the parts that are missing here from `defaults`.
     pub fn or(self, defaults: Self) -> Self {
         Self {
-            vary: self.vary.or(defaults.vary),
+            vary: if self.vary.is_empty() { defaults.vary } else { self.vary },
             require: if self.require.is_empty() { defaults.require } else { self.require },
             by: if self.by.is_empty() { defaults.by } else { self.by },
             show: if self.show.is_empty() { defaults.show } else { self.show },

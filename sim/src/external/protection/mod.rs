@@ -8,7 +8,7 @@ mod crash_times;
 mod disk_errors;
 mod replays;
 mod restrictions;
-mod service;
+pub(super) mod service;
 
 use crate::external::boot::sessions::{self, Session};
 use crate::external::boot::with_world;

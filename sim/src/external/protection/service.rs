@@ -117,6 +117,11 @@ pub fn adapt_tampering(draft: &mut Draft) {
     }
 }
 
+/// Whether the program is an HTTP service whose senders retry an event until it is acknowledged.
+pub fn has_retrying_senders() -> bool {
+    ExternalProgram::http().is_some_and(RequestFile::is_retried)
+}
+
 /// Delays the retries of lost acknowledgements until the sender stops, or the horizon is about to end.
 /// All have the same delay, so they share one wait.
 pub fn delay_retries(draft: &mut Draft) {

@@ -59,7 +59,7 @@ impl<'a> Experiment<'a> {
     pub fn new(name: &'a str, arguments: &'a Arguments) -> Result<Self> {
         let plan_options = &arguments.plan_options;
         let question = combined_question(name, arguments)?;
-        let vary = question.vary.ok_or_else(|| {
+        let vary = question.vary.into_iter().next().ok_or_else(|| {
             format!(
                 "{name} has no question of its own: add --vary KEY=LO..HI and --require, such as 'p99<100ms'"
             )

@@ -16,7 +16,15 @@ pub(super) fn combined_question(name: &str, arguments: &Arguments) -> Result<Que
     let text = scenario_text(name)?;
     let mut defaults = Question::of_file(name, &text, &settings)?;
     let given = arguments.question.clone();
-    if defaults.vary.is_none() && given.vary.is_none() {
+    if let [_, second, ..] = &given.vary[..] {
+        return Err(format!(
+            "--vary takes one key: use --by {}=a,b,c to search once for each of its values, or --show METRIC to \
+             see how much of another limit the trials use",
+            second.key
+        )
+        .into());
+    }
+    if defaults.vary.is_empty() && given.vary.is_empty() {
         // Report a misspelled key first, because it may be why there is no question.
         arguments.plan_options.targets(name)?;
     }
