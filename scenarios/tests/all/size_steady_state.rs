@@ -38,6 +38,10 @@ const CYCLES: &str = "
     guard | max<50ms | machines.flush_us=10ms,28ms | traffic.senders=1 traffic.rate_per_s=1 guard.lease_length=50
     guard | max<50ms | machines.flush_directory_us=1ms,60ms | traffic.senders=1 traffic.rate_per_s=1 guard.store=journal \
         guard.journal_spare_bytes=32k guard.lease_length=1M
+    guard | refused==0 | machines.disk_capacity_bytes=200k,70k | traffic.senders=1 traffic.rate_per_s=1 guard.store=journal \
+        guard.journal_spare_bytes=32k
+    guard | disk-space<100KiB | guard.journal_spare_bytes=32k,64k | traffic.senders=1 traffic.rate_per_s=1 guard.store=journal \
+        machines.disk_capacity_bytes=1M
     streams | refused==0 | traffic.rate_per_s=8,9 | traffic.senders=1
     streams | refused==0 | config.stream_capacity=3,2 | traffic.senders=3 traffic.rate_per_s=0.1
     guard | refused==0 | guard.max_peers=3,2 | traffic.senders=3 traffic.rate_per_s=0.1
@@ -75,8 +79,9 @@ fn senders_start_within_their_leases_so_that_a_short_run_has_its_share_of_renewa
 }
 
 #[test]
-fn the_long_run_finds_cycles_that_no_protection_states() {
-    let journal = "guard.store=journal guard.journal_spare_bytes=64k traffic.senders=1 traffic.rate_per_s=1";
+fn the_long_run_finds_cycles_that_the_trials_miss() {
+    let journal = "guard.store=journal guard.journal_spare_bytes=64k traffic.senders=1 traffic.rate_per_s=1 \
+                   traffic.warmup_ms=1s traffic.duration_ms=10s";
     let drift = "traffic.rate_per_s=2.01 traffic.start_ms=1400 traffic.duration_ms=5s registry.valid_for_s=4 registry.tries=1";
     // A compaction needs room for two files of 68 KiB and the markers. Five seconds hold 11 messages only once in 100 s.
     for (question, settings, needed) in [
@@ -89,6 +94,36 @@ fn the_long_run_finds_cycles_that_no_protection_states() {
         assert_eq!(result["long_runs"][0]["passed"], false, "{result}");
         let proof = result["long_runs"].as_array().and_then(|runs| runs.last()).expect("a long run");
         assert!(proof["value"] == result["last_good"] && proof["messages"].as_u64() >= Some(300), "{result}");
+    }
+}
+
+#[test]
+fn the_traffic_of_a_long_run_continues_after_a_script() {
+    let settings = "guard.store=journal guard.journal_spare_bytes=64k traffic.senders=1 traffic.rate_per_s=1 \
+                    script.0.do=slow-disk script.0.node=receiver script.0.at_us=5s script.0.lasts_us=2s";
+    for requirement in ["undelivered==0", "undelivered<=20%", "p90<1s"] {
+        let question = format!(
+            "steady-guard --vary machines.disk_capacity_bytes=50k..1M --require {requirement} --precision 10 \
+             --seeds 1 --confirm-seeds 4"
+        );
+        let result = prove(&question, 300, settings, exit::SUCCESS);
+        // A compaction needs room for two files of 68 KiB.
+        assert!(result["last_good"].as_u64() >= Some(139_264), "{result}");
+    }
+}
+
+#[test]
+fn the_long_run_does_not_dilute_harm_that_outlasts_the_trial_of_a_script() {
+    // A trial ends with 125 ids. No id expires in the first 20 s, which have 200 messages, and 10 of them may fail.
+    let settings = "traffic.warmup_ms=0 traffic.duration_ms=5s registry.valid_for_s=19 registry.tries=1 \
+                    script.0.do=send script.0.node=sender-0 script.0.to=receiver script.0.at_us=1s script.0.count=100";
+    for requirement in ["undelivered<=5%", "p95<1s", "undelivered<=10"] {
+        let question = format!(
+            "steady-registry --vary registry.max_entries=50..400 --require {requirement} --seeds 1 --confirm-seeds 2"
+        );
+        let result = prove(&question, 1_000, settings, exit::SUCCESS);
+        assert!(result["last_good"].as_u64().is_some_and(|ids| (190..=200).contains(&ids)), "{result}");
+        assert_mentions(&result["warnings"][0]["message"], "before the expiry of ids has settled");
     }
 }
 

@@ -42,6 +42,15 @@ pub fn messages(scenario: &Scenario, given: Option<u64>) -> u64 {
     given.unwrap_or(if is_external { EXTERNAL_MESSAGES } else { MESSAGES })
 }
 
+/// The length of a stretched trial.
+#[derive(Clone, Copy)]
+pub enum Length {
+    /// This multiple of the long run, but at least the length of a confirmation.
+    LongRuns(f64),
+    /// This multiple of the trial's measured time, after the trial's own warm-up.
+    MeasuredTimes(u64),
+}
+
 /// How to stretch the trial of one value.
 pub struct Stretch<'a> {
     pub trial: &'a Scenario,
@@ -66,19 +75,24 @@ impl Stretch<'_> {
         TRIAL_LENGTHS * Lengths::of(&load).whole_ms() * load.rate_per_s / 1e3 >= self.messages as f64
     }
 
-    /// A run of `scale` times the length of the long run, but at least that of a confirmation. `None` if the
-    /// scenario has no length to raise, or the `fixed` settings include it.
-    pub fn to(&self, scale: f64, fixed: &[Setting]) -> Option<Stretched> {
+    /// `None` if the scenario has no length to raise, or the `fixed` settings include it.
+    pub fn to(&self, length: Length, fixed: &[Setting]) -> Option<Stretched> {
         let is_free = |key: &Key| fixed.iter().all(|setting| setting.key != key.path);
         let mut values = Vec::new();
-        let mut factor = (TRIAL_LENGTHS * scale).max(2.0);
+        let mut factor = match length {
+            Length::LongRuns(scale) => (TRIAL_LENGTHS * scale).max(2.0),
+            Length::MeasuredTimes(times) => times as f64,
+        };
         if max_value(self.trial, MAIL.lost_per_day.path) > 0 && is_free(&MAIL.lost_for_days) {
             let days = max_value(self.trial, MAIL.lost_for_days.path) as f64 * factor;
             values.push((&MAIL.lost_for_days, days.ceil() as i64));
         }
-        if has_traffic(self.trial) && is_free(&TRAFFIC.duration_ms) && !steady_state::has_script(self.trial) {
+        if has_traffic(self.trial) && is_free(&TRAFFIC.duration_ms) {
             let before = Lengths::of(&Load::of(self.trial));
-            let after = self.lengths(scale);
+            let after = match length {
+                Length::LongRuns(scale) => self.lengths(scale),
+                Length::MeasuredTimes(times) => Lengths { duration_ms: times * before.duration_ms, ..before },
+            };
             let duration_factor = after.duration_ms as f64 / before.duration_ms as f64;
             factor = duration_factor.max(after.whole_ms() / before.whole_ms());
             values.push((&TRAFFIC.duration_ms, after.duration_ms.cast_signed()));
@@ -109,7 +123,10 @@ impl Stretch<'_> {
         let limit_share_per_ms: f64 = series.iter().map(|series| series.per_ms() / limit(series)).sum();
         let for_messages_ms = SPARE_FACTOR * 1e3 * self.messages as f64 / load.rate_per_s;
         let for_cycles = steady_state::covering_lengths(&load, self.checks);
-        let wanted_ms = for_messages_ms.max(for_cycles.whole_ms()).max(TRIAL_LENGTHS * trial.whole_ms());
+        // A scripted crash can make a cycle start again.
+        let script_ms = if steady_state::has_script(self.trial) { trial.whole_ms() } else { 0.0 };
+        let wanted_ms =
+            for_messages_ms.max(script_ms + for_cycles.whole_ms()).max(TRIAL_LENGTHS * trial.whole_ms());
         let mut longest_ms = MAX_LENGTH_MS;
         if limit_share_per_ms > 0.0 {
             let affordable_ms = limit_share_per_ms.recip().max(TRIAL_LENGTHS * trial.whole_ms());
@@ -151,7 +168,7 @@ mod tests {
                     load = { bursts = 0, replays = 1000 }";
         let trial = scenario_file::read("test.toml", text, &[]).unwrap();
         let stretch = Stretch { trial: &trial, checks: &[], messages: MESSAGES, offered_per_s: 2.0 };
-        let Stretched { settings, factor } = stretch.to(1.0, &[]).unwrap();
+        let Stretched { settings, factor } = stretch.to(Length::LongRuns(1.0), &[]).unwrap();
         assert_eq!(factor.round() as u64, 50);
         scenario_file::read("test.toml", text, &settings).unwrap();
     }

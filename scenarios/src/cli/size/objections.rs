@@ -31,8 +31,10 @@ pub fn find(
         // Every tested value passed, so the answer rests on all of them.
         None => verdicts.passed_by_value.keys().copied().collect(),
     };
-    let trials: Vec<&Trial> =
+    let mut trials: Vec<&Trial> =
         search.trials.iter().filter(|trial| trial.passed() && answer_values.contains(&trial.value)).collect();
+    // A script must touch the traffic that the user has asked to measure.
+    trials.retain(|trial| !(trial.is_stretched() && steady_state::has_script(&trial.scenario)));
     // In a few seeds, a fault can fall short of its size by chance. So only the most thorough trial counts.
     answer_values
         .iter()

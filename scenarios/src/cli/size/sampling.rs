@@ -15,6 +15,8 @@ use groundhog_sim::plan::{Draw, Scenario};
 pub struct Randomness {
     /// Chance decides when single messages arrive, or what happens to them.
     pub per_message: bool,
+    /// That is so even without the script.
+    pub has_random_traffic: bool,
     /// The scenario has faults or bursts, whose timing differs between seeds.
     has_series: bool,
     /// The scenario has faults, as opposed to only bursts and floods.
@@ -46,10 +48,10 @@ impl Randomness {
                 || series.iter().any(|series| series.is_poisson() || series.is_anywhere())
         };
         let has_sampled_keys = || scenario.draws.values().any(|draw| !matches!(draw, Draw::Fixed(_)));
+        let has_random_traffic = has_random_timing || scenario.draws.iter().any(is_probability);
         Self {
-            per_message: has_random_timing
-                || script.has_kind("link-loss")
-                || scenario.draws.iter().any(is_probability),
+            per_message: has_random_traffic || script.has_kind("link-loss"),
+            has_random_traffic,
             has_series: !series.is_empty() || !script.is_empty(),
             has_faults: has_scripted_fault
                 || series.iter().any(|series| !is_burst_or_flood(series.key().path)),

@@ -126,6 +126,18 @@ pub fn has_script(scenario: &Scenario) -> bool {
     !Script::of(scenario).is_empty()
 }
 
+/// The slowest cycle that still fills when the trial of a script ends, and the warm-up in milliseconds that covers it.
+pub fn cycle_after_script(scenario: &Scenario, checks: &[Check]) -> Option<(&'static str, u64)> {
+    if !has_script(scenario) {
+        return None;
+    }
+    let load = Load::of(scenario);
+    let mut cycles = scenario.protection.cycles(&load);
+    cycles.retain(|cycle| checks.iter().any(|check| is_at_risk(check, cycle)));
+    let slowest = cycles.iter().map(|cycle| (cycle.name, whole_ms(cycle.fill_s))).max_by_key(|(_, ms)| *ms);
+    slowest.filter(|(_, fill_ms)| *fill_ms as f64 > Lengths::of(&load).whole_ms())
+}
+
 /// What makes a run long enough.
 #[derive(Clone, Default)]
 pub struct Lengthening {

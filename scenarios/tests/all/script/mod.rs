@@ -202,8 +202,7 @@ fn size_finds_the_longest_outage_of_two_named_senders() {
          load = { bursts = 0, after_quiesce_bursts = 0, replays = 0 }",
         &["do = 'power-failure', at_us = '2s', node = ['sender-0', 'sender-3']"],
     );
-    let search =
-        "size test.toml --vary script.0.down_us=100ms..2s --require undelivered<=10% --precision 10 --json";
+    let search = "size test.toml --vary script.0.down_us=100ms..2s --require undelivered<=10% --precision 10 --long-run 2000 --json";
     let answer = stdout_json(&scenario.command(search));
     // Half of the senders may be down for a fifth of the time.
     let longest_us = answer["searches"][0]["last_good"].as_u64().unwrap_or_else(|| panic!("{answer}"));

@@ -12,6 +12,9 @@ const MIN_FRAME_BYTES: f64 = 1_024.0;
 /// An upper bound on the room that a compaction leaves for each peer, if that exceeds the configured room.
 const ROOM_PER_PEER_BYTES: f64 = 1_024.0;
 
+/// An upper bound on the blocks for the journal's marker, its fence and rounding.
+const OTHER_BLOCKS: f64 = 8.0;
+
 pub(super) fn all(load: &Load<'_>) -> Vec<Cycle> {
     if load.rate_per_s <= 0.0 {
         return Vec::new();
@@ -42,9 +45,15 @@ fn compaction(load: &Load<'_>) -> Cycle {
     let flush_us = load.value(&MACHINES.flush_us).max(load.value(&MACHINES.flush_p50_us));
     let jitter = load.value(&MACHINES.disk_jitter_per_mille) / 1e3;
     let commit_interval_s = flush_us * (1.0 + jitter) / 1e6 + 1.0 / load.rate_per_s;
-    Cycle {
-        period_s: room_bytes / MIN_FRAME_BYTES * commit_interval_s,
-        reach: Reach::Latency,
-        ..Cycle::new("the compaction of the journal", &[])
+    let period_s = room_bytes / MIN_FRAME_BYTES * commit_interval_s;
+    let cycle = Cycle { period_s, ..Cycle::new("the compaction of the journal", &["disk-space"]) };
+    // A compaction needs space for two files, and the records of each take less than its room.
+    let enough_bytes = 4.0 * room_bytes + OTHER_BLOCKS * load.value(&MACHINES.block_bytes);
+    let capacity = &MACHINES.disk_capacity_bytes;
+    if load.value(capacity) > 0.0 && load.lowest(capacity) < enough_bytes {
+        // Without that space, the guard refuses every message from its first compaction on.
+        Cycle { fill_s: period_s, ..cycle }
+    } else {
+        Cycle { reach: Reach::Latency, ..cycle }
     }
 }

@@ -11,7 +11,7 @@ use super::trials::{Estimate, SearchTrials, Trial, Verdict};
 use super::{assumptions, bottleneck, objections, other_limit};
 use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::{Boundary, Finding, Phase};
-use crate::support::sizing::steady_state::{Lengths, duration_for_shares_ms};
+use crate::support::sizing::steady_state::{Lengths, duration_for_shares_ms, has_script};
 use groundhog_reports::counted;
 use groundhog_sim::plan::cycles::Load;
 use groundhog_sim::plan::keys::TRAFFIC;
@@ -314,7 +314,11 @@ impl Analysis<'_> {
         }
         let highest = || self.trials.iter().max_by_key(|trial| trial.value);
         let trial = boundary.map(|boundary| self.last_trial(boundary.good)).or_else(highest)?;
-        assumptions::describe(trial)
+        // The warm-up of a stretched trial can hide the faults of a script.
+        let measures_script = |other: &&Trial| {
+            other.value == trial.value && has_script(&other.scenario) && !other.is_stretched()
+        };
+        assumptions::describe(self.trials.iter().rfind(measures_script).unwrap_or(trial))
     }
 
     /// Explains why the value beyond the answer fails, or why both ends of the range do if no value passes.

@@ -6,7 +6,6 @@ use crate::cli::size::experiment::assignments;
 use crate::cli::size::trials::Trial;
 use crate::support::sizing::requirement::can_bind;
 use crate::support::sizing::steady_state::Lengths;
-use crate::support::sizing::steady_state::has_script;
 use groundhog_reports::{counted, simulated};
 use groundhog_sim::plan::cycles::Load;
 
@@ -23,8 +22,6 @@ impl Analysis<'_> {
                 "it was turned off"
             } else if self.search.finding.is_none() {
                 "the search was stopped"
-            } else if self.search.trials.iter().any(|trial| has_script(&trial.scenario)) {
-                "a script has fixed times"
             } else {
                 "it needs steady traffic whose duration is not varied"
             };

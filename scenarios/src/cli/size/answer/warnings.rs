@@ -6,7 +6,7 @@ use crate::cli::size::objections::fault_name;
 use crate::cli::size::relief::{Resource, busy_resources};
 use crate::cli::size::trials::Trial;
 use crate::support::sizing::search::{Boundary, Finding, Phase};
-use crate::support::sizing::steady_state::Lengthening;
+use crate::support::sizing::steady_state::{Lengthening, cycle_after_script};
 use groundhog_reports::adjustment_lines;
 use groundhog_sim::plan::Adjustment;
 
@@ -19,6 +19,7 @@ impl Analysis<'_> {
         let warnings = [
             ("adjusted", self.describe_adjustments(finding, /* harmless */ false)),
             ("missed-traffic", self.missed_traffic_warning()),
+            ("not-steady", self.early_script_warning(finding)),
             ("not-monotonic", self.monotonicity_warning(finding)),
             ("few-samples", self.few_samples_warning(finding).or_else(|| self.single_seed_warning())),
             ("never-counted", self.never_counted_warning().or_else(|| self.untraced_warning(finding))),
@@ -96,6 +97,16 @@ impl Analysis<'_> {
                 fault_name(kind)
             ))
         })
+    }
+
+    /// Warns if a script strikes a fresh node, whose tables may have more room than later.
+    fn early_script_warning(&self, finding: &Finding) -> Option<String> {
+        let trial = self.representative(finding, |trial| trial.passed() && !trial.is_stretched())?;
+        let (cycle, warmup_ms) = cycle_after_script(&trial.scenario, self.checks)?;
+        Some(format!(
+            "The script plays before {cycle} has settled, and may do more harm later. To test that, set \
+             traffic.warmup_ms={warmup_ms} and move the script after the warm-up."
+        ))
     }
 
     /// Warns if the answer rests on a random trial with only one seed.

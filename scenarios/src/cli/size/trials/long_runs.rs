@@ -3,7 +3,7 @@
 use super::Trial;
 use super::open_trial::OpenTrial;
 use super::simulation::{Simulation, Stop};
-use crate::cli::size::long_run;
+use crate::cli::size::long_run::{self, Length};
 use crate::support::sizing::search::Phase;
 use crate::support::sizing::sequential::Goal;
 use crate::support::sizing::steady_state;
@@ -15,19 +15,22 @@ const LENGTH_STEP: f64 = 4.0;
 /// A long run is extended up to this multiple of its messages.
 const MAX_EXTENSION: f64 = 16.0;
 
-/// The lengths of a search's runs, as multiples of an ordinary long run.
+/// The lengths of a search's runs.
 #[derive(Clone, Copy)]
 pub struct Scales {
     /// That of trials and confirmations. `None` until a long run has missed a requirement.
-    pub trial: Option<f64>,
+    pub trial: Option<Length>,
+    /// A multiple of an ordinary long run.
     pub long_run: f64,
     /// Whether the long run was lengthened because trials have become as long as it was.
-    has_been_outgrown: bool,
+    pub has_been_outgrown: bool,
+    /// Whether `trial` is already the length at which the latest answer has failed.
+    pub trial_shows_miss: bool,
 }
 
 impl Default for Scales {
     fn default() -> Self {
-        Self { trial: None, long_run: 1.0, has_been_outgrown: false }
+        Self { trial: None, long_run: 1.0, has_been_outgrown: false, trial_shows_miss: false }
     }
 }
 
@@ -42,6 +45,19 @@ impl Simulation<'_> {
                 return Ok(vec![value]);
             }
         }
+        let missed = self.run_whole(values)?;
+        if missed.is_empty() {
+            for &value in values {
+                if self.fails_after_script(value)? {
+                    return Ok(vec![value]);
+                }
+            }
+        }
+        Ok(missed)
+    }
+
+    /// Runs the whole long runs, and extends them while a limit fills. Returns the values that fail.
+    fn run_whole(&mut self, values: &[i64]) -> Result<Vec<i64>, Stop> {
         loop {
             let mut long_runs = self.open_trials(values, Phase::Long, Goal::Guide)?;
             long_runs.retain(|open| open.trial.is_stretched());
@@ -95,12 +111,15 @@ impl Simulation<'_> {
 
     /// Makes trials as long as the shortest run in which `value` fails, as its long run has.
     pub(super) fn lengthen_until_failure(&mut self, value: i64) -> Result<(), Stop> {
+        if std::mem::take(&mut self.scales.trial_shows_miss) {
+            return Ok(());
+        }
         let confirmation = self.new_trial(value, Phase::Confirm).map_err(Stop::Invalid)?;
         let long_run = self.new_trial(value, Phase::Long).map_err(Stop::Invalid)?;
         // A shorter run is tried only if it is at least twice as long as the confirmation that passed.
         let steps = (long_run.length() / confirmation.length() / 2.0).log(LENGTH_STEP) as i32;
         for step in (1..=steps).rev() {
-            self.scales.trial = Some(self.scales.long_run / LENGTH_STEP.powi(step));
+            self.scales.trial = Some(Length::LongRuns(self.scales.long_run / LENGTH_STEP.powi(step)));
             let mut shorter = self.new_trial(value, Phase::Search).map_err(Stop::Invalid)?;
             self.run_next_seeds(std::slice::from_mut(&mut shorter), Phase::Search, Goal::Guide)?;
             let trial = &shorter.trial;
@@ -110,7 +129,7 @@ impl Simulation<'_> {
                 return Ok(());
             }
         }
-        self.scales.trial = Some(self.scales.long_run);
+        self.scales.trial = Some(Length::LongRuns(self.scales.long_run));
         self.outgrow_trials(value)
     }
 

@@ -1,5 +1,6 @@
 //! What the trials of `size` measured, and whether each passed. `simulation` runs them.
 
+mod aftermath;
 mod estimate;
 mod long_runs;
 mod open_trial;
@@ -18,12 +19,13 @@ use crate::support::sizing::column::{Column, Selector};
 use crate::support::sizing::confidence::Assessment;
 use crate::support::sizing::levels::Levels;
 use crate::support::sizing::metrics::{Metric, Metrics};
-use crate::support::sizing::requirement::Check;
+use crate::support::sizing::requirement::{Check, Side};
 use crate::support::sizing::search::{Finding, Phase, Reading};
-use crate::support::sizing::steady_state::{Lengthening, Lengths};
+use crate::support::sizing::steady_state::{Lengthening, Lengths, has_script};
 use groundhog_reports::Failure;
-use groundhog_sim::metrics::UTILISATION;
+use groundhog_sim::metrics::{EFFECT_PREFIX, UTILISATION};
 use groundhog_sim::plan::cycles::Load;
+use groundhog_sim::plan::series::Series;
 use groundhog_sim::plan::{Adjustment, Scenario};
 use refusals::NarrowedRange;
 use serde::Serialize;
@@ -107,7 +109,20 @@ impl Trial {
 
     /// A requirement as it applies to runs of this trial's length.
     fn scaled(&self, check: &Check) -> Check {
-        self.stretch_factor.map_or_else(|| check.clone(), |factor| check.stretched(factor))
+        match self.stretch_factor {
+            Some(factor) if !self.limits_harm_of_script(check) => check.stretched(factor),
+            _ => check.clone(),
+        }
+    }
+
+    /// Whether a requirement limits harm that only the script should cause, which a longer run does not repeat.
+    fn limits_harm_of_script(&self, check: &Check) -> bool {
+        let is_harm = check.column.name.starts_with(EFFECT_PREFIX)
+            || (check.limits_losses() && !self.randomness.has_random_traffic);
+        is_harm
+            && check.requirement.side() == Some(Side::Upper)
+            && has_script(&self.scenario)
+            && !Series::all(&self.scenario).iter().any(Series::is_repeated)
     }
 
     pub fn passed(&self) -> bool {

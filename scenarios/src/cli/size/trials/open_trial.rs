@@ -4,7 +4,7 @@ use super::long_runs::Scales;
 use super::{SearchTrials, Trial};
 use crate::cli::size::confirmation;
 use crate::cli::size::experiment::{Experiment, Values, scenario_of};
-use crate::cli::size::long_run::{self, Stretch};
+use crate::cli::size::long_run::{self, Length, Stretch};
 use crate::cli::size::runs::{OverTime, run_command};
 use crate::cli::size::sampling::Randomness;
 use crate::runner::campaign::tally::TargetResults;
@@ -83,12 +83,12 @@ impl OpenTrial {
                 && stretch.is_large()
                 && !randomness.is_random()
                 && !checks.iter().any(Check::depends_on_duration);
-            let scale = match phase {
-                Phase::Long => Some(scales.long_run),
-                _ if doubles_as_long_run => Some(scales.long_run),
+            let length = match phase {
+                Phase::Long => Some(Length::LongRuns(scales.long_run)),
+                _ if doubles_as_long_run => Some(Length::LongRuns(scales.long_run)),
                 _ => scales.trial,
             };
-            if let Some(stretched) = scale.and_then(|scale| stretch.to(scale, &settings)) {
+            if let Some(stretched) = length.and_then(|length| stretch.to(length, &settings)) {
                 length_settings = stretched.settings;
                 stretch_factor = Some(stretched.factor);
             } else if randomness.is_stationary()
