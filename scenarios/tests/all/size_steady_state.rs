@@ -159,8 +159,12 @@ fn the_long_run_goes_on_while_a_limit_fills() {
 fn a_value_that_only_outlasts_the_long_run_is_no_answer() {
     let question =
         "steady-streams --vary config.delegation_lifetime_ms=1m..1d --require undelivered==0 --precision 20";
-    let result = prove(question, 100, "traffic.senders=1 traffic.rate_per_s=1", exit::INCOMPLETE);
-    assert_mentions(&result["answer"], "each longer run needs a safer value");
+    for script in ["", "script.0.do=slow-disk script.0.node=receiver script.0.at_us=5s script.0.lasts_us=2s"]
+    {
+        let settings = format!("traffic.senders=1 traffic.rate_per_s=1 {script}");
+        let result = prove(&format!("{question} --confirm-seeds 2"), 100, &settings, exit::INCOMPLETE);
+        assert_mentions(&result["answer"], "each longer run needs a safer value");
+    }
 }
 
 #[test]

@@ -8,9 +8,10 @@ use super::metrics::{Metric, Metrics};
 use super::requirement::{Check, can_bind};
 use crate::support::scenario_file::Setting;
 use groundhog_reports::simulated;
+use groundhog_sim::metrics::UTILISATION;
 use groundhog_sim::plan::cycles::{Cycle, Load, Reach};
 use groundhog_sim::plan::keys::TRAFFIC;
-use groundhog_sim::plan::script::Script;
+use groundhog_sim::plan::script::{Role, Script, ScriptEntry};
 use groundhog_sim::plan::series::{Series, fitted_duration_us};
 use groundhog_sim::plan::{Key, Scenario};
 
@@ -126,16 +127,24 @@ pub fn has_script(scenario: &Scenario) -> bool {
     !Script::of(scenario).is_empty()
 }
 
-/// The slowest cycle that still fills when the trial of a script ends, and the warm-up in milliseconds that covers it.
+/// Whether a miss in any part of a run, including its warm-up, is a miss of the whole run.
+pub fn cannot_be_diluted(check: &Check) -> bool {
+    let name = check.column.name.as_str();
+    check.is_worst_case() && name != "max" && !UTILISATION.contains(&name)
+}
+
+/// The slowest cycle that still fills when the last entry of a script begins, and the warm-up in milliseconds that
+/// covers it.
 pub fn cycle_after_script(scenario: &Scenario, checks: &[Check]) -> Option<(&'static str, u64)> {
-    if !has_script(scenario) {
-        return None;
-    }
+    let mut entries = Script::of(scenario).entries;
+    entries.retain(|entry| !matches!(entry.kind.role, Role::Clock));
+    let start_us = |entry: &ScriptEntry| entry.values.get("at_us").map_or(0, |draws| draws[0].bounds().1);
+    let last_start_ms = entries.iter().map(start_us).max()?.unsigned_abs() / 1_000;
     let load = Load::of(scenario);
     let mut cycles = scenario.protection.cycles(&load);
     cycles.retain(|cycle| checks.iter().any(|check| is_at_risk(check, cycle)));
     let slowest = cycles.iter().map(|cycle| (cycle.name, whole_ms(cycle.fill_s))).max_by_key(|(_, ms)| *ms);
-    slowest.filter(|(_, fill_ms)| *fill_ms as f64 > Lengths::of(&load).whole_ms())
+    slowest.filter(|(_, fill_ms)| *fill_ms > last_start_ms.max(Lengths::of(&load).warmup_ms))
 }
 
 /// What makes a run long enough.
@@ -170,14 +179,20 @@ pub fn lengthen(
         || has_script(scenario)
         || counts.iter().any(|series| series.is_repeated() || !series.is_placed());
     let keeps_duration = is_fixed(TRAFFIC.duration_ms.path)
-        || has_script(scenario)
+        || (has_script(scenario) && !checks.iter().all(cannot_be_diluted))
         || !counts.is_empty()
         || checks.iter().any(Check::depends_on_duration);
 
     let given = Lengths::of(&load);
-    let (mut lengths, mut cycles) = cover_cycles(&load, checks, |needed| Lengths {
-        warmup_ms: if keeps_warmup { given.warmup_ms } else { needed.warmup_ms },
-        duration_ms: if keeps_duration { given.duration_ms } else { needed.duration_ms },
+    let (mut lengths, mut cycles) = cover_cycles(&load, checks, |mut needed| {
+        if has_script(scenario) {
+            // The cycles fill while the traffic continues after the script.
+            needed.duration_ms = needed.duration_ms.max(needed.warmup_ms - given.warmup_ms);
+        }
+        Lengths {
+            warmup_ms: if keeps_warmup { given.warmup_ms } else { needed.warmup_ms },
+            duration_ms: if keeps_duration { given.duration_ms } else { needed.duration_ms },
+        }
     });
     if has_random_messages
         && !keeps_duration

@@ -8,11 +8,9 @@ use super::long_runs::Scales;
 use super::open_trial::OpenTrial;
 use super::simulation::{Simulation, Stop};
 use crate::cli::size::long_run::Length;
-use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::Phase;
 use crate::support::sizing::sequential::Goal;
-use crate::support::sizing::steady_state::{Lengths, has_script};
-use groundhog_sim::metrics::UTILISATION;
+use crate::support::sizing::steady_state::{Lengths, cannot_be_diluted, has_script};
 use groundhog_sim::plan::cycles::Load;
 
 impl Simulation<'_> {
@@ -34,7 +32,7 @@ impl Simulation<'_> {
             }
             self.close_trial(ordinary);
         }
-        if self.measurements.checks.iter().all(is_decided_by_long_run) {
+        if self.measurements.checks.iter().all(cannot_be_diluted) {
             return Ok(false);
         }
 
@@ -70,10 +68,4 @@ impl Simulation<'_> {
         self.scales.trial = length;
         self.scales.trial_shows_miss = true;
     }
-}
-
-/// Whether a miss in any part of a run, including its warm-up, is a miss of the whole run.
-fn is_decided_by_long_run(check: &Check) -> bool {
-    let name = check.column.name.as_str();
-    check.is_worst_case() && name != "max" && !UTILISATION.contains(&name)
 }

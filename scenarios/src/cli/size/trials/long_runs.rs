@@ -8,6 +8,7 @@ use crate::support::sizing::search::Phase;
 use crate::support::sizing::sequential::Goal;
 use crate::support::sizing::steady_state;
 use groundhog_reports::count;
+use groundhog_sim::plan::series::Series;
 
 /// The factor between two lengths that are tried.
 const LENGTH_STEP: f64 = 4.0;
@@ -92,7 +93,7 @@ impl Simulation<'_> {
             return Ok(false);
         }
         self.run_next_seeds(std::slice::from_mut(&mut part), Phase::Long, Goal::Guide)?;
-        let fails = part.trial.fails_grossly();
+        let fails = part.trial.fails_grossly() || part.trial.misses_worst_case(&self.measurements.checks);
         if fails {
             self.close_trial(part);
         }
@@ -137,7 +138,12 @@ impl Simulation<'_> {
     /// their answer. If that fails as badly, no value may last for ever.
     fn outgrow_trials(&mut self, value: i64) -> Result<(), Stop> {
         let missed = self.search.failing_trial(value);
-        if !missed.fails_grossly() {
+        // After a script, chance plays no part in even traffic, so the one seed of a long run leaves no doubt.
+        let is_certain = steady_state::has_script(&missed.scenario)
+            && !missed.randomness.has_random_traffic
+            && Series::all(&missed.scenario).is_empty()
+            && missed.misses_worst_case(&self.measurements.checks);
+        if !missed.fails_grossly() && !is_certain {
             return Ok(());
         }
         if self.scales.has_been_outgrown {

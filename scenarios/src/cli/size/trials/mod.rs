@@ -155,6 +155,11 @@ impl Trial {
         self.assessments.iter().any(|assessment| assessment.fails_clearly && is_gross(assessment))
     }
 
+    /// Whether a seed has missed a requirement that must hold in every seed.
+    fn misses_worst_case(&self, checks: &[Check]) -> bool {
+        checks.iter().zip(&self.assessments).any(|(check, verdict)| check.is_worst_case() && !verdict.holds)
+    }
+
     /// The reading of the tightest requirement. `None` if the trial fails for a reason that has no reading.
     fn reading(&self) -> Option<Reading> {
         let reading =
