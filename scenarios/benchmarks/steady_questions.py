@@ -1,10 +1,13 @@
 """Asks `groundhog size` random questions, and checks each answer with another seed in a run of four times its long run.
 
-Usage: steady_questions.py BINARY [--questions N] [--seed N] [--jobs N]
+Usage: steady_questions.py BINARY [--questions N] [--seed N] [--jobs N] [--scripts]
 
 The varied keys take turns, and come from `groundhog list keys`. A key counts as a limit, capacity or load if it decides
 whether a short run passes, so a new one needs no edit here. `max` is not asked for: it holds only for the simulated time.
 Every fifth question is a built-in one about mail or floods, with random settings.
+
+With --scripts, every question has a scripted incident instead, and varies a limit or the size of the incident. Its answer
+must also hold over 1, 3, 10 and 30 times the measured time, in which the incident is less diluted.
 """
 
 import argparse
@@ -43,6 +46,12 @@ REQUIREMENT_MISSED = 5
 BUILT_IN_EVERY = 5
 HOUR_MS = 3_600_000
 
+SCRIPT_DURATION_MS = 20_000
+SCRIPT_MULTIPLES = [1, 3, 10, 30]
+
+# Every cycle of a question with a script is shorter than this number of messages.
+SCRIPT_LONG_RUN = 10_000
+
 
 @dataclass(frozen=True)
 class Question:
@@ -52,6 +61,9 @@ class Question:
     requirement: str
     # The highest safe answer, if the limits imply one. A run would share any best case of the search's workload.
     highest_safe: float = float("inf")
+
+    def has_script(self) -> bool:
+        return "script.0.do" in self.settings
 
     def command(self, subcommand: str, settings: Settings) -> list[str]:
         options = [part for key, value in (self.settings | settings).items() for part in ("--set", f"{key}={value}")]
@@ -121,6 +133,37 @@ def built_in_question(dice: random.Random) -> tuple[Question, tuple[int, int]]:
     )
 
 
+def scripted_question(dice: random.Random, scenario: str) -> tuple[Question, tuple[int, int]]:
+    settings = random_load(dice, scenario)
+    settings |= {"traffic.senders": dice.choice([1, 3, 8]), "traffic.warmup_ms": 1_000, "traffic.duration_ms": SCRIPT_DURATION_MS}
+    settings.pop("guard.max_peers", None)
+    # Each incident has its fields, the field that sets its size, and a range for that.
+    outage_us = (10_000, 10_000_000)
+    incidents: list[tuple[Settings, str, tuple[int, int]]] = [
+        ({"do": dice.choice(["process-crash", "power-failure"]), "node": "receiver", "down_us": "1s"}, "down_us", outage_us),
+        ({"do": "partition", "from": "receiver", "lasts_us": "1s"}, "lasts_us", outage_us),
+        ({"do": "send", "node": "sender-0", "to": "receiver", "count": 25, "every_us": "10ms"}, "count", (1, 400)),
+    ]
+    if "machines.flush_us" in settings:
+        incidents.append(({"do": "stuck-disk", "node": "receiver", "lasts_us": "1s"}, "lasts_us", outage_us))
+    entry, size, bounds = dice.choice(incidents)
+    entry["at_us"] = f"{dice.randint(3_000, 11_000)}ms"
+    settings |= {f"script.0.{field}": value for field, value in entry.items()}
+    key = f"script.0.{size}"
+    if dice.random() < 0.6:
+        key, bounds = {
+            "steady-streams": ("config.store_budget_bytes", (1_024, 1_000_000)),
+            "steady-guard": ("machines.disk_capacity_bytes", (16_384, 4_000_000)),
+            "steady-registry": ("registry.max_entries", (2, 4_000)),
+            "steady-receipts": ("traffic.rate_per_s", (1, 20)),
+        }[scenario]
+    settings.pop(key, None)
+    requirements = ["undelivered<=15%", "p90<=2s", "undelivered<=10"]
+    if entry["do"] in ("send", "stuck-disk"):
+        requirements += ["undelivered==0", "undelivered<=5%"]
+    return Question(scenario, settings, key, dice.choice(requirements)), bounds
+
+
 def probe(binary: str, question: Question) -> tuple[int, int] | None:
     """Returns a range in which the key decides whether a short run passes, if there is one."""
     passing: list[int] = []
@@ -174,6 +217,12 @@ def check_command(question: Question, answer: float, long_run_command: str) -> l
     return [*question.command("run", settings), "--seed", "1000", "--no-shrink"]
 
 
+def script_check_commands(question: Question, answer: float) -> Iterator[list[str]]:
+    for multiple in SCRIPT_MULTIPLES:
+        settings: Settings = {question.key: answer, "traffic.duration_ms": multiple * SCRIPT_DURATION_MS}
+        yield [*question.command("run", settings), "--from", "1000", "--seeds", str(LONG_RUNS), "--no-shrink"]
+
+
 def built_in_check_command(question: Question, trial_command: str) -> list[str]:
     """Repeats the longest trial of an answer with other seeds."""
     words = shlex.split(trial_command)
@@ -185,6 +234,8 @@ def built_in_check_command(question: Question, trial_command: str) -> list[str]:
 def judge(binary: str, jobs: str, question: Question, bounds: tuple[int, int]) -> tuple[str, str]:
     """Returns `safe`, `unsafe` or `unanswered`, and a command that shows it."""
     search = [*question.command("size", {}), "--vary", f"{question.key}={bounds[0]}..{bounds[1]}", "--precision", "5"]
+    if question.has_script():
+        search += ["--long-run", str(SCRIPT_LONG_RUN)]
     output = subprocess.run([binary, *search, "--json", "--jobs", jobs], capture_output=True, text=True, check=False)
     if not output.stdout:
         return "unanswered", f"{shlex.join(search)}: {output.stderr}"
@@ -196,13 +247,16 @@ def judge(binary: str, jobs: str, question: Question, bounds: tuple[int, int]) -
         if answer > question.highest_safe:
             return "unsafe", f"{shlex.join(search)}: {answer} exceeds {question.highest_safe}"
         if question.scenario in OWN_SECTIONS:
-            check = check_command(question, answer, long_runs[answer])
+            checks = [check_command(question, answer, long_runs[answer])]
         else:
             trials = {trial["value"]: trial["repeat"] for trial in result["trials"]}
-            check = built_in_check_command(question, (trials | long_runs)[answer])
-        code = subprocess.run([binary, *check], capture_output=True, check=False).returncode
-        if code != 0:
-            return "unsafe", f"{shlex.join(search)}, checked with exit code {code} by {shlex.join(check)}"
+            checks = [built_in_check_command(question, (trials | long_runs)[answer])]
+        if question.has_script():
+            checks.extend(script_check_commands(question, answer))
+        for check in checks:
+            code = subprocess.run([binary, *check], capture_output=True, check=False).returncode
+            if code != 0:
+                return "unsafe", f"{shlex.join(search)}, checked with exit code {code} by {shlex.join(check)}"
     return "safe", f"{shlex.join(search)}: {result['answer']}"
 
 
@@ -212,10 +266,13 @@ def main() -> None:
     parser.add_argument("--questions", type=int, default=100)
     parser.add_argument("--seed", type=int, default=0)
     parser.add_argument("--jobs", default="1")
+    parser.add_argument("--scripts", action="store_true")
     options = parser.parse_args()
     verdicts: Counter[str] = Counter()
     keys = set()
-    asked = itertools.islice(questions(options.binary, random.Random(options.seed)), options.questions)
+    dice = random.Random(options.seed)
+    scripted = (scripted_question(dice, scenario) for scenario in itertools.cycle(OWN_SECTIONS))
+    asked = itertools.islice(scripted if options.scripts else questions(options.binary, dice), options.questions)
     for number, (question, bounds) in enumerate(asked, start=1):
         verdict, detail = judge(options.binary, options.jobs, question, bounds)
         verdicts[verdict] += 1
