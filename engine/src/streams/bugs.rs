@@ -41,4 +41,5 @@ crate::bugs::list! { BUILT_IN_PROTECTION "docs/streams.md";
     RequestRunsUnadmitted "request-runs-unadmitted" "A ring lookup is dispatched at its final node without admission, because it was signed for its first hop.";
     MailHeldUnadmitted "mail-held-unadmitted" "Mail for an absent node is held without being admitted by its holder.";
     FairClaimNotEnforced "fair-claim-not-enforced" "All slots together are held to the pool, but one slot may take more than its fair share of it.";
+    DepartedChunksKept "departed-chunks-kept" "The chunks of a peer that has left are never evicted, and are kept after they expire, until the memory for chunks is full.";
 }

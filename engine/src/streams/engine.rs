@@ -108,7 +108,7 @@ pub struct Streams {
     pub(super) config: StreamsConfig,
     namespaces: Arc<Namespaces>,
     /// Which slots have a connection.
-    occupancy: Occupancy,
+    pub(super) occupancy: Occupancy,
     /// Owns the tables and the store. `None` with [`Storage::Unavailable`].
     commit: Option<GroupCommit<Tables>>,
 }

@@ -5,16 +5,22 @@
 //!
 //! Memory is counted as *cost*: a chunk's length plus a fixed overhead, so that tiny chunks are not almost
 //! free. Incomplete messages and tombstones expire with the message's lifetime.
+//!
+//! A peer's entries outlast its connection, because its frames may still be queued and it may reconnect. Keys
+//! cost a stranger nothing, so a node *evicts* the peers that have no connection, least recently active first:
+//! if a connected peer needs their memory, or if more than [`PEERS_MAX`] peers have entries.
 
 use super::{CHUNK_DATA_MAX_BYTES, CHUNKS_MAX, Chunk, Envelope, MESSAGE_MAX_BYTES, MessageKey};
+use crate::bugs::{Bug, Bugs};
 use crate::identity::Did;
 use crate::identity::delegation::CLOCK_TOLERANCE_MS;
+use crate::streams::slots::Occupancy;
 use crate::streams::transaction::LIFETIME_MAX_MS;
 use crate::units::{Sequence, WallMs};
 use bytes::Bytes;
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Upper limits on incomplete messages. A buffered chunk costs its length plus `slot_cost_bytes`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,6 +45,9 @@ pub struct ReassemblyLimits {
 
 /// The default of [`ReassemblyLimits::slot_cost_bytes`].
 const CHUNK_OVERHEAD_BYTES: usize = 128;
+
+/// Bounds the memory that has no cost: tombstones, and the entry of each peer.
+const PEERS_MAX: usize = 1_024;
 
 impl ReassemblyLimits {
     /// The production limits. Each peer may buffer one message of the maximum size.
@@ -68,7 +77,7 @@ pub enum Reassembled {
 }
 
 crate::named! {
-    /// Why a chunk is rejected. Buffered chunks are not affected.
+    /// Why a chunk is rejected. The peer's buffered chunks are not affected.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum Rejected {
@@ -191,11 +200,20 @@ pub(super) struct Peer {
     tombstones: VecDeque<Tombstone>,
     /// The total cost of `pending`.
     cost_bytes: usize,
+    /// None of its entries expires before this time.
+    next_expiry: WallMs,
+    /// The value of [`Reassembly::stored_chunks`] after its latest chunk.
+    last_active: u64,
 }
 
 impl Peer {
-    fn has_only_expired_tombstones(&self, now: WallMs) -> bool {
-        self.pending.is_empty() && self.tombstones.iter().all(|tombstone| now > tombstone.expires)
+    fn is_empty(&self) -> bool {
+        self.pending.is_empty() && self.tombstones.is_empty()
+    }
+
+    fn expiries(&self) -> impl Iterator<Item = WallMs> {
+        let of_tombstones = self.tombstones.iter().map(|tombstone| tombstone.expires);
+        self.pending.values().map(Pending::expires).chain(of_tombstones)
     }
 }
 
@@ -205,8 +223,14 @@ impl Peer {
 pub struct Reassembly {
     limits: ReassemblyLimits,
     pub(super) peers: IndexMap<Did, Peer, FxBuildHasher>,
+    by_expiry: BTreeSet<(WallMs, Did)>,
+    by_activity: BTreeMap<u64, Did>,
+    stored_chunks: u64,
     cost_bytes: usize,
     counters: ReassemblyCounters,
+    /// `None` outside a node, where no peer is evicted.
+    connections: Option<Occupancy>,
+    bugs: Bugs,
 }
 
 impl Default for Reassembly {
@@ -218,7 +242,22 @@ impl Default for Reassembly {
 impl Reassembly {
     /// Creates empty buffers.
     pub fn new(limits: ReassemblyLimits) -> Self {
-        Self { limits, peers: IndexMap::default(), cost_bytes: 0, counters: ReassemblyCounters::default() }
+        Self {
+            limits,
+            peers: IndexMap::default(),
+            by_expiry: BTreeSet::new(),
+            by_activity: BTreeMap::new(),
+            stored_chunks: 0,
+            cost_bytes: 0,
+            counters: ReassemblyCounters::default(),
+            connections: None,
+            bugs: Bugs::NONE,
+        }
+    }
+
+    pub(in crate::streams) fn for_node(limits: ReassemblyLimits, connections: Occupancy, bugs: Bugs) -> Self {
+        let connections = if bugs.has(Bug::DepartedChunksKept) { None } else { Some(connections) };
+        Self { connections, bugs, ..Self::new(limits) }
     }
 
     /// Takes the chunk of a verified envelope that arrived from `peer` at `now`.
@@ -226,8 +265,14 @@ impl Reassembly {
     /// # Errors
     /// [`Rejected`].
     pub fn take(&mut self, peer: Did, envelope: &Envelope, now: WallMs) -> Result<Reassembled, Rejected> {
+        let cost = envelope.chunk.data.len() + self.limits.slot_cost_bytes;
+        if self.bugs.has(Bug::DepartedChunksKept) && self.has_room_for(cost) {
+            self.expire_peer(peer, now);
+        } else {
+            self.sweep(now);
+        }
         let result =
-            self.check_well_formed(envelope, now).and_then(|()| self.take_well_formed(peer, envelope, now));
+            self.check_well_formed(envelope, now).and_then(|()| self.take_well_formed(peer, envelope, cost));
         match &result {
             Ok(Reassembled::Waits) => {}
             Ok(Reassembled::Duplicate) => self.counters.duplicates += 1,
@@ -266,17 +311,11 @@ impl Reassembly {
         &mut self,
         peer: Did,
         envelope: &Envelope,
-        now: WallMs,
+        cost: usize,
     ) -> Result<Reassembled, Rejected> {
-        self.expire_peer(peer, now);
         let limits = self.limits;
         let key = envelope.key();
         let chunk = &envelope.chunk;
-        let cost = chunk.data.len() + limits.slot_cost_bytes;
-        if self.cost_bytes + cost > limits.cost_bytes {
-            // Expired messages of other peers may be occupying the space.
-            self.sweep(now);
-        }
         let empty_state = Peer::default();
         let peer_state = self.peers.get(&peer).unwrap_or(&empty_state);
         if peer_state.tombstones.iter().any(|tombstone| tombstone.key == key) {
@@ -301,39 +340,56 @@ impl Reassembly {
         };
         let message_bytes = earlier_bytes + chunk.data.len();
         if message_bytes > limits.message_bytes {
-            Err(Rejected::MessageTooLong { limit: limits.message_bytes })
-        } else if peer_state.cost_bytes + cost > limits.peer_cost_bytes {
-            Err(Rejected::PeerFull { limit: limits.peer_cost_bytes })
-        } else if self.cost_bytes + cost > limits.cost_bytes {
-            Err(Rejected::Full { limit: limits.cost_bytes })
-        } else {
-            Ok(self.store_chunk(peer, envelope, cost, now))
+            return Err(Rejected::MessageTooLong { limit: limits.message_bytes });
         }
+        if peer_state.cost_bytes + cost > limits.peer_cost_bytes {
+            return Err(Rejected::PeerFull { limit: limits.peer_cost_bytes });
+        }
+        while !self.has_room_for(cost) {
+            let is_connected = self.connections.as_ref().is_some_and(|open| open.is_connected(&peer));
+            if !is_connected || !self.evict_one() {
+                return Err(Rejected::Full { limit: limits.cost_bytes });
+            }
+        }
+        let mut peer_state = self.remove_peer(peer).unwrap_or_default();
+        if self.peers.len() >= PEERS_MAX {
+            self.evict_one();
+        }
+        let outcome = self.store_chunk(&mut peer_state, envelope, cost);
+        self.insert_peer(peer, peer_state);
+        Ok(outcome)
+    }
+
+    const fn has_room_for(&self, cost: usize) -> bool {
+        self.cost_bytes + cost <= self.limits.cost_bytes
+    }
+
+    /// Evicts the least recently active peer that has no connection. Returns `false` if there is none.
+    fn evict_one(&mut self) -> bool {
+        let Some(connections) = &self.connections else { return false };
+        let departed = self.by_activity.values().copied().find(|peer| !connections.is_connected(peer));
+        departed.and_then(|peer| self.remove_peer(peer)).is_some()
     }
 
     /// Stores a chunk that has passed all checks, and returns its message if that is now complete.
-    fn store_chunk(&mut self, peer: Did, envelope: &Envelope, cost: usize, now: WallMs) -> Reassembled {
-        if !self.peers.contains_key(&peer) {
-            // Only the total cost triggers a sweep here, and tombstones have no cost, so those of departed
-            // peers could accumulate. Remove the expired ones whenever a peer is added.
-            self.peers.retain(|_, other| !other.has_only_expired_tombstones(now));
-        }
+    fn store_chunk(&mut self, peer_state: &mut Peer, envelope: &Envelope, cost: usize) -> Reassembled {
+        let expires = envelope.issued.plus_ms(envelope.lifetime_ms);
+        peer_state.next_expiry =
+            if peer_state.is_empty() { expires } else { peer_state.next_expiry.min(expires) };
+        self.stored_chunks += 1;
+        peer_state.last_active = self.stored_chunks;
         let key = envelope.key();
-        let peer_state = self.peers.entry(peer).or_default();
         let pending = peer_state.pending.entry(key).or_insert_with(|| Pending::for_envelope(envelope));
         pending.insert(&envelope.chunk);
         peer_state.cost_bytes += cost;
-        self.cost_bytes += cost;
         if pending.chunks.len() < pending.total as usize {
             return Reassembled::Waits;
         }
 
         // The message is complete, so a tombstone replaces its buffers.
         let complete = peer_state.pending.remove(&key).expect("the message was just updated");
-        let freed = complete.cost(self.limits.slot_cost_bytes);
-        peer_state.cost_bytes -= freed;
-        self.cost_bytes -= freed;
-        peer_state.tombstones.push_back(Tombstone { key, expires: complete.expires() });
+        peer_state.cost_bytes -= complete.cost(self.limits.slot_cost_bytes);
+        peer_state.tombstones.push_back(Tombstone { key, expires });
         if peer_state.tombstones.len() > self.limits.tombstones {
             peer_state.tombstones.pop_front();
             self.counters.tombstones_overflowed += 1;
@@ -341,29 +397,50 @@ impl Reassembly {
         Reassembled::Complete(complete.into_message())
     }
 
-    /// Drops all expired messages and tombstones. A peer's entries are also checked whenever it sends a
-    /// chunk.
+    /// Drops all expired messages and tombstones, without visiting the peers that have none.
+    /// [`take`](Self::take) does this too, and a node does it for every frame.
     pub fn sweep(&mut self, now: WallMs) {
-        // In reverse, because removing a peer moves the last one to its index.
-        for index in (0..self.peers.len()).rev() {
-            let (peer, _) = self.peers.get_index(index).expect("an index below the length");
-            self.expire_peer(*peer, now);
+        while let Some(&(next_expiry, peer)) = self.by_expiry.first()
+            && now > next_expiry
+        {
+            self.expire_peer(peer, now);
         }
     }
 
-    /// Drops the expired messages and tombstones of `peer`, and the peer's entry if that leaves it empty.
     fn expire_peer(&mut self, peer: Did, now: WallMs) {
-        let Some(peer_state) = self.peers.get_mut(&peer) else { return };
+        let Some(mut peer_state) = self.remove_peer(peer) else { return };
         for (_, expired) in peer_state.pending.extract_if(.., |_, pending| now > pending.expires()) {
-            let freed = expired.cost(self.limits.slot_cost_bytes);
-            peer_state.cost_bytes -= freed;
-            self.cost_bytes -= freed;
+            peer_state.cost_bytes -= expired.cost(self.limits.slot_cost_bytes);
             self.counters.expired += 1;
         }
         peer_state.tombstones.retain(|tombstone| now <= tombstone.expires);
-        if peer_state.pending.is_empty() && peer_state.tombstones.is_empty() {
-            self.peers.swap_remove(&peer);
+        let Some(next_expiry) = peer_state.expiries().min() else { return };
+        self.insert_peer(peer, Peer { next_expiry, ..peer_state });
+    }
+
+    /// A peer's state changes only between this call and [`Self::insert_peer`], which keeps the indexes and the
+    /// total cost correct.
+    fn remove_peer(&mut self, peer: Did) -> Option<Peer> {
+        let peer_state = self.peers.swap_remove(&peer)?;
+        self.by_expiry.remove(&(peer_state.next_expiry, peer));
+        self.by_activity.remove(&peer_state.last_active);
+        self.cost_bytes -= peer_state.cost_bytes;
+        Some(peer_state)
+    }
+
+    fn insert_peer(&mut self, peer: Did, peer_state: Peer) {
+        if peer_state.is_empty() {
+            return;
         }
+        self.by_expiry.insert((peer_state.next_expiry, peer));
+        self.by_activity.insert(peer_state.last_active, peer);
+        self.cost_bytes += peer_state.cost_bytes;
+        self.peers.insert(peer, peer_state);
+    }
+
+    /// The expiry of each incomplete message and tombstone of all peers, whether they are connected or not.
+    pub fn expiries(&self) -> impl Iterator<Item = WallMs> {
+        self.peers.values().flat_map(Peer::expiries)
     }
 
     /// The outcome counters.

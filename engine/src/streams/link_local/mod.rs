@@ -172,7 +172,6 @@ impl Link {
     }
 
     /// The authenticated peer.
-    #[cfg(test)]
     pub(in crate::streams) const fn peer(&self) -> Did {
         self.peer
     }

@@ -101,6 +101,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
     /// The first stage. Frames that need no admission are released at once.
     async fn submit_frames(&self) {
         while let Some(Frame { bytes, route, mut tag }) = self.transport.receive().await {
+            self.node.free_expired_chunks();
             match self.unpack(bytes, route, &mut tag).await {
                 Ok(Some(candidate)) => {
                     OptionFuture::from(self.node.streams.host.charge_admission()).await;

@@ -31,6 +31,7 @@ use crate::bugs::Bug;
 use crate::host::Work;
 use crate::identity::Did;
 use crate::identity::delegation::Signer;
+use crate::locked;
 use crate::units::WallMs;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -59,12 +60,13 @@ impl Node {
     /// whenever the node needs the key, so the key can be rotated while the node runs.
     pub fn new(streams: Streams, signer: impl Fn() -> Arc<Signer> + Send + Sync + 'static) -> Self {
         let StreamsConfig { network_id, crypto, bugs, .. } = streams.config;
+        let reassembly = Reassembly::for_node(ReassemblyLimits::DEFAULT, streams.occupancy.clone(), bugs);
         Self {
             streams,
             signer: Box::new(signer),
             verifier: Verifier::new(network_id, crypto, bugs),
             chunk_bytes: None,
-            reassembly: Mutex::default(),
+            reassembly: Mutex::new(reassembly),
             untaken_mail: Mutex::default(),
             first_links: Mutex::default(),
         }
@@ -82,7 +84,24 @@ impl Node {
     /// Limits the memory used for incomplete incoming messages. The default is [`ReassemblyLimits::DEFAULT`].
     #[must_use]
     pub fn with_reassembly_limits(self, limits: ReassemblyLimits) -> Self {
-        Self { reassembly: Mutex::new(Reassembly::new(limits)), ..self }
+        let reassembly =
+            Reassembly::for_node(limits, self.streams.occupancy.clone(), self.streams.config.bugs);
+        Self { reassembly: Mutex::new(reassembly), ..self }
+    }
+
+    /// Reads the buffers of incomplete incoming messages. Chunks wait while `read` runs.
+    pub fn read_reassembly<T>(&self, read: impl FnOnce(&Reassembly) -> T) -> T {
+        read(&locked(&self.reassembly))
+    }
+
+    fn free_expired_chunks(&self) {
+        // Another lane may be joining a long message. It has just swept, so there is no need to wait for it.
+        if let Ok(mut reassembly) = self.reassembly.try_lock()
+            && reassembly.peers() > 0
+            && !self.is_injected(Bug::DepartedChunksKept)
+        {
+            reassembly.sweep(self.streams.host.wall_now());
+        }
     }
 
     /// The node's stream tables, for reading their counters.

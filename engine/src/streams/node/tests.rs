@@ -181,6 +181,19 @@ async fn whole_and_chunked_messages_are_dispatched_once_across_a_crash() {
 }
 
 #[tokio::test]
+async fn any_frame_frees_expired_chunks() {
+    let frames = application_frames(receiver().account(), LONG_BYTES).await;
+    let machine = TestMachine::new();
+    let node = boot(&machine, receiver()).await;
+    receive(&node, Route::Local, &frames[..1]).await;
+    for (age_ms, kept) in [(DEFAULT_LIFETIME_MS, 1), (DEFAULT_LIFETIME_MS + 1, 0)] {
+        machine.set_wall(NOW.plus_ms(age_ms));
+        assert_eq!(receive(&node, Route::Local, &[Bytes::new()]).await, ["undecodable"]);
+        assert_eq!(node.read_reassembly(|buffers| buffers.expiries().count()), kept);
+    }
+}
+
+#[tokio::test]
 async fn damaged_frames_do_not_stop_the_lane() {
     let intact = application_frames(receiver().account(), SHORT_BYTES).await.remove(0);
     let mut forged = intact.to_vec();

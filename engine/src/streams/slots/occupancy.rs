@@ -9,6 +9,7 @@ use super::limits::SlotIndex;
 use crate::identity::Did;
 use crate::locked;
 use crate::streams::link_local::Link;
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 /// No slot is free: the connection is not admitted.
@@ -21,24 +22,37 @@ pub struct NoFreeSlot {
 
 /// Which slots have a connection now. Clones share the state.
 #[derive(Clone, Debug)]
-pub struct Occupancy {
+pub struct Occupancy(Arc<Mutex<Occupants>>);
+
+#[derive(Debug)]
+struct Occupants {
     /// Indexed by slot.
-    is_taken: Arc<Mutex<Vec<bool>>>,
+    is_taken: Vec<bool>,
+    /// The peer and the slot of each connection. A peer can have several.
+    peers: BTreeSet<(Did, u16)>,
 }
 
 impl Occupancy {
     pub fn new(slots: u16) -> Self {
-        Self { is_taken: Arc::new(Mutex::new(vec![false; usize::from(slots)])) }
+        Self(Arc::new(Mutex::new(Occupants {
+            is_taken: vec![false; usize::from(slots)],
+            peers: BTreeSet::new(),
+        })))
+    }
+
+    pub fn is_connected(&self, peer: &Did) -> bool {
+        locked(&self.0).peers.range((*peer, 0)..=(*peer, u16::MAX)).next().is_some()
     }
 
     /// Takes the least used free slot. `floor_use` returns how much of its floor each slot uses.
     pub fn take(&self, peer: Did, floor_use: impl FnOnce() -> Vec<u32>) -> Result<SlotLease, NoFreeSlot> {
-        let mut taken = locked(&self.is_taken);
+        let Occupants { is_taken: taken, peers } = &mut *locked(&self.0);
         let slots = u16::try_from(taken.len()).expect("slots are numbered in 16 bits");
         let floor_use = floor_use();
         let free = (0..slots).zip(floor_use.iter().copied()).filter(|(slot, _)| !taken[usize::from(*slot)]);
         let slot = least_used(free).ok_or(NoFreeSlot { slots })?;
         taken[usize::from(slot)] = true;
+        peers.insert((peer, slot));
         let link = Arc::new(Link::authenticated(peer));
         Ok(SlotLease { slot: SlotIndex::new(slot), link, occupancy: self.clone() })
     }
@@ -83,7 +97,9 @@ impl SlotLease {
 
 impl Drop for SlotLease {
     fn drop(&mut self) {
-        locked(&self.occupancy.is_taken)[usize::from(self.slot.get())] = false;
+        let mut occupants = locked(&self.occupancy.0);
+        occupants.is_taken[usize::from(self.slot.get())] = false;
+        occupants.peers.remove(&(self.link.peer(), self.slot.get()));
     }
 }
 

@@ -3,6 +3,7 @@
 //! Tests of whole messages use real envelopes from `chunked_message`. Tests of the limits use unsigned ones
 //! from `TestChunk`.
 
+mod departed;
 mod envelopes;
 mod limits;
 mod reassembly;

@@ -20,6 +20,9 @@ use std::ops::RangeInclusive;
 /// The chunk sizes, in bytes, into which a message may be split.
 const CHUNK_SIZES: RangeInclusive<usize> = 1_024..=64_512;
 
+/// The number of peers with entries at which a new one evicts a peer that has no connection.
+const MAX_PEERS: usize = 1_024;
+
 /// Identifies a message by its origin and transaction id.
 type MessageKey = (Did, TransactionId);
 
@@ -74,45 +77,78 @@ impl PeerModel {
         self.completed.retain(|(_, expires)| *expires >= now);
     }
 
-    /// Whether the peer has a partial message or an unexpired tombstone.
-    fn has_entries_to_keep(&self, now: WallMs) -> bool {
-        !self.partial.is_empty() || self.completed.iter().any(|(_, expires)| *expires >= now)
+    fn expiries(&self) -> impl Iterator<Item = WallMs> {
+        let of_partial = self.partial.values().map(|message| message.header.expires);
+        of_partial.chain(self.completed.iter().map(|(_, expires)| *expires))
+    }
+
+    fn is_empty(&self) -> bool {
+        self.partial.is_empty() && self.completed.is_empty()
     }
 }
 
-/// The reassembly state of one boot of a node.
-///
-/// Expired entries count as memory in use until they are removed. The engine may remove them with any chunk,
-/// and must do so at these times:
-/// - A peer's entries are removed when it sends a chunk.
-/// - The entries of all peers are removed when a chunk would exceed the limit on the total cost.
-/// - Peers that have nothing but expired tombstones are removed when a new peer is added.
+/// The reassembly state of one boot of a node. Every frame removes the expired entries of all peers.
 pub struct ReassemblyModel {
     /// Reports each difference between the engine and the model as a violation.
     auditor: Auditor,
     limits: ReassemblyLimits,
-    peers: SortedMap<Did, PeerModel>,
-    cost_bytes: usize,
+    /// The peers that have entries, in the order of their latest accepted chunks.
+    peers: Vec<(Did, PeerModel)>,
+    connected: SortedSet<Did>,
+    /// The messages that have lost chunks to an eviction, each with the peer that delivered them.
+    evicted: SortedSet<(Did, MessageKey)>,
+    /// No entry expires before this time. It spares most frames a pass over all entries.
+    next_expiry: Option<WallMs>,
 }
 
 impl ReassemblyModel {
-    pub const fn new(limits: ReassemblyLimits, auditor: Auditor) -> Self {
-        Self { auditor, limits, peers: SortedMap::new(), cost_bytes: 0 }
+    pub fn new(limits: ReassemblyLimits, auditor: Auditor) -> Self {
+        Self {
+            auditor,
+            limits,
+            peers: Vec::new(),
+            connected: SortedSet::new(),
+            evicted: SortedSet::new(),
+            next_expiry: None,
+        }
+    }
+
+    pub fn connect(&mut self, peer: Did) {
+        self.connected.insert(peer);
+    }
+
+    pub fn disconnect(&mut self, peer: Did) {
+        self.connected.remove(&peer);
+    }
+
+    pub fn remove_expired(&mut self, now: WallMs) {
+        if self.next_expiry.is_none_or(|expiry| expiry >= now) {
+            return;
+        }
+        self.peers.retain_mut(|(_, model)| {
+            model.remove_expired(now);
+            !model.is_empty()
+        });
+        self.next_expiry = self.peers.iter().flat_map(|(_, model)| model.expiries()).min();
+    }
+
+    /// Whether earlier chunks of this message were evicted. It is true once for each eviction.
+    pub fn take_eviction(&mut self, peer: Did, envelope: &Envelope) -> bool {
+        self.evicted.remove(&(peer, (envelope.origin, envelope.id)))
     }
 
     /// Checks the engine's `outcome` for a verified chunk, and its state afterwards.
     pub fn check(&mut self, peer: Did, envelope: &Envelope, now: WallMs, outcome: &str, actual: &Reassembly) {
-        let expected =
-            self.envelope_defect(envelope, now).unwrap_or_else(|| self.receive(peer, envelope, now));
+        self.remove_expired(now);
+        let expected = self.envelope_defect(envelope, now).unwrap_or_else(|| self.receive(peer, envelope));
         self.auditor.compare("the result of a chunk", outcome, expected);
-        self.follow_early_removals(now, actual);
 
         let total_usage = (actual.peers(), actual.cost_bytes());
-        let expected_total_usage = (self.peers.len(), self.cost_bytes);
+        let expected_total_usage = (self.peers.len(), self.cost_bytes());
         self.auditor.compare("reassembly's usage in peers and bytes", total_usage, expected_total_usage);
 
         let peer_usage = (actual.pending_of(&peer), actual.cost_bytes_of(&peer), actual.tombstones_of(&peer));
-        let expected_peer_usage = match self.peers.get(&peer) {
+        let expected_peer_usage = match self.model_of(peer) {
             Some(model) => (model.partial.len(), model.cost_bytes(&self.limits), model.completed.len()),
             None => (0, 0, 0),
         };
@@ -123,19 +159,12 @@ impl ReassemblyModel {
         );
     }
 
-    /// Removes the expired entries of each peer that has fewer entries in the engine than in the model.
-    fn follow_early_removals(&mut self, now: WallMs, actual: &Reassembly) {
-        self.peers.retain(|peer, model| {
-            if actual.pending_of(peer) >= model.partial.len()
-                && actual.tombstones_of(peer) >= model.completed.len()
-            {
-                return true;
-            }
-            self.cost_bytes -= model.cost_bytes(&self.limits);
-            model.remove_expired(now);
-            self.cost_bytes += model.cost_bytes(&self.limits);
-            model.has_entries_to_keep(now)
-        });
+    fn model_of(&self, peer: Did) -> Option<&PeerModel> {
+        self.peers.iter().find(|(other, _)| *other == peer).map(|(_, model)| model)
+    }
+
+    fn cost_bytes(&self) -> usize {
+        self.peers.iter().map(|(_, model)| model.cost_bytes(&self.limits)).sum()
     }
 
     /// Why a chunk is invalid regardless of earlier chunks, if it is.
@@ -152,43 +181,43 @@ impl ReassemblyModel {
     }
 
     /// Applies a valid chunk to the model, and returns its outcome.
-    fn receive(&mut self, peer: Did, envelope: &Envelope, now: WallMs) -> &'static str {
+    fn receive(&mut self, peer: Did, envelope: &Envelope) -> &'static str {
         let limits = self.limits;
-        // Take the peer out of the map, so that `self.peers` holds only the others until it is put back.
-        let mut model = self.peers.remove(&peer).unwrap_or_default();
-        let mut cost_of_others = self.cost_bytes - model.cost_bytes(&limits);
-        model.remove_expired(now);
-        // A peer whose entries have all expired counts as new.
-        let is_new_peer = !model.has_entries_to_keep(now);
-        let peer_cost_with_chunk =
-            model.cost_bytes(&limits) + envelope.chunk.data.len() + limits.slot_cost_bytes;
-        if cost_of_others + peer_cost_with_chunk > limits.cost_bytes {
-            self.remove_all_expired(now);
-            cost_of_others = self.peers.values().map(|other| other.cost_bytes(&limits)).sum();
+        let cost = envelope.chunk.data.len() + limits.slot_cost_bytes;
+        let no_entries = PeerModel::default();
+        let model = self.model_of(peer).unwrap_or(&no_entries);
+        if let Some(refusal) = self.conflict(model, envelope) {
+            return refusal;
         }
-        let refusal = self.conflict(&model, envelope).or(first_unmet([
-            (peer_cost_with_chunk <= limits.peer_cost_bytes, "peer-full"),
-            (cost_of_others + peer_cost_with_chunk <= limits.cost_bytes, "reassembly-full"),
-        ]));
-        let outcome = refusal.unwrap_or_else(|| self.store(&mut model, envelope));
-        self.cost_bytes = cost_of_others + model.cost_bytes(&limits);
-        // A new peer is added only if its chunk was accepted. Otherwise `model` is empty and can be dropped.
-        if is_new_peer && refusal.is_some() {
-            return outcome;
+        if model.cost_bytes(&limits) + cost > limits.peer_cost_bytes {
+            return "peer-full";
         }
-        if is_new_peer {
-            self.peers.retain(|_, other| other.has_entries_to_keep(now));
+        while self.cost_bytes() + cost > limits.cost_bytes {
+            if !(self.connected.contains(&peer) && self.evict()) {
+                return "reassembly-full";
+            }
         }
-        self.peers.insert(peer, model);
+        let existing = self.peers.extract_if(.., |(other, _)| *other == peer).next();
+        let mut model = existing.map_or(no_entries, |(_, model)| model);
+        if self.peers.len() >= MAX_PEERS {
+            self.evict();
+        }
+        let outcome = self.store(&mut model, envelope);
+        self.next_expiry = model.expiries().chain(self.next_expiry).min();
+        if !model.is_empty() {
+            self.peers.push((peer, model));
+        }
         outcome
     }
 
-    /// Removes the expired entries of every peer in the map, and the peers that then have none left.
-    fn remove_all_expired(&mut self, now: WallMs) {
-        self.peers.retain(|_, peer| {
-            peer.remove_expired(now);
-            peer.has_entries_to_keep(now)
-        });
+    /// Removes the first peer that has no connection, and returns whether there was one.
+    fn evict(&mut self) -> bool {
+        let departed = self.peers.extract_if(.., |(peer, _)| !self.connected.contains(peer)).next();
+        let Some((peer, model)) = departed else { return false };
+        for key in model.partial.keys() {
+            self.evicted.insert((peer, *key));
+        }
+        true
     }
 
     /// Why the peer's earlier chunks rule this one out, if they do.
@@ -307,5 +336,31 @@ mod tests {
         };
         assert!(violations_at(WallMs(11)).is_empty());
         assert_eq!(violations_at(WallMs(10)), ["links/reassembly"]);
+    }
+
+    #[test]
+    fn only_a_connected_peer_may_keep_another_one_out() {
+        let violations = |has_left| {
+            violated_by(Component::Reassembly, |auditor| {
+                let [visitor, honest] = [Did([1; 20]), Did([2; 20])];
+                let one_chunk = ReassemblyLimits { cost_bytes: 200, ..ReassemblyLimits::DEFAULT };
+                // Outside a node, the engine evicts nobody.
+                let mut engine = Reassembly::new(one_chunk);
+                let mut model = ReassemblyModel::new(one_chunk, auditor);
+                for peer in [visitor, honest] {
+                    model.connect(peer);
+                    let envelope = first_chunk(peer, 2);
+                    let outcome =
+                        engine.take(peer, &envelope, WallMs(0)).map_or_else(|error| error.id(), |_| "waits");
+                    model.check(peer, &envelope, WallMs(0), outcome, &engine);
+                    if has_left {
+                        model.disconnect(peer);
+                    }
+                }
+                assert_eq!(model.take_eviction(visitor, &first_chunk(visitor, 2)), has_left);
+            })
+        };
+        assert!(violations(false).is_empty());
+        assert_eq!(violations(true), ["links/reassembly"]);
     }
 }

@@ -183,7 +183,8 @@ invariants! {
         detects ReferenceTableLru;
     audited::Reassembly, Mechanism, "links/reassembly",
         "A chunk is refused or ignored exactly when it is invalid, repeated or exceeds a limit. Completed and expired messages free \
-         all of their memory.";
+         all of their memory, and the chunks of departed peers keep no connected peer out.",
+        detects DepartedChunksKept;
     audited::Framing, Mechanism, "links/framing",
         "A malformed frame, chunk or mail is rejected for its defect before admission. A well-formed frame is never rejected as \
          malformed, a relay never rejects one as misaddressed, and a rejected frame returns its credit.";

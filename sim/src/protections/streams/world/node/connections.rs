@@ -1,8 +1,8 @@
 //! Registers simulated connections with the engine.
 //!
 //! Connections open and close while the world's lock is held, when the engine must not be called. The world
-//! therefore queues the changes, and the node applies them before each admission. On a ring, where
-//! connections change often, a task also applies them immediately.
+//! therefore queues the changes, and the node applies them before each admission or chunk. On a ring,
+//! where connections change often, a task also applies them immediately.
 
 use super::Process;
 use crate::protections::streams::event::Freed;
@@ -63,8 +63,10 @@ impl Process {
     fn apply_connection_change(&self, change: ConnectionChange) {
         let Self { node, life, .. } = *self;
         let ConnectionChange { peer, generation, kind } = change;
+        let account = self.with_world(|world| world.account_of(peer));
         let mut connections = self.connections();
         if let ChangeKind::Closed { lost } = kind {
+            self.reassembly_model().disconnect(account);
             if let Some(OpenConnection { connection, .. }) = connections.open.remove(&peer) {
                 let freed = Freed { slot: connection.slot(), under_way: lost };
                 self.record(&Observed::ConnectionRetired { node, life, peer, freed });
@@ -72,7 +74,7 @@ impl Process {
             return;
         }
         // The connection was opened.
-        let account = self.with_world(|world| world.account_of(peer));
+        self.reassembly_model().connect(account);
         let connection =
             self.engine.connect(account).expect("no node is connected to more peers than it has slots");
         self.record(&Observed::ConnectionAdmitted { node, life, peer, slot: connection.slot() });

@@ -17,6 +17,7 @@ use groundhog_engine::streams::record::storage_key;
 use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::streams::{AdmitError, Refusal};
+use std::sync::atomic::Ordering;
 
 /// Identifies one admission in the ledger.
 #[derive(Clone, Copy)]
@@ -133,20 +134,31 @@ impl Process {
             Ok(Reassembled::Complete(_)) => CHUNK_COMPLETES,
             Err(rejected) => rejected.id(),
         };
-        // `expired` and `overflowed` count only what happened during this chunk.
+        // Other frames remove expired messages too, so `expired` counts all since the previous chunk.
+        let expired_before = self.expired_messages.swap(counters.expired, Ordering::Relaxed);
         let event = LinkEvent::Chunk {
             message,
             outcome,
             cost_bytes: reassembly.cost_bytes() as u64,
             pending: saturate(reassembly.pending_messages() as u64),
-            expired: saturate(counters.expired - counters_before.expired),
+            expired: saturate(counters.expired - expired_before),
             overflowed: saturate(counters.tombstones_overflowed - counters_before.tombstones_overflowed),
         };
         self.if_alive(|world| {
             let account = world.account_of(peer);
-            let mut reference_model = self.reassembly.lock().expect("a panic ends the incarnation");
+            let mut reference_model = self.reassembly_model();
             reference_model.check(account, envelope, now, outcome, reassembly);
             world.record_link(self.node, event);
+            // An eviction costs a message only if more of its chunks arrive. Otherwise it was lost anyway.
+            if reference_model.take_eviction(account, envelope) {
+                let Self { node, life, .. } = *self;
+                world.record_observed(&Observed::Unverified {
+                    message,
+                    node,
+                    life,
+                    reason: "reassembly-full",
+                });
+            }
             let readings = [
                 (buffer_gauges::PENDING_MESSAGES, reassembly.pending_of(&account)),
                 (buffer_gauges::REASSEMBLY_BYTES, reassembly.cost_bytes()),

@@ -39,6 +39,7 @@ use groundhog_engine::streams::node::Node as EngineNode;
 use groundhog_engine::streams::window::Digest;
 use groundhog_engine::streams::{OpenError, Streams, StreamsConfig};
 use std::future::poll_fn;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The store's directory. Its parent does not exist before the first boot, so the engine must flush its
@@ -64,6 +65,8 @@ struct Process {
     namespace: Option<NamespaceApplication>,
     /// The reference model of chunk reassembly.
     reassembly: Mutex<ReassemblyModel>,
+    /// The engine's count of expired incomplete messages at the previous chunk.
+    expired_messages: AtomicU64,
     /// An independent implementation of decoding and verification, which predicts the verdict on each frame
     /// and mail.
     oracle: Mutex<Oracle>,
@@ -136,6 +139,7 @@ impl Process {
             nondeterminism,
             namespace,
             reassembly: Mutex::new(ReassemblyModel::new(limits, audit.auditor(Component::Reassembly, node))),
+            expired_messages: AtomicU64::new(0),
             oracle: Mutex::new(Oracle::new(signing_domain, config.account)),
             untaken_mail: Mutex::default(),
             framing_auditor: audit.auditor(Component::Framing, node),
@@ -144,6 +148,10 @@ impl Process {
             pipeline_auditor: audit.auditor(Component::Pipeline, node),
             mail_drain_auditor: audit.auditor(Component::MailDrain, node),
         })
+    }
+
+    fn reassembly_model(&self) -> MutexGuard<'_, ReassemblyModel> {
+        self.reassembly.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn oracle(&self) -> MutexGuard<'_, Oracle> {

@@ -84,6 +84,12 @@ impl Transport for SimLane<'_> {
         let lane = (self.peer, self.class);
         self.must_receive_before_verdict.store(false, Ordering::Relaxed);
         let mut inbound = self.process.wait_for(|world, waker| world.take_inbound(node, lane, waker)).await;
+        if self.process.plan.config.links.chunks.is_some() {
+            // Reassembly depends on which peers are connected.
+            self.process.apply_connection_changes();
+            let now = self.process.with_world(|world| world.wall_now(node));
+            self.process.reassembly_model().remove_expired(now);
+        }
         let route = if inbound.is_mail {
             EngineRoute::Hold
         } else if inbound.tag.name.destination == node {

@@ -1,0 +1,69 @@
+//! Tests of what a node keeps for peers that have no connection.
+
+use super::{ID, LIFETIME_MS, OTHER_PEER, PEER, TestChunk, single_chunk};
+use crate::bugs::Bugs;
+use crate::identity::Did;
+use crate::streams::chunks::{Envelope, Reassembled, Reassembly, ReassemblyLimits};
+use crate::streams::fixtures::NOW;
+use crate::streams::slots::{Occupancy, SlotLease};
+
+const SLOTS: u16 = 4;
+
+fn node_with_room_for(chunks: usize) -> (Reassembly, impl Fn(Did) -> SlotLease) {
+    let limits = ReassemblyLimits { cost_bytes: chunks, slot_cost_bytes: 0, ..ReassemblyLimits::DEFAULT };
+    let occupancy = Occupancy::new(SLOTS);
+    let reassembly = Reassembly::for_node(limits, occupancy.clone(), Bugs::NONE);
+    (reassembly, move |peer| occupancy.take(peer, || vec![0; SLOTS.into()]).unwrap())
+}
+
+fn chunk(position: u32) -> Envelope {
+    TestChunk { id: ID, position, total: 3, bytes: 1 }.envelope()
+}
+
+fn visitor(number: u32) -> Did {
+    Did([number.to_be_bytes(); 5].as_flattened().try_into().unwrap())
+}
+
+#[test]
+fn a_chunk_frees_the_expired_chunks_of_other_peers() {
+    let mut reassembly = Reassembly::default();
+    reassembly.take(PEER, &chunk(0), NOW).unwrap();
+    let later = NOW.plus_ms(LIFETIME_MS + 1);
+    reassembly.take(OTHER_PEER, &Envelope { issued: later, ..chunk(0) }, later).unwrap();
+    assert_eq!(reassembly.peers(), 1);
+}
+
+#[test]
+fn a_connected_peer_evicts_the_least_recently_active_departed_one() {
+    let (mut reassembly, connect) = node_with_room_for(3);
+    let [first, second] = [1, 2].map(visitor);
+    let connections = [first, second].map(&connect);
+    for (peer, position) in [(first, 0), (second, 0), (first, 1)] {
+        reassembly.take(peer, &chunk(position), NOW).unwrap();
+    }
+    // Closing one of two connections is no departure.
+    drop(connect(second));
+    let _connection = connect(PEER);
+    assert_eq!(reassembly.take(PEER, &chunk(0), NOW).unwrap_err().id(), "reassembly-full");
+
+    drop(connections);
+    assert_eq!(reassembly.take(OTHER_PEER, &chunk(0), NOW).unwrap_err().id(), "reassembly-full");
+    reassembly.take(PEER, &chunk(0), NOW).unwrap();
+    assert_eq!([first, second].map(|peer| reassembly.pending_of(&peer)), [1, 0]);
+    reassembly.take(PEER, &chunk(1), NOW).unwrap();
+    assert!(matches!(reassembly.take(PEER, &chunk(2), NOW), Ok(Reassembled::Complete(_))));
+}
+
+#[test]
+fn visitors_leave_a_bounded_number_of_unexpired_entries() {
+    for envelope in [chunk(0), single_chunk(ID)] {
+        let (mut reassembly, connect) = node_with_room_for(usize::MAX);
+        let _connection = connect(PEER);
+        reassembly.take(PEER, &chunk(0), NOW).unwrap();
+        for peer in (0..2_000).map(visitor) {
+            let _connection = connect(peer);
+            reassembly.take(peer, &envelope, NOW).unwrap();
+        }
+        assert_eq!((reassembly.peers(), reassembly.pending_of(&PEER)), (1_024, 1));
+    }
+}
