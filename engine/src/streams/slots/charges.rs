@@ -124,17 +124,21 @@ impl Charges {
 
     /// Removes a stream's charge.
     pub(in crate::streams) fn remove(&mut self, introducer: Introducer) {
+        self.remove_many(introducer, 1);
+    }
+
+    pub(in crate::streams) fn remove_many(&mut self, introducer: Introducer, streams: u32) {
         let index = self.index_of(introducer);
         let floor = self.floor_of(introducer);
         let before = self.streams[index];
-        assert!(before > 0, "only an existing charge can be removed");
-        self.streams[index] = before - 1;
+        let after = before.checked_sub(streams).expect("only an existing charge can be removed");
+        self.streams[index] = after;
         if let Some(floor) = floor
             && before > floor
         {
-            self.pooled -= 1;
-            // Without its last stream in the pool, the introducer is back at its floor.
-            self.over_floor -= u32::from(before == floor + 1);
+            self.pooled -= before - after.max(floor);
+            // Without its last stream in the pool, the introducer is no longer above its floor.
+            self.over_floor -= u32::from(after <= floor);
         }
     }
 

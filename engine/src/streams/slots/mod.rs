@@ -7,6 +7,7 @@ mod charges;
 mod limits;
 mod occupancy;
 mod spent_index;
+mod spent_times;
 
 pub use crate::compat::slots::*;
 
@@ -15,3 +16,4 @@ pub use limits::{CapacityLimit, DEFAULT_SUCCESSORS, SlotIndex, SlotLimits};
 pub(super) use occupancy::Occupancy;
 pub use occupancy::{NoFreeSlot, SlotLease};
 pub(super) use spent_index::SpentIndex;
+pub(super) use spent_times::SpentTimes;

@@ -84,22 +84,6 @@ impl SpentIndex {
         }
     }
 
-    /// Counts each introducer's streams that are spent at `now`. `spent_time_of` returns a stream's actual
-    /// spent time.
-    pub fn count_spent(
-        &self,
-        now: WallMs,
-        spent_time_of: impl Fn(&StreamKey) -> WallMs,
-    ) -> impl Iterator<Item = (Introducer, usize)> {
-        // Only a stream whose indexed time has passed can be spent.
-        let candidate_introducers = self.by_earliest.iter().take_while(move |(earliest, _)| now > *earliest);
-        candidate_introducers.map(move |(_, introducer)| {
-            let candidates = self.by_introducer[introducer].iter().take_while(|(indexed, _)| now > *indexed);
-            let spent_streams = candidates.filter(|(_, stream)| now > spent_time_of(stream)).count();
-            (*introducer, spent_streams)
-        })
-    }
-
     /// Applies `change` to an introducer's streams, and updates its entry in `by_earliest`.
     fn update_introducer(&mut self, introducer: Introducer, change: impl FnOnce(&mut StreamsByTime)) {
         let streams = self.by_introducer.entry(introducer).or_default();

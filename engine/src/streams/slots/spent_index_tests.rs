@@ -42,9 +42,8 @@ fn a_stream_is_spent_only_after_its_spent_time() {
     assert_eq!(index.first_spent(None, WallMs(11), spent_at_10), Some(stream(1)));
     assert_eq!(index.first_spent(Some(introducer(1)), WallMs(11), spent_at_10), None);
 
-    // The spent time is extended to 20 while the indexed time is still 10. Neither query finds the stream
-    // spent, and `first_spent` indexes it under 20, where `remove` then finds it.
-    assert_eq!(index.count_spent(WallMs(11), spent_at_20).map(|(_, spent)| spent).sum::<usize>(), 0);
+    // The spent time is extended to 20 while the indexed time is still 10. `first_spent` does not find
+    // the stream spent, and indexes it under 20, where `remove` then finds it.
     assert_eq!(
         index.first_spent(None, WallMs(11), spent_at_20),
         None,
@@ -135,10 +134,6 @@ proptest! {
         for step in steps {
             apply(step, &mut index, &mut model);
             let now = step.now;
-
-            let spent_time_of = |stream: &StreamKey| model[&stream_number(stream)].spent;
-            let counted: usize = index.count_spent(now, spent_time_of).map(|(_, count)| count).sum();
-            prop_assert_eq!(counted, model.values().filter(|entry| now > entry.spent).count());
 
             for only_introducer in [None, Some(step.introducer)] {
                 let expected = expected_first_spent(&model, now, only_introducer);

@@ -136,6 +136,7 @@ impl Tables {
         // spent time and the new transaction's. `spent_index` needs no update here: it checks a stream's
         // actual spent time before it offers the stream for retirement.
         receiver.spent = spent.max(arriving.spent);
+        self.spent_times.replace(receiver.introducer, spent, receiver.spent);
         // Without this bug, a stream stays charged to the introducer of its first transaction.
         if self.config.bugs.has(Bug::ExistingStreamRecharged)
             && let Some(receiver) = self.remove_receiver(arriving.stream)
@@ -280,9 +281,8 @@ impl Tables {
     fn unspent_charges(&self, now: WallMs) -> Charges {
         let mut charges = self.charges.clone();
         if !self.config.bugs.has(Bug::NeverRetired) {
-            let spent_time_of = |stream: &StreamKey| self.receivers[stream].spent;
-            for (introducer, spent_streams) in self.spent_index.count_spent(now, spent_time_of) {
-                (0..spent_streams).for_each(|_| charges.remove(introducer));
+            for (introducer, spent_streams) in self.spent_times.count_spent(now) {
+                charges.remove_many(introducer, crate::units::count(spent_streams));
             }
         }
         charges

@@ -28,7 +28,7 @@ use super::error::Refusal;
 use super::key::{StreamKey, Table};
 use super::quota::{OriginQuota, QuotaCharge};
 use super::record::{self, CustodyEntry, Introducer};
-use super::slots::{Charges, SpentIndex};
+use super::slots::{Charges, SpentIndex, SpentTimes};
 use super::window::Window;
 use super::{StreamsConfig, Tuning};
 use crate::bugs::Bug;
@@ -122,6 +122,7 @@ pub(super) struct Tables {
     charges: Charges,
     /// The receiver streams by the time at which they are spent, to find those that can be retired.
     spent_index: SpentIndex,
+    spent_times: SpentTimes,
     /// The custody entries of all receiver streams together.
     custody: CustodyIndex,
     /// `None` if there is no quota.
@@ -148,6 +149,7 @@ impl Tables {
             receivers: StreamMap::default(),
             charges: Charges::new(config.slots),
             spent_index: SpentIndex::default(),
+            spent_times: SpentTimes::default(),
             custody: CustodyIndex::default(),
             quota: config.quota.as_ref().map(OriginQuota::new),
             unrestorable: BTreeMap::new(),
@@ -218,6 +220,7 @@ impl Tables {
         self.unreported_stream_changes += 1;
         self.charges.add(introducer);
         self.spent_index.insert(introducer, receiver.spent, stream);
+        self.spent_times.insert(introducer, receiver.spent);
         receiver.custody.iter().for_each(|entry| self.custody.insert(HeldDelivery { stream, entry: *entry }));
         let replaced = self.receivers.insert(stream, receiver);
         assert!(replaced.is_none(), "a stream joins its table once");
@@ -229,6 +232,7 @@ impl Tables {
         self.unreported_stream_changes += 1;
         self.charges.remove(receiver.introducer);
         self.spent_index.remove(receiver.introducer, receiver.indexed_time, *stream);
+        self.spent_times.remove(receiver.introducer, receiver.spent);
         for entry in &receiver.custody {
             self.custody.remove(HeldDelivery { stream: *stream, entry: *entry });
         }

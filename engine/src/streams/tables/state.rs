@@ -126,6 +126,7 @@ impl State for Tables {
             Undo::Admitted { stream, window_undo, spent_before: spent } => {
                 let receiver = self.receivers.get_mut(&stream).expect(IN_ORDER);
                 receiver.window.undo(&window_undo);
+                self.spent_times.replace(receiver.introducer, receiver.spent, spent);
                 receiver.spent = spent;
                 // The spent time has just moved back. The spent index lists the stream under `indexed_time`,
                 // which is updated lazily and so may be earlier than the spent time. It must never be later,
