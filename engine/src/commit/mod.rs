@@ -233,8 +233,8 @@ impl<S: State> Drop for ShutdownGuard<S> {
             core.phase = Phase::Closing;
         }
         drop(core);
-        self.shared.host.expect_unlock(self.store_lock);
         self.shared.wake_writer.notify_one();
+        self.shared.host.expect_unlock(self.store_lock);
     }
 }
 
@@ -283,7 +283,7 @@ impl<S: State> GroupCommit<S> {
             Arc::new(Shared { host: host.clone(), bugs, core: Mutex::new(core), wake_writer: Notify::new() });
         let store_lock = store.lock();
         let writer = Writer { shared: Arc::clone(&shared), store };
-        host.spawn("commit-writer", writer::run(writer))?;
+        host.spawn_owner("commit-writer", store_lock, Box::pin(writer::run(writer)))?;
         Ok(Self(Arc::new(ShutdownGuard { shared, store_lock })))
     }
 

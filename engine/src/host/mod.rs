@@ -103,6 +103,16 @@ pub trait Machine: Send + Sync + 'static {
     /// Closes a handle without flushing it. If it is a directory's lock, nobody may get that lock until the
     /// operations that were started in the directory have returned, even if their futures were dropped.
     fn close(&self, file: FileHandle);
+    /// Spawns the task that holds `lock`. It must be able to finish after [`Self::expect_unlock`].
+    #[doc(hidden)]
+    fn spawn_owner(
+        &self,
+        name: &'static str,
+        _lock: FileHandle,
+        task: BoxFuture<'static, ()>,
+    ) -> Result<(), Unscheduled> {
+        self.spawn(name, task)
+    }
     /// Announces that a directory's owner is finishing its last writes, and will then close `lock`. The next
     /// request for that lock can therefore wait instead of failing.
     #[doc(hidden)]

@@ -12,8 +12,8 @@
 //! In this file, `root` is the store's directory. The *host's root* is the top of the host's whole disk.
 //!
 //! Limits: a directory that holds files of another program cannot be removed, so it and its ancestors are
-//! trusted, and that program must make the path durable. Two stores with a common ancestor must not be opened
-//! for the first time concurrently. The host's root belongs to the operator and is never removed.
+//! trusted, and that program must make the path durable. The host's root belongs to the operator and is never
+//! removed.
 
 use super::OpenError;
 use super::name::{
@@ -213,6 +213,18 @@ async fn remove_empty_ancestors(host: &Host, root: &DiskPath) -> Result<(), Disk
 
 /// Creates `root` and its missing ancestors, like `mkdir -p`.
 pub(super) async fn create_directories(host: &Host, root: &DiskPath) -> Result<(), DiskError> {
+    // The first open of another store may remove a common ancestor while it is still empty, but only once.
+    const RETRIES: usize = 64;
+    for _ in 0..RETRIES {
+        match try_create_directories(host, root).await {
+            Err(error) if error.kind == DiskErrorKind::NotFound => {}
+            result => return result,
+        }
+    }
+    try_create_directories(host, root).await
+}
+
+async fn try_create_directories(host: &Host, root: &DiskPath) -> Result<(), DiskError> {
     let mut path = DiskPath::root();
     for name in root.as_str().split('/').filter(|name| !name.is_empty()) {
         path = path.join(name);

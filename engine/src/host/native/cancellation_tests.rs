@@ -131,7 +131,7 @@ fn root() -> DiskPath {
     DiskPath::new("guard")
 }
 
-async fn open_guard(host: &Host, is_journal: bool) -> Result<Guard, String> {
+pub(super) async fn open_guard(host: &Host, is_journal: bool) -> Result<Guard, String> {
     let config = GuardConfig::new(NetworkId(1), Did([1; 20]));
     let opened = if is_journal {
         Guard::open_journal(host, root(), config, JournalOptions::default()).await
@@ -141,7 +141,7 @@ async fn open_guard(host: &Host, is_journal: bool) -> Result<Guard, String> {
     opened.map_err(|error| error.to_string())
 }
 
-fn message(host: &Host, sequence: u64) -> Message {
+pub(super) fn message(host: &Host, sequence: u64) -> Message {
     Message { from: Did([2; 20]), sequence: Sequence(sequence), stamped: host.wall_now(), shown: None }
 }
 

@@ -52,6 +52,16 @@ struct Handles {
 struct OpenFile {
     file: Arc<File>,
     path: DiskPath,
+    is_lock: bool,
+}
+
+impl Drop for OpenFile {
+    fn drop(&mut self) {
+        // Closing is not enough, because a child process shares the lock from its fork until its exec.
+        if self.is_lock {
+            _ = self.file.unlock();
+        }
+    }
 }
 
 /// Creates `base`, and flushes it and its ancestors, deepest first, so that its name survives a power
@@ -221,18 +231,19 @@ impl Files {
     fn lock_again(&self, handle: FileHandle, path: &DiskPath) -> Result<(), DiskErrorKind> {
         let directory = self.real_path(path);
         let file = Arc::new(lock::exclusive(&directory)?);
+        let lock = OpenFile { file, path: path.clone(), is_lock: true };
         if !list(&directory)?.is_empty() {
             // Another process used the directory in the meantime, so the owner's listing is out of date.
             return Err(DiskErrorKind::Locked);
         }
-        locked(&self.handles).files.insert(handle.0, OpenFile { file, path: path.clone() });
+        locked(&self.handles).files.insert(handle.0, lock);
         Ok(())
     }
 
     fn lock_directory(&self, path: DiskPath) -> Result<DiskAnswer, DiskErrorKind> {
         let directory = self.real_path(&path);
         let file = if self.read_only { lock::shared(&directory)? } else { lock::exclusive(&directory)? };
-        Ok(self.register_file(file, path))
+        Ok(self.register(OpenFile { file: Arc::new(file), path, is_lock: true }))
     }
 
     fn real_path(&self, path: &DiskPath) -> PathBuf {
@@ -241,10 +252,14 @@ impl Files {
 
     /// Registers an open file, and returns its new handle as the answer to a request.
     fn register_file(&self, file: File, path: DiskPath) -> DiskAnswer {
+        self.register(OpenFile { file: Arc::new(file), path, is_lock: false })
+    }
+
+    fn register(&self, open: OpenFile) -> DiskAnswer {
         let mut handles = locked(&self.handles);
         handles.last_number += 1;
         let handle = handles.last_number;
-        handles.files.insert(handle, OpenFile { file: Arc::new(file), path });
+        handles.files.insert(handle, open);
         DiskAnswer::File(FileHandle(handle))
     }
 
@@ -389,6 +404,18 @@ impl From<io::Error> for DiskErrorKind {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_lock_ends_although_a_child_has_inherited_its_file() {
+        let directory = tempfile::tempdir().unwrap();
+        for read_only in [false, true] {
+            let files = Files::new(directory.path(), read_only);
+            let handle = files.lock_directory(DiskPath::root()).unwrap().into_handle();
+            let _inherited = files.file_of(handle).unwrap().try_clone().unwrap();
+            files.close(handle);
+            lock::exclusive(directory.path()).unwrap().unlock().unwrap();
+        }
+    }
 
     #[test]
     fn flushing_stops_at_the_mount_point() {

@@ -12,26 +12,33 @@ pub(crate) mod cancellation_tests;
 mod disk;
 mod lock;
 mod log;
+mod owner;
+mod pool;
+#[cfg(test)]
+mod runtime_tests;
 #[cfg(test)]
 mod tests;
 
-use super::disk::{DiskAnswer, DiskError, DiskPath, DiskRequest, FileHandle, FileRequest};
+use super::disk::{DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, FileHandle, FileRequest};
 use super::observe::{CommitEvent, Reported};
 use super::sequences::Answer;
 use super::{Host, Machine, Unscheduled, Work, sequences};
+use crate::locked;
 use crate::units::{MonotonicNs, WallMs};
 use calls::{Call, Calls, common_ancestor};
 use disk::Files;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use log::Log;
+use owner::OwnerTask;
 use scopeguard::ScopeGuard;
 use std::cell::Cell;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant, SystemTime};
-use tokio::runtime::Handle;
+use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// How long a thread verifies messages before it lets other tasks run, such as the commit writer.
 ///
@@ -56,6 +63,8 @@ pub enum NativeError {
 pub struct NativeMachine {
     runtime: Handle,
     calls: Arc<Calls>,
+    /// The task that holds each lock, on a current-thread runtime.
+    owners: Mutex<BTreeMap<FileHandle, Arc<OwnerTask>>>,
     log: Arc<Log>,
     boot_time: Instant,
     is_shutting_down: AtomicBool,
@@ -93,6 +102,7 @@ impl NativeMachine {
         Ok(Arc::new(Self {
             runtime,
             calls: Calls::new(Files::new(base, read_only)),
+            owners: Mutex::default(),
             log: Arc::default(),
             boot_time: Instant::now(),
             is_shutting_down: AtomicBool::new(false),
@@ -110,46 +120,43 @@ impl NativeMachine {
         self.is_shutting_down.store(true, Ordering::SeqCst);
     }
 
-    /// Runs a disk operation at or below `path` on the blocking pool, starting at the first poll.
+    /// Runs a disk operation at or below `path` on the blocking pool, starting at the first poll. Logs its error.
     fn blocking<T: Send + 'static>(
         &self,
         path: DiskPath,
-        operation: impl FnOnce(&Call) -> T + Send + 'static,
-    ) -> BoxFuture<'static, T> {
+        operation: impl FnOnce(&Call) -> Result<T, DiskError> + Send + 'static,
+    ) -> BoxFuture<'static, Result<T, DiskError>> {
         let runtime = self.runtime.clone();
         let calls = Arc::clone(&self.calls);
+        let log = Arc::clone(&self.log);
         Box::pin(async move {
-            let call = calls.start(path);
+            let call = calls.start(path.clone());
             let awaited = scopeguard::guard(Arc::clone(&call), |call| call.abandon());
-            let task = runtime.spawn_blocking(move || {
+            let job = move || {
                 call.wait_for_turn();
                 operation(&call)
-            });
-            match task.await {
-                Ok(answer) => {
-                    // The caller now owns the handle in the answer.
-                    ScopeGuard::into_inner(awaited).set_opened(None);
-                    answer
-                }
-                Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-                // The runtime has shut down, so the operation never completes.
-                Err(_) => {
-                    drop(awaited);
-                    std::future::pending().await
-                }
-            }
+            };
+            let answer = pool::run(&runtime, job).await;
+            // The caller now owns the handle in the answer.
+            ScopeGuard::into_inner(awaited).set_opened(None);
+            // This kind stands for any lack of resources, and does not make a record count as damaged.
+            let no_thread = DiskError {
+                kind: DiskErrorKind::BadHandle,
+                operation: "get a thread of the tokio runtime for",
+                path,
+            };
+            answer.unwrap_or(Err(no_thread)).inspect_err(|error| log.disk_error(error))
         })
     }
 
-    /// Runs a single request, and logs its error.
+    /// Runs a single request.
     fn request(
         &self,
         path: DiskPath,
         perform: impl FnOnce(&Files) -> Answer + Send + 'static,
     ) -> BoxFuture<'static, Answer> {
-        let log = Arc::clone(&self.log);
         self.blocking(path, move |call| {
-            let answer = perform(call.files()).inspect_err(|error| log.disk_error(error))?;
+            let answer = perform(call.files())?;
             if let DiskAnswer::File(handle) = answer {
                 call.set_opened(Some(handle));
             }
@@ -170,10 +177,9 @@ impl NativeMachine {
     }
 }
 
-/// Runs a sequence of requests to [`Files`], and logs its error.
-fn finish(sequence: impl Future<Output = Result<(), DiskError>>, log: &Log) -> Result<(), DiskError> {
-    let result = sequence.now_or_never().expect("requests to real files block instead of waiting");
-    result.inspect_err(|error| log.disk_error(error))
+/// Runs a sequence of requests to [`Files`].
+fn finish<T>(sequence: impl Future<Output = T>) -> T {
+    sequence.now_or_never().expect("requests to real files block instead of waiting")
 }
 
 impl Machine for NativeMachine {
@@ -202,6 +208,21 @@ impl Machine for NativeMachine {
         Ok(())
     }
 
+    fn spawn_owner(
+        &self,
+        name: &'static str,
+        lock: FileHandle,
+        task: BoxFuture<'static, ()>,
+    ) -> Result<(), Unscheduled> {
+        if self.runtime.runtime_flavor() != RuntimeFlavor::CurrentThread {
+            return self.spawn(name, task);
+        }
+        let (owner, task) = OwnerTask::new(self.runtime.clone(), task);
+        self.spawn(name, task)?;
+        locked(&self.owners).insert(lock, owner);
+        Ok(())
+    }
+
     fn disk(&self, request: DiskRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
         let path = match &request {
             DiskRequest::LockDirectory { path } => return self.lock_directory(path.clone()),
@@ -222,18 +243,14 @@ impl Machine for NativeMachine {
         offset: u64,
         bytes: bytes::Bytes,
     ) -> BoxFuture<'_, Result<(), DiskError>> {
-        let log = Arc::clone(&self.log);
         let path = self.calls.files.path_of(file).unwrap_or_else(DiskPath::root);
         self.blocking(path, move |call| {
-            finish(sequences::write_and_flush_data(call.files(), file, offset, bytes), &log)
+            finish(sequences::write_and_flush_data(call.files(), file, offset, bytes))
         })
     }
 
     fn write_file(&self, path: DiskPath, bytes: bytes::Bytes) -> BoxFuture<'_, Result<(), DiskError>> {
-        let log = Arc::clone(&self.log);
-        self.blocking(path.clone(), move |call| {
-            finish(sequences::write_file(call.files(), path, bytes), &log)
-        })
+        self.blocking(path.clone(), move |call| finish(sequences::write_file(call.files(), path, bytes)))
     }
 
     fn rename_all<'a>(
@@ -245,11 +262,11 @@ impl Machine for NativeMachine {
         let path = common_ancestor(renames.iter().flat_map(|(from, to)| [from, to]));
         let renaming = self.blocking(path, move |call| {
             let mut renamed = 0;
-            let result = finish(sequences::rename_all(call.files(), renames, &mut || renamed += 1), &log);
-            (renamed, result)
+            let result = finish(sequences::rename_all(call.files(), renames, &mut || renamed += 1));
+            Ok((renamed, result.inspect_err(|error| log.disk_error(error))))
         });
         Box::pin(async move {
-            let (renamed, result) = renaming.await;
+            let (renamed, result) = renaming.await?;
             (0..renamed).for_each(|_| on_renamed());
             result
         })
@@ -261,6 +278,10 @@ impl Machine for NativeMachine {
 
     fn expect_unlock(&self, lock: FileHandle) {
         self.calls.expect_unlock(lock);
+        let owner = locked(&self.owners).remove(&lock);
+        if let Some(owner) = owner {
+            owner.close();
+        }
     }
 
     // A lane with waiting frames would otherwise keep its worker, and the commit writer needs one after each
