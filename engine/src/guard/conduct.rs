@@ -9,7 +9,7 @@
 
 use crate::identity::Did;
 use crate::units::MonotonicNs;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -60,7 +60,7 @@ impl Violation {
 }
 
 /// One peer's score.
-#[derive(Debug, Default)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Score {
     /// The time until the score is full again, as of `updated_at`.
     penalty: Duration,
@@ -69,6 +69,11 @@ struct Score {
 }
 
 impl Score {
+    /// All scores recover at the same rate, so this order within a standing does not change over time.
+    fn rank(&self, peer: Did) -> (Standing, MonotonicNs, Did) {
+        (self.standing, self.updated_at.plus(self.penalty), peer)
+    }
+
     /// Applies the recovery up to `now`, and returns the updated standing.
     fn advance_to(&mut self, now: MonotonicNs) -> Standing {
         self.penalty = self.penalty.saturating_sub(now.since(self.updated_at));
@@ -90,13 +95,15 @@ impl Score {
 #[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct Conduct {
+    /// Each score as of the peer's latest violation.
     scores: BTreeMap<Did, Score>,
+    ranks: BTreeSet<(Standing, MonotonicNs, Did)>,
 }
 
 impl Conduct {
     /// Returns the peer's standing at `now`.
     pub fn standing(&mut self, peer: &Did, now: MonotonicNs) -> Standing {
-        self.scores.get_mut(peer).map_or(Standing::Good, |score| score.advance_to(now))
+        self.scores.get(peer).copied().map_or(Standing::Good, |mut score| score.advance_to(now))
     }
 
     /// Lowers a peer's score and returns its new standing. At [`MAX_SCORED_PEERS`], a new offender
@@ -104,19 +111,33 @@ impl Conduct {
     pub fn violated(&mut self, peer: Did, violation: Violation, now: MonotonicNs) -> Standing {
         if self.scores.len() >= MAX_SCORED_PEERS && !self.scores.contains_key(&peer) {
             let least_penalised = self.least_penalised(now).expect("the table is full");
-            self.scores.remove(&least_penalised);
+            self.remove(least_penalised);
         }
-        let score = self.scores.entry(peer).or_default();
+        let mut score = self.remove(peer).unwrap_or_default();
         // Apply the recovery so far before adding the cost, and then derive the new standing.
         score.advance_to(now);
         score.penalty += violation.cost();
-        score.advance_to(now)
+        score.advance_to(now);
+        self.ranks.insert(score.rank(peer));
+        self.scores.insert(peer, score);
+        score.standing
     }
 
-    /// Brings every score up to date, and returns the peer with the best standing. Among equals, the one with
-    /// the lowest penalty is chosen.
-    fn least_penalised(&mut self, now: MonotonicNs) -> Option<Did> {
-        let ranks = self.scores.iter_mut().map(|(peer, score)| (score.advance_to(now), score.penalty, *peer));
+    fn remove(&mut self, peer: Did) -> Option<Score> {
+        let score = self.scores.remove(&peer)?;
+        self.ranks.remove(&score.rank(peer));
+        Some(score)
+    }
+
+    /// The peer with the best standing. Among equals, the one that recovers first is chosen.
+    fn least_penalised(&self, now: MonotonicNs) -> Option<Did> {
+        // A quarantine may have ended since it was ranked, so the first quarantined peer is a candidate too.
+        let first_quarantined =
+            self.ranks.range((Standing::Quarantined, MonotonicNs(0), Did([0; 20]))..).next();
+        let ranks = self.ranks.first().into_iter().chain(first_quarantined).map(|(_, _, peer)| {
+            let mut score = self.scores[peer];
+            (score.advance_to(now), score.penalty, *peer)
+        });
         let (_standing, _penalty, peer) = ranks.min()?;
         Some(peer)
     }
@@ -174,11 +195,25 @@ mod tests {
         for number in 1..MAX_SCORED_PEERS {
             let mut peer = Did([0xff; 20]);
             peer.0[12..].copy_from_slice(&(number as u64).to_be_bytes());
-            conduct.scores.insert(peer, Score { penalty: HOUR, ..Score::default() });
+            conduct.violated(peer, Violation::InvalidSignature, at_second(0));
         }
         conduct.violated(Did([1; 20]), Violation::InvalidSignature, at_second(0));
         assert_eq!(conduct.scores.len(), MAX_SCORED_PEERS);
         assert_eq!(conduct.standing(&MALLORY, at_second(0)), Standing::Banned);
+    }
+
+    #[test]
+    fn a_peer_that_has_recovered_from_quarantine_is_replaced_first() {
+        let other = Did([1; 20]);
+        for (hours, replaced) in [(1, other), (60, MALLORY)] {
+            let mut conduct = Conduct::default();
+            for _ in 0..3 {
+                conduct.violated(MALLORY, Violation::InvalidSignature, at_second(0));
+            }
+            let now = at_second(hours * 3_600);
+            conduct.violated(other, Violation::InvalidSignature, now);
+            assert_eq!(conduct.least_penalised(now), Some(replaced));
+        }
     }
 
     #[test]
