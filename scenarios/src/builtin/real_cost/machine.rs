@@ -29,13 +29,18 @@ impl DisklessMachine {
 
     /// Runs `work` and the node's tasks. The disk takes no time, so no time has to pass.
     pub fn finish<T>(&self, work: impl Future<Output = T>) -> Result<T> {
+        self.finish_in_steps(Duration::ZERO, work)
+    }
+
+    /// Like [`Self::finish`], but `step` passes whenever `work` waits.
+    pub fn finish_in_steps<T>(&self, step: Duration, work: impl Future<Output = T>) -> Result<T> {
         const MAX_POLLS: usize = 100;
         let mut work = pin!(work);
         for _ in 0..MAX_POLLS {
             if let Some(result) = work.as_mut().now_or_never() {
                 return Ok(result);
             }
-            self.0.settle();
+            self.0.pass(step);
         }
         Err("the node did not answer".into())
     }

@@ -1,11 +1,12 @@
 //! `groundhog bench retained --protection`: looks for leaks and scans in the production code of a protection.
 //!
 //! A simulation charges modelled costs, so it notices neither. `nodes` drives each protection without the
-//! simulator, and `measure` compares its memory and processor time.
+//! simulator, `strangers` adds hostile traffic, and `measure` compares its memory and processor time.
 
 mod machine;
 mod measure;
 mod nodes;
+mod strangers;
 #[cfg(test)]
 mod tests;
 
@@ -60,13 +61,36 @@ fn restart_without_huge_pages() -> Result<()> {
 fn measure_protection(protection: &str) -> Result<Costs> {
     let meter = &ThisProcess;
     match protection {
-        "streams" => Costs::measure(StreamsNode::open, Settings::with_store(StreamsNode::CAPACITY), meter),
-        "guard" => Costs::measure(GuardNode::with_files, Settings::with_store(GuardNode::CAPACITY), meter),
-        "guard-journal" => {
-            Costs::measure(GuardNode::with_journal, Settings::with_store(GuardNode::CAPACITY), meter)
-        }
-        "registry" => Costs::measure(RegistryNode::open, Settings::in_memory(RegistryNode::CAPACITY), meter),
-        "receipts" => Costs::measure(ReceiptsNode::open, Settings::in_memory(ReceiptsNode::CAPACITY), meter),
+        "streams" => Costs::measure(
+            StreamsNode::open,
+            strangers::STREAMS,
+            Settings::with_store(StreamsNode::CAPACITY),
+            meter,
+        ),
+        "guard" => Costs::measure(
+            GuardNode::with_files,
+            strangers::GUARD,
+            Settings::with_store(GuardNode::CAPACITY),
+            meter,
+        ),
+        "guard-journal" => Costs::measure(
+            GuardNode::with_journal,
+            strangers::GUARD,
+            Settings::with_store(GuardNode::CAPACITY),
+            meter,
+        ),
+        "registry" => Costs::measure(
+            RegistryNode::open,
+            strangers::REGISTRY,
+            Settings::in_memory(RegistryNode::CAPACITY),
+            meter,
+        ),
+        "receipts" => Costs::measure(
+            ReceiptsNode::open,
+            strangers::RECEIPTS,
+            Settings::in_memory(ReceiptsNode::CAPACITY),
+            meter,
+        ),
         _ => Err(format!("unknown protection `{protection}`").into()),
     }
 }

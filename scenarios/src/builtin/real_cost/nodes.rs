@@ -19,6 +19,7 @@ use groundhog_engine::identity::delegation::{Delegation, Signer};
 use groundhog_engine::identity::signing::{KeyPair, sha256};
 use groundhog_engine::receipts::{self, Attempt, Cause, Device, GaveUp, Handled, Receipts, ReceiptsConfig};
 use groundhog_engine::registry::{self, Certificate, Registry, RegistryConfig};
+use groundhog_engine::streams::chunks::Reassembled;
 use groundhog_engine::streams::key::{Class, Table};
 use groundhog_engine::streams::node::{Application, Connection, Frame, Node, Route, Source, Step, Transport};
 use groundhog_engine::streams::slots::{DEFAULT_SUCCESSORS, SlotLimits};
@@ -36,6 +37,9 @@ const STAYING_SENDERS: u64 = 8;
 /// The share of a table's capacity that the traffic uses. The rest allows for late evictions.
 const FILL_PERCENT: u64 = 90;
 
+/// A small table needs this much more room for the staying senders and one burst.
+const SPARE_ENTRIES: u64 = 2 * BURST_MESSAGES;
+
 /// The sender of the message with this number, and the sequence that it gives to the message.
 const fn sender_and_sequence(number: u64) -> (u64, Sequence) {
     let pair = number / 2;
@@ -46,23 +50,33 @@ const fn sender_and_sequence(number: u64) -> (u64, Sequence) {
     }
 }
 
-fn digest_of(number: u64) -> [u8; 32] {
+pub(super) fn digest_of(number: u64) -> [u8; 32] {
     sha256(&[&number.to_be_bytes()])
 }
 
+pub(super) fn did_of(number: u64) -> Did {
+    Did(*digest_of(number).first_chunk().expect("a digest has 32 bytes"))
+}
+
+pub(super) fn signer_of(key: KeyPair) -> Signer {
+    let always_valid = (WallMs(0), WallMs(u64::MAX));
+    let delegation = Delegation::sign(&key, *key.public(), always_valid, NETWORK, CRYPTO);
+    Signer::new(key, delegation)
+}
+
 /// The keys of the senders. Deriving one takes as long as receiving a message, so those that stay are kept.
-struct SenderKeys(Vec<KeyPair>);
+pub(super) struct SenderKeys(Vec<KeyPair>);
 
 impl SenderKeys {
     fn new() -> Self {
         Self((0..STAYING_SENDERS).map(Self::derive).collect())
     }
 
-    fn derive(sender: u64) -> KeyPair {
+    pub fn derive(sender: u64) -> KeyPair {
         KeyPair::from_seed(&digest_of(sender))
     }
 
-    fn get(&self, sender: u64) -> KeyPair {
+    pub fn get(&self, sender: u64) -> KeyPair {
         self.0.get(sender as usize).cloned().unwrap_or_else(|| Self::derive(sender))
     }
 }
@@ -89,11 +103,11 @@ impl Pace {
 }
 
 pub(super) struct StreamsNode {
-    node: Node,
-    /// One connection per slot, used in turn because each slot limits its number of streams.
+    pub node: Node,
+    /// They are used in turn because each slot limits its number of streams.
     connections: Vec<Connection>,
-    keys: SenderKeys,
-    machine: DisklessMachine,
+    pub keys: SenderKeys,
+    pub machine: DisklessMachine,
     pace: Pace,
 }
 
@@ -107,11 +121,22 @@ impl StreamsNode {
     pub fn open(capacity: u64) -> Result<Self> {
         let machine = DisklessMachine::default();
         let pace = Pace::new(2 * capacity, LIFETIME_MAX_MS);
-        let config = StreamsConfig { crypto: CRYPTO, ..StreamsConfig::new(NETWORK, NODE.account()) };
+        let capacity = (capacity + SPARE_ENTRIES).try_into()?;
+        let config =
+            StreamsConfig { crypto: CRYPTO, capacity, ..StreamsConfig::new(NETWORK, NODE.account()) };
         let streams = machine.finish(Streams::open(&machine.host(), DiskPath::new("store"), config))??;
         let node = Node::new(streams, || Arc::clone(&NODE));
-        let connections = std::iter::from_fn(|| node.connect(PEER.account()).ok()).collect();
+        // One slot stays free for visitors.
+        let connections =
+            (1..config.slots.slots).map(|_| node.connect(PEER.account())).collect::<Result<_, _>>()?;
         Ok(Self { node, connections, keys: SenderKeys::new(), machine, pace })
+    }
+
+    /// Returns the ids of the frames' outcomes.
+    pub fn run_lane(&self, peer: Did, frames: Vec<Frame<Source>>) -> Result<Vec<&'static str>> {
+        let lane = BurstLane { frames: Mutex::new(frames.into_iter()), outcomes: Mutex::default() };
+        self.machine.finish(self.node.run_lane(peer, &lane, &lane))?;
+        Ok(lane.outcomes.into_inner().expect("recording does not panic"))
     }
 }
 
@@ -120,10 +145,7 @@ impl Subject for StreamsNode {
 
     fn message(&self, number: u64) -> Self::Message {
         let (sender, sequence) = sender_and_sequence(number);
-        let key = self.keys.get(sender);
-        let always_valid = (WallMs(0), WallMs(u64::MAX));
-        let delegation = Delegation::sign(&key, *key.public(), always_valid, NETWORK, CRYPTO);
-        let origin = Signer::new(key, delegation);
+        let origin = signer_of(self.keys.get(sender));
         let now = self.pace.arrival_time(number);
         // Streams of this class are retired soon after their last message has expired.
         let payload = sign_payload(&origin, Class::Storage, sequence, number.into(), now, CRYPTO);
@@ -132,14 +154,12 @@ impl Subject for StreamsNode {
     }
 
     fn receive(&mut self, burst: Vec<Frame<Source>>) -> Result<()> {
-        let lane = BurstLane { frames: Mutex::new(burst.into_iter()), results: Mutex::default() };
-        self.machine.finish(self.node.run_lane(PEER.account(), &lane, &lane))?;
+        let outcomes = self.run_lane(PEER.account(), burst)?;
         self.machine.pass(self.pace.interval());
-        let results = lane.results.into_inner().expect("recording does not panic");
-        if results.len() as u64 != BURST_MESSAGES {
-            return Err("a message was not answered".into());
+        if outcomes != ["dispatched"; BURST_MESSAGES as usize] {
+            return Err(format!("a burst of honest messages ended as {}", outcomes.join(", ")).into());
         }
-        results.into_iter().collect()
+        Ok(())
     }
 
     fn entries(&self) -> u64 {
@@ -150,12 +170,12 @@ impl Subject for StreamsNode {
 /// The transport and the application of a lane that closes after one burst. A frame's tag is its source.
 struct BurstLane {
     frames: Mutex<std::vec::IntoIter<Frame<Source>>>,
-    results: Mutex<Vec<Result<()>>>,
+    outcomes: Mutex<Vec<&'static str>>,
 }
 
 impl BurstLane {
-    fn record(&self, result: Result<()>) {
-        self.results.lock().expect("recording does not panic").push(result);
+    fn record(&self, outcome: &'static str) {
+        self.outcomes.lock().expect("recording does not panic").push(outcome);
     }
 }
 
@@ -175,22 +195,23 @@ impl Transport for BurstLane {
 
 impl Application<Source> for BurstLane {
     async fn dispatch(&self, _: &Source, _: &Verified, _: VerdictKind) {
-        self.record(Ok(()));
+        self.record("dispatched");
     }
 
     fn observe(&self, _: &mut Source, step: Step<'_>) {
         match step {
-            Step::Rejected(error) => self.record(Err((*error).into())),
-            Step::Answered { result: Err(error), .. } => self.record(Err(error.clone().into())),
+            Step::Rejected(error) => self.record(error.id()),
+            Step::Answered { result: Err(error), .. } => self.record(error.id()),
+            Step::Chunk { result: Ok(Reassembled::Waits), .. } => self.record("waits"),
             _ => {}
         }
     }
 }
 
 pub(super) struct GuardNode {
-    guard: Guard,
-    keys: SenderKeys,
-    machine: DisklessMachine,
+    pub guard: Guard,
+    pub keys: SenderKeys,
+    pub machine: DisklessMachine,
     pace: Pace,
 }
 
@@ -212,7 +233,7 @@ impl GuardNode {
         let host = machine.host();
         let root = DiskPath::new("store");
         let mut config = GuardConfig { crypto: CRYPTO, ..GuardConfig::new(NETWORK, NODE.account()) };
-        config.limits.max_peers = Self::CAPACITY.try_into()?;
+        config.limits.max_peers = (capacity + SPARE_ENTRIES).try_into()?;
         let guard = match journal {
             Some(options) => machine.finish(Guard::open_journal(&host, root, config, options))??,
             None => machine.finish(Guard::open(&host, root, config))??,
@@ -245,8 +266,8 @@ impl Subject for GuardNode {
 }
 
 pub(super) struct RegistryNode {
-    registry: Registry,
-    machine: DisklessMachine,
+    pub registry: Registry,
+    pub machine: DisklessMachine,
     pace: Pace,
 }
 
@@ -289,8 +310,8 @@ impl Subject for RegistryNode {
 
 /// Its seen table evicts by use, so no time has to pass.
 pub(super) struct ReceiptsNode {
-    receipts: Receipts,
-    machine: DisklessMachine,
+    pub receipts: Receipts,
+    pub machine: DisklessMachine,
     capacity: u64,
 }
 
@@ -311,7 +332,7 @@ impl Subject for ReceiptsNode {
 
     fn message(&self, number: u64) -> Self::Message {
         let (sender, _) = sender_and_sequence(number);
-        let from = Did(*digest_of(sender).first_chunk().expect("a digest has 32 bytes"));
+        let from = did_of(sender);
         let id = receipts::MessageId(u128::from(number).to_le_bytes());
         let message =
             receipts::Message { kind: receipts::Kind::Ordinary, id, body: Bytes::from_static(&[0; 64]) };
@@ -340,7 +361,7 @@ impl Subject for ReceiptsNode {
     }
 }
 
-/// A device whose writes and handlers succeed at once.
+/// A device whose writes and handlers succeed at once, except that it defers empty messages.
 struct IdleDevice;
 
 impl Device for IdleDevice {
@@ -348,8 +369,8 @@ impl Device for IdleDevice {
         Box::pin(ready(Ok(())))
     }
 
-    fn handle(&self, _: Did, _: receipts::Message) -> BoxFuture<'static, Handled> {
-        Box::pin(ready(Handled::Done))
+    fn handle(&self, _: Did, message: receipts::Message) -> BoxFuture<'static, Handled> {
+        Box::pin(ready(if message.body.is_empty() { Handled::NotYet } else { Handled::Done }))
     }
 
     fn opening_arrived(&self, _: Did, _: receipts::MessageId) {}

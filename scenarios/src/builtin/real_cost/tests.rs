@@ -1,13 +1,15 @@
 //! The real nodes run inside wrappers that leak or scan. The meter counts what a wrapper does, so nothing is timed.
 
-use super::measure::{BURST_MESSAGES, Costs, Meter, Settings, Subject};
+use super::measure::{BURST_MESSAGES, Costs, Meter, Path, Settings, Subject, Visit};
 use super::nodes::{GuardNode, ReceiptsNode, RegistryNode, StreamsNode};
+use super::strangers;
 use crate::support::Result;
 use std::cell::Cell;
 
 const SETTINGS: Settings = Settings {
     small_capacity: 192,
     messages: 400,
+    visitors: 100,
     rounds: 3,
     bursts_per_round: 1,
     ..Settings::with_store(320)
@@ -80,7 +82,7 @@ impl<S: Subject> Subject for Wrapper<'_, S> {
 fn failed_checks<S: Subject>(open: fn(u64) -> Result<S>, defect: Defect) -> Vec<String> {
     let meter = &CountingMeter::default();
     let open_wrapped = |capacity| Ok(Wrapper { node: open(capacity)?, defect, meter, received: 0 });
-    let costs = Costs::measure(open_wrapped, SETTINGS, meter).expect("every message is accepted");
+    let costs = Costs::measure(open_wrapped, &[], SETTINGS, meter).expect("every message is accepted");
     costs.failures("it").into_iter().map(|failure| failure.what).collect()
 }
 
@@ -91,6 +93,36 @@ fn the_traffic_keeps_each_table_nearly_full_and_bounded() {
     assert!(failed_checks(GuardNode::with_journal, Defect::None).is_empty());
     assert!(failed_checks(RegistryNode::open, Defect::None).is_empty());
     assert!(failed_checks(ReceiptsNode::open, Defect::None).is_empty());
+}
+
+#[test]
+fn every_visitor_takes_its_path() {
+    let meter = &CountingMeter::default();
+    Costs::measure(StreamsNode::open, strangers::STREAMS, SETTINGS, meter).unwrap();
+    Costs::measure(GuardNode::with_journal, strangers::GUARD, SETTINGS, meter).unwrap();
+    Costs::measure(RegistryNode::open, strangers::REGISTRY, SETTINGS, meter).unwrap();
+    Costs::measure(ReceiptsNode::open, strangers::RECEIPTS, SETTINGS, meter).unwrap();
+    let missed = Path { name: "nothing", prepare: |_, _| Box::new(|| Ok(false)) };
+    assert!(Costs::measure(RegistryNode::open, &[missed], SETTINGS, meter).is_err());
+}
+
+#[test]
+fn a_leak_and_a_scan_that_only_strangers_reach_name_their_path() {
+    fn leak_and_scan<'a>(wrapper: &'a Wrapper<'_, RegistryNode>, _: u64) -> Visit<'a> {
+        Box::new(|| {
+            wrapper.meter.bytes.update(|bytes| bytes + 2 * MESSAGE_BYTES);
+            wrapper.meter.time_ns.update(|time_ns| time_ns + wrapper.entries());
+            Ok(true)
+        })
+    }
+    let meter = &CountingMeter::default();
+    let open = |capacity| {
+        Ok(Wrapper { node: RegistryNode::open(capacity)?, defect: Defect::None, meter, received: 0 })
+    };
+    let paths = [Path { name: "floods", prepare: leak_and_scan }];
+    let costs = Costs::measure(open, &paths, Settings { capacity: 2_000, ..SETTINGS }, meter).unwrap();
+    let failed: Vec<_> = costs.failures("it").into_iter().map(|failure| failure.what).collect();
+    assert_eq!(failed, ["memory of it under floods", "CPU time of it under floods"]);
 }
 
 #[test]
@@ -110,6 +142,6 @@ fn one_slow_round_raises_no_alarm() {
 
 #[test]
 fn a_table_that_does_not_fill_is_an_error() {
-    let measured = Costs::measure(|_| RegistryNode::open(192), SETTINGS, &CountingMeter::default());
+    let measured = Costs::measure(|_| RegistryNode::open(192), &[], SETTINGS, &CountingMeter::default());
     assert!(measured.is_err_and(|error| error.to_string().contains("filled to only")));
 }
