@@ -22,7 +22,7 @@ pub(crate) const READY: About = About {
 pub(crate) const RESOURCES: About = About {
     id: "engine/resources",
     kind: InvariantKind::Mechanism,
-    states: "An idle node has no file open except one lock for each directory and a guard's journal, and its engine has no more tasks than when it became ready, apart from those in a handler that hangs. After a failed open or a clean shutdown, a streams engine holds no file, lock or task.",
+    states: "An idle node has no file open except one lock for each directory and a guard's journal, and its engine has no more tasks than when it became ready, apart from those in a handler that hangs. After a failed open or a clean shutdown, a streams engine holds no file, lock or task. An engine holds its store's lock from the open until its last batch.",
 };
 
 #[derive(Clone, Copy, Debug, Default)]

@@ -285,6 +285,12 @@ impl World {
     /// Records an event from a running node's store or group commit, and starts any fault that it triggers.
     pub(super) fn record_commit_event(&mut self, node: NodeId, life: Life, event: CommitEvent<'_>) {
         self.record(&Event::Commit { node, life, event });
+        if matches!(
+            event,
+            CommitEvent::Opened { .. } | CommitEvent::BatchClosed { .. } | CommitEvent::BatchDurable { .. }
+        ) {
+            self.audit_store_lock(node);
+        }
         let state = self.node(node);
         match event {
             CommitEvent::Step { step, batch, roles } => {

@@ -2,7 +2,8 @@
 //! than when the node became ready.
 //!
 //! The check runs when the faults end and when the run ends. Nodes that are busy at that moment are skipped.
-//! An engine that has closed, or has failed to open, must not even hold a lock or a task.
+//! An engine that has closed, or has failed to open, must not even hold a lock or a task. One that has opened its
+//! store or writes a batch must hold its lock.
 
 use super::World;
 use crate::cases::{self, CaseCounts};
@@ -91,6 +92,17 @@ impl World {
         };
         let saw = format!("{node} {state}, but still {leak}");
         audit.violations.push(Violation { invariant: RESOURCES.id, at, node: Some(node), saw });
+    }
+
+    /// Checks that a second owner would be refused the store that the node is using.
+    pub(super) fn audit_store_lock(&mut self, node: NodeId) {
+        let at = self.now();
+        let Some(audit) = &mut self.resource_audit else { return };
+        if !self.disks[node.index()].has_lock() && audit.violations.is_empty() {
+            audit.counts.count(true);
+            let saw = format!("{node} uses its store without the lock, so a second owner could open it");
+            audit.violations.push(Violation { invariant: RESOURCES.id, at, node: Some(node), saw });
+        }
     }
 
     /// Describes what an idle node has leaked, if anything. `sleeps` is the number of its pending sleeps.

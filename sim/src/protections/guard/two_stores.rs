@@ -80,7 +80,12 @@ pub(super) async fn merge(peer: &Peer, journal: Bytes, config: GuardConfig) {
     }
     let mut options = JournalOptions::default();
     options.spare_bytes = 0;
-    let is_open = Guard::open_journal(&host, root.clone(), config, options).await.is_ok();
+    let owner = Guard::open_journal(&host, root.clone(), config, options).await;
+    let is_open = owner.is_ok();
+    if is_open && Guard::open_journal(&host, root.clone(), config, options).await.is_ok() {
+        report_mistake(peer, "let a second owner open a journal that is in use");
+    }
+    drop(owner);
     let merged = if is_open { machine.content(&root.join(JOURNAL)) } else { None };
     if is_open && machine.content(&fence_marker).is_some() {
         report_mistake(peer, "kept obsolete files beside a merged journal");

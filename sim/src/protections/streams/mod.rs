@@ -136,6 +136,7 @@ pub struct Plan {
     tuning: Tuning,
     /// The nodes that run without a store.
     nodes_without_store: BTreeSet<NodeId>,
+    cancel_mail_per_mille: u64,
 }
 
 impl Deref for Plan {
@@ -157,6 +158,7 @@ impl Plan {
         Ok(Self {
             actions: parse_actions(plan)?,
             hostile_bursts: HostileBurst::read_all(plan, &config)?,
+            cancel_mail_per_mille: config::cancel_mail_per_mille(plan, &config)?,
             config,
             ring,
             own_faults: parse_own_faults(plan)?,

@@ -253,6 +253,10 @@ impl Disk {
         self.handles.values().filter(|open| open.access != Access::Lock).map(|open| &open.path)
     }
 
+    pub(crate) fn has_lock(&self) -> bool {
+        self.handles.values().any(|open| open.access == Access::Lock)
+    }
+
     pub(crate) fn open_files_and_locks(&self) -> impl Iterator<Item = &DiskPath> {
         self.handles.values().map(|open| &open.path)
     }

@@ -132,6 +132,8 @@ declare! {
         drain_every_ms = 60_000, 1..=604_800_000, needs: &[lifetime_ms], no_swarm: DETAIL;
         /// How long an application waits before it takes mail, in microseconds.
         take_after_us = 20_000, TIME_US, needs: &[lifetime_ms], no_swarm: DETAIL;
+        /// Share of the admissions, dispatches and takes of mail that the application cancels until the faults end, per 1,000.
+        cancel_per_mille = 0, PER_MILLE, needs: &[lifetime_ms], no_swarm: DETAIL;
         /// Periods in which a hub is offline while mail is sent to it. It fetches the mail when it returns.
         absences = 0, COUNT
             => "mail-absences" x 2 "Periods in which a node is away while mail for it arrives." with lifetime_ms,

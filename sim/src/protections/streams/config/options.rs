@@ -2,8 +2,9 @@
 //! `config.options`.
 
 use super::{CONFIG, Config};
-use crate::plan::check::ensure_in_range;
+use crate::plan::check::{ensure, ensure_in_range};
 use crate::plan::generator::adjust::MORE_NODES;
+use crate::plan::keys::streams::MAIL;
 use crate::plan::{Draft, Entry, Key, Plan, PlanError};
 use crate::protections::streams::model::specified;
 use crate::units::NodeId;
@@ -22,6 +23,8 @@ struct Options {
     lane_window: NonZero<u64>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     nodes_without_store: BTreeSet<NodeId>,
+    #[serde(skip_serializing_if = "super::is_default")]
+    cancel_mail_per_mille: u64,
 }
 
 fn is_default_lane_window(window: &NonZero<u64>) -> bool {
@@ -32,7 +35,13 @@ impl Default for Options {
     fn default() -> Self {
         // These are the checkers' own copy of the production values, independent of the engine's defaults.
         let Tuning { lease_length, custody_entries, lane_window, .. } = specified::tuning();
-        Self { lease_length, custody_entries, lane_window, nodes_without_store: BTreeSet::new() }
+        Self {
+            lease_length,
+            custody_entries,
+            lane_window,
+            nodes_without_store: BTreeSet::new(),
+            cancel_mail_per_mille: 0,
+        }
     }
 }
 
@@ -54,6 +63,9 @@ pub fn to_plan_entry(draft: &Draft, config: &Config) -> Entry {
             .expect("its range excludes 0"),
         lane_window: NonZero::new(draft.roll(&CONFIG.lane_window, &mut dice)).expect("its range excludes 0"),
         nodes_without_store: pick_nodes_without_store(draft),
+        cancel_mail_per_mille: config
+            .mail
+            .map_or(0, |_| draft.roll(&MAIL.cancel_per_mille, &mut draft.dice("cancelled mail", 0))),
     };
     let entry = Entry::of(config);
     if options == Options::default() { entry } else { entry.with_options(&options) }
@@ -90,4 +102,12 @@ pub fn read_tuning(plan: &Plan) -> Result<Tuning, PlanError> {
 
 pub fn nodes_without_store(plan: &Plan) -> Result<BTreeSet<NodeId>, PlanError> {
     Ok(Options::read(plan)?.nodes_without_store)
+}
+
+pub fn cancel_mail_per_mille(plan: &Plan, config: &Config) -> Result<u64, PlanError> {
+    let place = "config.options.cancel_mail_per_mille";
+    let per_mille = Options::read(plan)?.cancel_mail_per_mille;
+    ensure_in_range(place, per_mille, 0, 1_000)?;
+    ensure(per_mille == 0 || config.mail.is_some(), place, "it requires config.mail")?;
+    Ok(per_mille)
 }

@@ -206,6 +206,11 @@ impl Encode for Answer {
     }
 }
 
+impl MailStep {
+    /// The application has stopped waiting for a take, which may still succeed.
+    pub(crate) const TAKE_CANCELLED: Self = Self::NotTaken { reason: "cancelled" };
+}
+
 impl fmt::Display for MailStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

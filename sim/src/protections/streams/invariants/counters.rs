@@ -54,6 +54,7 @@ pub struct Node {
     answered: u64,
     /// The mail that is being taken. A node takes one at a time.
     taking: Option<TransactionNumber>,
+    cancelled_takes: u64,
     /// Whether a mismatch has been reported. Each boot reports at most one.
     is_reported: bool,
 }
@@ -77,6 +78,7 @@ impl Node {
             MailStep::NotTaken { reason: reason @ (NOT_IN_CUSTODY | FAILED) } => {
                 self.count_result(reason, None)
             }
+            MailStep::TAKE_CANCELLED => self.cancelled_takes += 1,
             // The take has ended, but no counter records this reason.
             MailStep::NotTaken { .. } => {}
             // Any other step leaves the take in progress.
@@ -109,7 +111,7 @@ impl Node {
     /// The first wrong counter among those that are kept for all classes together.
     fn node_counter_mismatch(&self, counters: &EngineCounters) -> Option<Comparison> {
         let pending = self.pending_admissions();
-        let pending_takes = u64::from(self.taking.is_some());
+        let pending_takes = u64::from(self.taking.is_some()) + self.cancelled_takes;
         // Only the results of admissions are kept per class. Those of reservations and takes have no class,
         // and neither has a failed batch.
         let classless = |result| self.times_returned(result, None);

@@ -52,8 +52,9 @@ impl<A> CheckedPass<'_, A> {
 
 impl<'m, Tag: Sync, A: Application<Tag>> Application<&'m mut TrackedMail<Tag>> for CheckedPass<'_, A> {
     async fn dispatch(&self, mail: &&'m mut TrackedMail<Tag>, message: &Verified, verdict: VerdictKind) {
-        self.process.untaken_mail().insert(*message.digest());
         self.application.dispatch(&mail.tag, message, verdict).await;
+        // If the dispatch is cancelled, the next pass must deliver the mail again.
+        self.process.untaken_mail().insert(*message.digest());
     }
 
     fn observe(&self, mail: &mut &'m mut TrackedMail<Tag>, step: Step<'_>) {

@@ -5,25 +5,50 @@
 //! deletes it from the carriers.
 //!
 //! The node's `untaken` queue passes dispatched mail from the first task to the second.
+//!
+//! With `mail.cancel_per_mille`, both tasks drop some of their calls into the engine while those are waiting.
 
 use super::Process;
 use super::events::Admission;
+use crate::plan::Dice;
 use crate::protections::streams::event::transaction::{MailStep, Passage, Transaction};
 use crate::protections::streams::metrics::NO_LATENCY;
 use crate::protections::streams::world::mail::{MailId, NextTake};
 use crate::protections::streams::world::prelude::*;
+use futures_util::FutureExt;
 use groundhog_engine::streams::node::{Application, Step};
 use groundhog_engine::streams::record::Introducer;
 use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::streams::window::VerdictKind;
-use std::sync::atomic::{AtomicI32, Ordering};
+use std::future::{pending, poll_fn};
+use std::pin::pin;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::time::Duration;
+
+impl Process {
+    /// Whether the application cancels the `call` that starts now.
+    fn cancels(&self, call: &str) -> bool {
+        let per_mille = self.plan.cancel_mail_per_mille;
+        if per_mille == 0 {
+            return false;
+        }
+        let now = self.with_world(|world| world.now());
+        now.as_us() < self.plan.quiesce_us && Dice::new(self.plan.seed, call, now.0).per_mille(per_mille)
+    }
+}
 
 /// Drains the inbox after ring maintenance, or every `every_us` if there is no ring.
 pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
     let node = process.node;
     let auditor = process.with_world(|world| world.auditor(Component::RelayInbox, node));
-    let application = MailApplication { process: &process, auditor, undispatched: AtomicI32::new(0) };
+    let application = MailApplication {
+        process: &process,
+        auditor,
+        undispatched: AtomicI32::new(0),
+        is_cancelled: AtomicBool::new(false),
+        unanswered: Mutex::new(None),
+    };
     loop {
         if process.plan.ring.is_some() {
             process.wait_for(|world, waker| world.volatile(node).drain_requests.pop(waker)).await;
@@ -38,7 +63,7 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
             process.if_alive(|world| world.delete_mail(node, &mail_id.transaction.digest));
         };
         // Run one pass of the engine over the inbox. It calls `discard` for each mail that it deletes.
-        process.drain_checked(inbox, &application, discard).await;
+        application.run_until_cancelled(process.drain_checked(inbox, &application, discard)).await;
         if has_mail {
             let undispatched = application.undispatched.load(Ordering::Relaxed);
             application.auditor.compare("the number of mails admitted but not dispatched", undispatched, 0);
@@ -53,9 +78,37 @@ struct MailApplication<'a> {
     auditor: Auditor,
     /// Admissions minus dispatches. It must be 0 after each pass, because every admitted mail is dispatched.
     undispatched: AtomicI32,
+    /// Whether the pass is dropped when it next waits.
+    is_cancelled: AtomicBool,
+    /// The mail whose admission is in progress.
+    unanswered: Mutex<Option<MailId>>,
 }
 
 impl MailApplication<'_> {
+    async fn run_until_cancelled(&self, pass: impl Future<Output = ()>) {
+        self.is_cancelled.store(false, Ordering::Relaxed);
+        let has_finished = {
+            let mut pass = pin!(pass);
+            poll_fn(|context| match pass.as_mut().poll(context) {
+                Poll::Pending if self.is_cancelled.load(Ordering::Relaxed) => Poll::Ready(false),
+                polled => polled.map(|()| true),
+            })
+            .await
+        };
+        if has_finished {
+            return;
+        }
+        let Process { node, life, .. } = *self.process;
+        self.process.if_alive(|world| world.volatile(node).unfinished_mail_calls -= 1);
+        if let Some(MailId { message, transaction }) = self.replace_unanswered(None) {
+            self.process.record(&Observed::AdmissionAbandoned { message, node, life, transaction });
+        }
+    }
+
+    fn replace_unanswered(&self, mail_id: Option<MailId>) -> Option<MailId> {
+        std::mem::replace(&mut self.unanswered.lock().expect("nothing panics under this lock"), mail_id)
+    }
+
     /// Checks that a mail is not admitted again while it waits for the application to take it.
     fn check_not_awaiting_take(&self, transaction: &Transaction) {
         self.process.if_alive(|world| {
@@ -70,6 +123,10 @@ impl MailApplication<'_> {
 impl Application<MailId> for MailApplication<'_> {
     async fn dispatch(&self, mail_id: &MailId, _: &Verified, verdict: VerdictKind) {
         self.undispatched.fetch_sub(1, Ordering::Relaxed);
+        if self.process.cancels("dispatch of mail") {
+            self.is_cancelled.store(true, Ordering::Relaxed);
+            return pending().await;
+        }
         let Process { node, life, .. } = *self.process;
         let MailId { message, transaction } = *mail_id;
         self.process.if_alive(|world| {
@@ -105,9 +162,12 @@ impl Application<MailId> for MailApplication<'_> {
                 (Introducer::Inbox, false),
             );
             self.check_not_awaiting_take(&transaction);
+            self.replace_unanswered(Some(*mail_id));
+            self.is_cancelled.fetch_or(self.process.cancels("admission of mail"), Ordering::Relaxed);
         }
-        if let Step::Answered { result: Ok(_), .. } = step {
-            self.undispatched.fetch_add(1, Ordering::Relaxed);
+        if let Step::Answered { result, .. } = step {
+            self.replace_unanswered(None);
+            self.undispatched.fetch_add(result.is_ok().into(), Ordering::Relaxed);
         }
         // A rejected mail failed verification, so it never reaches admission or custody.
         if let Step::Rejected(error) = step {
@@ -137,17 +197,19 @@ pub(super) async fn take(process: Arc<Process>) {
         let Transaction { stream, sequence, digest, .. } = mail_id.transaction;
         // Count the call while it runs, so that the end of the run can detect one that hangs.
         process.if_alive(|world| world.volatile(node).unfinished_mail_calls += 1);
-        let result = process.engine.take_mail(&stream, sequence, &digest).await;
+        let taking = process.engine.take_mail(&stream, sequence, &digest);
+        let result = if process.cancels("take of mail") { taking.now_or_never() } else { Some(taking.await) };
         process.if_alive(|world| world.volatile(node).unfinished_mail_calls -= 1);
         // This set is separate from the `untaken` queue. `drain_checked` adds each dispatched mail to it, and
         // checks later passes against it.
         process.untaken_mail().remove(&digest);
         process.if_alive(|world| match result {
-            Ok(()) => {
+            None => world.record_mail(node, mail_id, MailStep::TAKE_CANCELLED),
+            Some(Ok(())) => {
                 world.record_mail(node, mail_id, MailStep::Taken);
                 world.delete_mail(node, &digest);
             }
-            Err(error) => world.record_mail(node, mail_id, MailStep::NotTaken { reason: error.id() }),
+            Some(Err(error)) => world.record_mail(node, mail_id, MailStep::NotTaken { reason: error.id() }),
         });
     }
 }
