@@ -1,14 +1,10 @@
 //! Tests of runtimes that get no thread, are idle or have shut down, and of concurrent opens.
 
-use super::NativeMachine;
 use super::cancellation_tests::{message, open_guard};
-use crate::host::Host;
-use crate::host::disk::DiskPath;
+use super::*;
 use crate::store::{FileStore, StoreConfig};
-use futures_util::FutureExt;
 use futures_util::future::try_join_all;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
-use std::time::{Duration, Instant};
+use std::sync::atomic::Ordering::SeqCst;
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
 
@@ -28,45 +24,95 @@ fn wait_until(condition: impl Fn() -> bool) {
     }
 }
 
-#[test]
-fn an_open_fails_if_the_system_refuses_every_thread() {
-    let runtime = Builder::new_current_thread().thread_stack_size(usize::MAX / 2).build().unwrap();
-    let (host, _directory) = host_on(&runtime);
-    let error = runtime.block_on(open_guard(&host, false)).unwrap_err();
-    assert!(error.contains("get a thread"), "{error}");
+/// The system refuses each of its threads, because no stack can be that large.
+fn runtime_without_threads() -> Runtime {
+    Builder::new_current_thread().thread_stack_size(usize::MAX / 2).build().unwrap()
 }
 
 #[test]
-fn a_refused_thread_fails_only_its_batch() {
-    static REFUSES: AtomicBool = AtomicBool::new(false);
-    static THREADS: AtomicUsize = AtomicUsize::new(0);
-    // Like a refusal by the system, this makes `spawn_blocking` panic after it has queued its job.
-    let name_or_refuse = || {
-        assert!(!REFUSES.load(SeqCst), "no thread");
-        THREADS.fetch_add(1, SeqCst).to_string()
-    };
+fn a_refused_job_does_not_stay_queued() {
+    let runtime = runtime_without_threads();
+    let held_by_job = Arc::new(());
+    let weak = Arc::downgrade(&held_by_job);
+    super::pool::start(runtime.handle(), move || drop(held_by_job));
+    assert_eq!(weak.strong_count(), 0);
+}
+
+/// Two machines with the same open files, of which one gets no thread.
+struct ThreadLimit {
+    healthy: Arc<NativeMachine>,
+    starved: NativeMachine,
+    is_reached: AtomicBool,
+}
+
+impl ThreadLimit {
+    fn current(&self) -> &NativeMachine {
+        if self.is_reached.load(SeqCst) { &self.starved } else { &self.healthy }
+    }
+}
+
+impl Machine for ThreadLimit {
+    fn wall_now(&self) -> WallMs {
+        self.healthy.wall_now()
+    }
+
+    fn monotonic_now(&self) -> MonotonicNs {
+        self.healthy.monotonic_now()
+    }
+
+    fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
+        self.healthy.sleep(duration)
+    }
+
+    fn spawn(&self, name: &'static str, task: BoxFuture<'static, ()>) -> Result<(), Unscheduled> {
+        self.healthy.spawn(name, task)
+    }
+
+    fn disk(&self, request: DiskRequest) -> BoxFuture<'static, Answer> {
+        self.current().disk(request)
+    }
+
+    fn file_operation(&self, request: FileRequest) -> BoxFuture<'static, Answer> {
+        self.current().file_operation(request)
+    }
+
+    fn close(&self, file: FileHandle) {
+        self.healthy.close(file);
+    }
+
+    fn expect_unlock(&self, lock: FileHandle) {
+        self.healthy.expect_unlock(lock);
+    }
+}
+
+#[test]
+fn a_refused_thread_fails_only_its_open_or_batch() {
+    let without_threads = runtime_without_threads();
     for is_journal in [false, true] {
-        let runtime = Builder::new_current_thread()
-            .thread_keep_alive(Duration::from_millis(1))
-            .thread_name_fn(name_or_refuse)
-            .on_thread_stop(|| _ = THREADS.fetch_sub(1, SeqCst))
-            .build()
-            .unwrap();
-        let (host, directory) = host_on(&runtime);
-        runtime.block_on(async {
+        let directory = tempfile::tempdir().unwrap();
+        Builder::new_current_thread().build().unwrap().block_on(async {
+            let healthy = NativeMachine::new(directory.path()).unwrap();
+            let starved = NativeMachine {
+                runtime: without_threads.handle().clone(),
+                calls: Arc::clone(&healthy.calls),
+                ..Arc::into_inner(NativeMachine::new(directory.path()).unwrap()).unwrap()
+            };
+            let limit = Arc::new(ThreadLimit { healthy, starved, is_reached: AtomicBool::new(true) });
+            let host = Host::new(limit.clone());
+            let error = open_guard(&host, is_journal).await.unwrap_err();
+            assert!(error.contains("get a thread"), "{error}");
+            limit.is_reached.store(false, SeqCst);
             let guard = open_guard(&host, is_journal).await.unwrap();
-            wait_until(|| THREADS.load(SeqCst) == 0);
-            REFUSES.store(true, SeqCst);
+
+            limit.is_reached.store(true, SeqCst);
             guard.judge(message(&host, 1)).await.unwrap_err();
             assert_eq!(guard.counters().failed_batches, 1);
-            host.create_directory(&DiskPath::new("refused")).await.unwrap_err();
-            REFUSES.store(false, SeqCst);
+            limit.is_reached.store(false, SeqCst);
             guard.judge(message(&host, 1)).await.unwrap();
             drop(guard);
             let guard = open_guard(&host, is_journal).await.unwrap();
             assert_eq!(guard.judge(message(&host, 1)).await.unwrap_err().reason.id(), "floor");
         });
-        assert!(!directory.path().join("refused").exists(), "a failed call has run later");
     }
 }
 

@@ -34,9 +34,10 @@ impl SpentTimes {
         }
     }
 
-    /// The number of each introducer's streams that are spent at `now`.
+    /// The introducers that have spent streams at `now`, each with their number.
     pub fn count_spent(&self, now: WallMs) -> impl Iterator<Item = (Introducer, usize)> {
-        self.0.iter().map(move |(introducer, times)| (*introducer, times.partition_point(|time| now > *time)))
+        let with_spent = self.0.iter().filter(move |(_, times)| now > times[0]);
+        with_spent.map(move |(introducer, times)| (*introducer, times.partition_point(|time| now > *time)))
     }
 }
 
@@ -51,7 +52,8 @@ mod tests {
             times.insert(Introducer::Own, WallMs(spent));
         }
         times.replace(Introducer::Own, WallMs(10), WallMs(20));
-        for (now, spent_streams) in [(10, 0), (11, 2), (21, 3), (31, 4)] {
+        assert_eq!(times.count_spent(WallMs(10)).count(), 0);
+        for (now, spent_streams) in [(11, 2), (21, 3), (31, 4)] {
             assert!(times.count_spent(WallMs(now)).eq([(Introducer::Own, spent_streams)]));
         }
     }

@@ -88,7 +88,7 @@ impl Settings {
     /// For a protection that does little but update its table. More messages are affordable and show smaller
     /// leaks, and both cache misses and a scan raise its time by a larger factor.
     pub const fn in_memory(capacity: u64) -> Self {
-        Self { messages: 20_000, visitors: 20_000, max_time_percent: 500, ..Self::with_store(capacity) }
+        Self { messages: 20_000, visitors: 10_000, max_time_percent: 500, ..Self::with_store(capacity) }
     }
 }
 

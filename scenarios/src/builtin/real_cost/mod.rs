@@ -61,24 +61,21 @@ fn restart_without_huge_pages() -> Result<()> {
 fn measure_protection(protection: &str) -> Result<Costs> {
     let meter = &ThisProcess;
     match protection {
-        "streams" => Costs::measure(
-            StreamsNode::open,
-            strangers::STREAMS,
-            Settings::with_store(StreamsNode::CAPACITY),
-            meter,
-        ),
+        "streams" => {
+            // Its visitors take the most time, and its caches are full sooner than a guard's scores.
+            let settings = Settings { visitors: 2_500, ..Settings::with_store(StreamsNode::CAPACITY) };
+            Costs::measure(StreamsNode::open, strangers::STREAMS, settings, meter)
+        }
         "guard" => Costs::measure(
             GuardNode::with_files,
             strangers::GUARD,
             Settings::with_store(GuardNode::CAPACITY),
             meter,
         ),
-        "guard-journal" => Costs::measure(
-            GuardNode::with_journal,
-            strangers::GUARD,
-            Settings::with_store(GuardNode::CAPACITY),
-            meter,
-        ),
+        // A refused stranger does not reach the store, so one kind of store is enough for those paths.
+        "guard-journal" => {
+            Costs::measure(GuardNode::with_journal, &[], Settings::with_store(GuardNode::CAPACITY), meter)
+        }
         "registry" => Costs::measure(
             RegistryNode::open,
             strangers::REGISTRY,
