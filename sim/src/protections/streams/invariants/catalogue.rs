@@ -264,6 +264,10 @@ pub fn detected_by(bug: Bug) -> (&'static str, Option<&'static str>) {
     };
     let outcome =
         first_detector(InvariantKind::Outcome).or(DETECTED_BY_READY.contains(&bug).then_some(READY.id));
+    if outcome.is_none() && bug == Bug::DepartedChunksKept {
+        // It wastes memory, which no outcome invariant reads.
+        return (audited::Reassembly::ID, None);
+    }
     let outcome = outcome.unwrap_or_else(|| unreachable!("{}: no invariant is named for it", bug.id()));
     (outcome, first_detector(InvariantKind::Mechanism))
 }
