@@ -157,10 +157,21 @@ fn column_sum(totals: &Totals, id: &str, column: &str) -> Option<u64> {
     Some(rows.values().map(number).sum())
 }
 
-/// How many of the attackers' streams were refused. If none was, the limits on streams are untested.
+/// How many of the attackers' streams were refused. If none was and no disk was full, the limits on streams are untested.
 fn flood_remark(totals: &Totals) -> Option<String> {
     let opened = column_sum(totals, ATTACKERS, "streams opened")?;
     let refused = column_sum(totals, ATTACKERS, "streams refused")?;
+    if let Some(Shape::Limit { used, .. }) = totals.figures.get("disk-space").map(|total| &total.figure.shape)
+        && used.most >= used.limit
+    {
+        let others =
+            if refused > 0 { format!(", {} more were refused", count(refused)) } else { String::new() };
+        return Some(format!(
+            "attackers opened {}{others}, and a disk of {} was full (machines.disk_capacity_bytes)",
+            counted(opened, "stream"),
+            counted(used.limit, "byte")
+        ));
+    }
     if refused > 0 {
         return Some(format!(
             "attackers opened {}, and {} more were refused",

@@ -37,6 +37,8 @@ SWEEPS = {
     "guard-journal": 0.208,
     "full-table": 0.2,
     "upgrade": 0.3,
+    "spent-disk": 7,
+    "idle-disk": 700,
 }
 # The line that `switch.rs` prints for each mutant that a run reaches.
 REACHED = re.compile(r"reached-mutant (\w+)\n")

@@ -3,18 +3,19 @@
 //! The liveness invariants `recovery/ready` and `recovery/delivers` both read this state. This module also
 //! describes the two invariants that the world checks itself.
 
-use crate::invariants::{About, EffectCause, InvariantKind, View};
+use crate::invariants::{About, EffectCause, FileId, InvariantKind, View};
 use crate::ledger::event::Event;
 use crate::ledger::subject::ViolationSubject;
-use crate::plan::Plan;
+use crate::plan::{DiskOperation, Plan};
 use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::host::disk::DiskErrorKind;
+use groundhog_engine::host::observe::RecordName;
 
 /// The world checks this invariant for every protection.
 pub(crate) const READY: About = About {
     id: "recovery/ready",
     kind: InvariantKind::Outcome,
-    states: "Once all faults have ended, every node becomes ready. A node whose disk has run out of space, or that has \
+    states: "Once all faults have ended, every node becomes ready. A node whose disk is full of live records, or that has \
              read data that a fault corrupted, may refuse to start.",
 };
 
@@ -25,6 +26,9 @@ pub(crate) const RESOURCES: About = About {
     states: "An idle node has no file open except one lock for each directory and a guard's journal, and its engine has no more tasks than when it became ready, apart from those in a handler that hangs. After a failed open or a clean shutdown, a streams engine holds no file, lock or task. An engine holds its store's lock from the open until its last batch.",
 };
 
+/// What a violation says about a node that lacks space only because it has not freed any.
+pub(crate) const KEEPS_EXPIRED: &str = "its disk is full, but still holds expired records";
+
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct NodeRecovery {
     /// When the node last became ready. `None` while it is not ready.
@@ -33,8 +37,44 @@ pub(crate) struct NodeRecovery {
     pub restarts: u32,
     /// Why the node last failed to start, unless it has been ready since.
     pub open_failure: Option<&'static str>,
-    /// Whether its disk has run out of space without a fault. The end of the faults does not repair that.
-    pub is_disk_full: bool,
+    /// When its latest failed start began, if that ran out of space without a fault.
+    pub open_lacked_space_at: Option<SimTime>,
+    /// When its disk last ran out of space without a fault. The end of the faults does not repair that.
+    lacked_space_at: Option<SimTime>,
+    booted_at: SimTime,
+    failing_for_space_since: Option<SimTime>,
+    /// When it last became ready, or flushed a file while it was ready.
+    progressed_at: SimTime,
+}
+
+impl NodeRecovery {
+    /// Whether its disk has been full at some time from `since` on, as far as the node has tried to use it.
+    pub fn has_lacked_space(&self, since: SimTime) -> bool {
+        self.lacked_space_at >= Some(since.min(self.progressed_at))
+    }
+
+    /// How long its starts have been failing only for lack of space.
+    pub fn failing_for_space_ns(&self, now: SimTime) -> u64 {
+        self.failing_for_space_since.map_or(0, |since| now.0 - since.0)
+    }
+}
+
+/// A node that could not do its work for lack of space.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct FullDisk {
+    pub node: NodeId,
+    /// When that work was due.
+    pub at: SimTime,
+    /// The node has stored nothing since then.
+    pub stalled_since: SimTime,
+    pub now: SimTime,
+}
+
+/// Whether no fault has ever changed the record's file or kept the node from reading it.
+#[cfg_attr(not(any(feature = "streams", feature = "guard")), expect(dead_code))]
+pub(crate) fn is_untouched(view: &dyn View, node: NodeId, record: RecordName) -> bool {
+    !view.effects_on(node, FileId::Record(record), Life(0)).iter().any(|effect| effect.cause.is_unavoidable())
 }
 
 /// Whether the node has read data that the disk silently corrupted or lost. Earlier boots count, because the
@@ -71,6 +111,19 @@ impl Recovery {
         &self.nodes[node.index()]
     }
 
+    /// Whether the node, which lacked space for work that was due `at`, has freed all that it could by then.
+    pub fn is_full_of_live_records(
+        &self,
+        plan: &Plan,
+        view: &dyn View,
+        node: NodeId,
+        at: SimTime,
+        now: SimTime,
+    ) -> bool {
+        let full = FullDisk { node, at, stalled_since: self.node(node).progressed_at, now };
+        view.has_unfreeable_space(node) || !plan.protection.keeps_expired_records(plan, view, &full)
+    }
+
     #[inline]
     pub fn event(&mut self, at: SimTime, event: &Event<'_>) {
         match *event {
@@ -79,8 +132,24 @@ impl Recovery {
                 let node = &mut self.nodes[node.index()];
                 node.ready_since = Some(at);
                 node.open_failure = None;
+                node.open_lacked_space_at = None;
+                node.failing_for_space_since = None;
+                node.progressed_at = at;
             }
-            Event::OpenFailed { node, reason, .. } => self.nodes[node.index()].open_failure = Some(reason),
+            Event::OpenFailed { node, reason, .. } => {
+                let node = &mut self.nodes[node.index()];
+                node.open_failure = Some(reason);
+                node.open_lacked_space_at =
+                    (node.lacked_space_at >= Some(node.booted_at)).then_some(node.booted_at);
+                node.failing_for_space_since =
+                    node.open_lacked_space_at.map(|_| node.failing_for_space_since.unwrap_or(at));
+            }
+            Event::Booted { node, .. } => self.nodes[node.index()].booted_at = at,
+            Event::DiskAnswered { node, operation: DiskOperation::Flush, error: None, .. }
+                if self.node(node).ready_since.is_some() =>
+            {
+                self.nodes[node.index()].progressed_at = at;
+            }
             Event::Died { node, fault, .. } => {
                 let node = &mut self.nodes[node.index()];
                 node.ready_since = None;
@@ -89,7 +158,10 @@ impl Recovery {
                 }
             }
             Event::DiskAnswered { node, error: Some(DiskErrorKind::NoSpace), injected: false, .. } => {
-                self.nodes[node.index()].is_disk_full = true;
+                self.nodes[node.index()].lacked_space_at = Some(at);
+            }
+            Event::DiskAnswered { node, injected: true, .. } => {
+                self.nodes[node.index()].failing_for_space_since = None
             }
             _ => {}
         }

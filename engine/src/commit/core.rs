@@ -239,6 +239,13 @@ impl<S: State> Core<S> {
         Some(ClosedBatch { batch, puts, removals, room: self.state.room(), transition_count, is_buffered })
     }
 
+    /// See [`State::give_up_expired`].
+    pub(super) fn give_up_expired(&mut self) -> Vec<RecordName> {
+        let batches = self.in_flight.iter().chain([&self.gathering]);
+        let pending = Vec::from_iter(batches.flat_map(|batch| &batch.undo).map(|(_, undo)| undo));
+        self.state.give_up_expired(&self.host, &pending)
+    }
+
     /// Marks the batch in flight as durable. Returns it and the names that it removed.
     pub(super) fn mark_durable(&mut self) -> (Arc<Batch>, Vec<RecordName>) {
         let durable = self.in_flight.take().expect("a batch is in flight");

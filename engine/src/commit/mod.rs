@@ -93,6 +93,13 @@ pub trait State: Send + 'static {
     fn room(&self) -> usize {
         usize::MAX
     }
+
+    /// The records that protect nothing any more, whether or not the `pending` effects are undone. If the disk is full,
+    /// the store deletes their files at once, so no later acceptance may rely on one without writing it again.
+    #[doc(hidden)]
+    fn give_up_expired(&mut self, _host: &Host, _pending: &[&Self::Undo]) -> Vec<RecordName> {
+        Vec::new()
+    }
 }
 
 /// Why a transition has no result.

@@ -27,7 +27,7 @@ impl<S: State> Writer<S> {
         let (result_sender, result_receiver) = oneshot::channel();
         let write_task = async move {
             let ClosedBatch { batch, puts, removals, room, .. } = closed;
-            let result = store_copy.write_batch(batch.number, &puts, &removals, room).await;
+            let result = store_copy.write_batch(batch.number, &puts, &removals, room, &Vec::new).await;
             // The send fails if the writer has moved on. This task then completes the batch itself.
             if let Err((mut store_copy, result)) = result_sender.send((store_copy, result)) {
                 batch.resolve(match result {

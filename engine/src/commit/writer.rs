@@ -64,8 +64,11 @@ impl<S: State> Writer<S> {
         if self.shared.bugs.has(Bug::CancelledCallerBreaksOrder) {
             return self.write_unserialised(closed).await;
         }
-        let write_result =
-            self.store.write_batch(closed.batch.number, &closed.puts, &closed.removals, closed.room).await;
+        let find_expired = || self.shared.lock().map(|mut core| core.give_up_expired()).unwrap_or_default();
+        let write_result = self
+            .store
+            .write_batch(closed.batch.number, &closed.puts, &closed.removals, closed.room, &find_expired)
+            .await;
         let record_counts = count_records_by_table(&closed.puts, &closed.removals);
         self.release_or_undo(&closed.batch, record_counts, write_result).await;
     }

@@ -333,7 +333,7 @@ impl Guard {
         }
     }
 
-    /// Removes inactive peers. Arriving messages also trigger this once a minute.
+    /// Removes inactive peers. Arriving messages and new leases also trigger this once a minute.
     ///
     /// # Errors
     /// If the removal cannot be stored. No peer is removed then.

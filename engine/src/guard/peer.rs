@@ -185,6 +185,11 @@ impl Peer {
         is_old && !stays_unsupported && !is_exempt
     }
 
+    /// Whether a cleanup would keep nothing of this peer.
+    pub(super) fn is_expired(&self, now: MonotonicNs, config: &GuardConfig) -> bool {
+        self.regime == Regime::Unproven && self.is_idle(now, config)
+    }
+
     /// Judges a message. The window decides, unless the peer is blocked, is switching to a durable counter,
     /// or has one that its connection does not declare.
     pub(super) fn judge(&self, arriving: &Arriving, config: &GuardConfig) -> Result<Admission, Refusal> {

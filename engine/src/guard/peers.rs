@@ -31,7 +31,7 @@ use std::sync::Arc;
 /// The default minimum number of sequences that one lease write covers.
 pub const SEQUENCE_LEASE: NonZeroU64 = NonZeroU64::new(1_000).unwrap();
 
-/// The minimum interval between scans for idle peers. An arriving message triggers the scan.
+/// The minimum interval between scans for idle peers. An arriving message or a new lease triggers the scan.
 pub const CLEANUP_MS: u64 = 60_000;
 
 /// A message that is authentic and fresh.
@@ -56,6 +56,8 @@ pub(super) struct Peers {
     lease_name: RecordName,
     /// When idle peers were last removed.
     cleaned_at: MonotonicNs,
+    /// When the disk was last full. The peers that had expired by then may have no record any more.
+    gave_up_at: Option<MonotonicNs>,
     /// When the quarantine of all peers began, including unknown ones.
     all_quarantined_since: Option<MonotonicNs>,
 }
@@ -81,6 +83,7 @@ impl Peers {
             own_counter,
             lease_name,
             cleaned_at: now,
+            gave_up_at: None,
             all_quarantined_since: None,
         }
     }
@@ -125,10 +128,14 @@ impl Peers {
         arriving: &Arriving,
         staging: &mut Staging<'_, Self>,
     ) -> Result<Place, Refusal> {
-        let is_cleanup_due = arriving.now.since(self.cleaned_at).as_millis() >= CLEANUP_MS.into();
-        if is_cleanup_due && !self.config.bugs.has(Bug::NeverForgets) {
-            self.remove_idle(arriving.now, staging);
+        if let Some(gave_up_at) = self.gave_up_at
+            && let Some(sender) = self.peers.get(&record_name(&arriving.storage_key))
+            && sender.is_expired(gave_up_at, &self.config)
+        {
+            // Its window would accept a late message without writing the record again.
+            self.remove_idle(arriving.now.max(gave_up_at), staging);
         }
+        self.remove_idle_if_due(arriving.now, staging);
         let admission = self.admit(arriving, staging);
         let writes_record = matches!(admission, Ok(Admission::Migrate | Admission::Accept(Place::Advance)));
         let staged_batch = writes_record.then(|| staging.batch());
@@ -255,6 +262,13 @@ impl Peers {
         }
     }
 
+    fn remove_idle_if_due(&mut self, now: MonotonicNs, staging: &mut Staging<'_, Self>) {
+        let is_due = now.since(self.cleaned_at).as_millis() >= CLEANUP_MS.into();
+        if is_due && !self.config.bugs.has(Bug::NeverForgets) {
+            self.remove_idle(now, staging);
+        }
+    }
+
     /// Removes every idle peer or makes it dormant, and then evicts the dormant peers beyond their limit.
     pub(super) fn remove_idle(&mut self, now: MonotonicNs, staging: &mut Staging<'_, Self>) {
         self.cleaned_at = now;
@@ -305,6 +319,8 @@ impl Peers {
         if reserved.writes {
             // The lease has grown, so it must be written first.
             staging.stage(self.lease_name, Undo::Reserved(before));
+            // A journal on a full disk may have no space for the lease beside its idle peers.
+            self.remove_idle_if_due(self.host.monotonic_now(), staging);
         } else if reserved.last <= covered.0 {
             // A durable lease already covers these sequences, so the result need not wait.
             staging.release_early();
@@ -345,6 +361,23 @@ impl State for Peers {
 
     fn name(&self, name: RecordName) -> RecordName {
         name
+    }
+
+    fn give_up_expired(&mut self, host: &Host, pending: &[&Undo]) -> Vec<RecordName> {
+        let now = host.monotonic_now();
+        self.gave_up_at = Some(now);
+        let replaced = pending.iter().filter_map(|undo| match undo {
+            Undo::Replaced { name, before } => Some((*name, before.as_deref()?)),
+            _ => None,
+        });
+        let mut expired = Vec::new();
+        for (name, peer) in self.peers.iter().chain(replaced) {
+            if peer.is_expired(now, &self.config) {
+                expired.push(name);
+                expired.extend(&peer.aliases);
+            }
+        }
+        expired
     }
 
     /// The record to write for `name`, or `None` to delete it.

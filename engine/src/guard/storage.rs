@@ -1,4 +1,7 @@
 //! Opens a guard's store, as files or as a journal.
+//!
+//! Either opens on a full disk, because peers become idle only while a guard runs. What it has read may then not be
+//! durable before its first batch. That is safe, because it accepts and issues nothing without a batch.
 
 use super::limits::Limits;
 use super::record::journal_schema;
@@ -38,7 +41,7 @@ pub(super) struct OpenStore {
 impl OpenStore {
     pub(super) async fn files(host: &Host, root: DiskPath, bugs: Bugs) -> Result<Self, OpenError> {
         let (mut files, scan) =
-            FileStore::open(host, root, StoreConfig { bugs, ..StoreConfig::default() }).await?;
+            FileStore::open_even_if_full(host, root, StoreConfig { bugs, ..StoreConfig::default() }).await?;
         // Allow bad records to be overwritten: after its quarantine, a peer gets a fresh record.
         files.give_up_bad_records();
         Ok(Self { store: Backend::Files(files), scan, is_incomplete: false })

@@ -59,6 +59,10 @@ impl PeerTable {
         self.peers.get(name).map(|peer| &**peer)
     }
 
+    pub(super) fn iter(&self) -> impl Iterator<Item = (RecordName, &Peer)> {
+        self.peers.iter().map(|(name, peer)| (*name, &**peer))
+    }
+
     /// The names of the peers that satisfy `predicate`, in order.
     pub(super) fn names_where(&self, predicate: impl Fn(&Peer) -> bool) -> Vec<RecordName> {
         self.peers.iter().filter(|(_, peer)| predicate(peer)).map(|(name, _)| *name).collect()

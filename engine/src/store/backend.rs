@@ -1,6 +1,7 @@
 //! The choice of store below a group commit.
 
 use super::journal::{FIRST_BATCH, Journal};
+use super::space::FindExpired;
 use super::{BatchError, FileStore, Put, Removal};
 use crate::host::disk::FileHandle;
 use crate::host::observe::BatchNumber;
@@ -8,6 +9,7 @@ use crate::host::observe::BatchNumber;
 /// An open store of either kind. The methods are those of [`FileStore`].
 #[derive(Debug)]
 #[cfg_attr(feature = "bugs", derive(Clone))]
+#[expect(clippy::large_enum_variant, reason = "an engine has only one")]
 pub(crate) enum Backend {
     Files(FileStore),
     Journal(Journal),
@@ -27,9 +29,12 @@ impl Backend {
         puts: &[Put],
         removals: &[Removal],
         room: usize,
+        find_expired: FindExpired<'_>,
     ) -> Result<(), BatchError> {
         match self {
-            Self::Files(files) => files.write_batch_with_room(batch, puts, removals, room).await,
+            Self::Files(files) => {
+                files.write_batch_for_owner(batch, puts, removals, room, find_expired).await
+            }
             Self::Journal(journal) => journal.write_batch(batch, puts, removals).await,
         }
     }

@@ -22,4 +22,6 @@ crate::bugs::list! { SHARED "docs/streams.md";
     UnmarkedRecordTrusted "unmarked-record-trusted" "The note omits a record that a failed batch has left, once a later batch is durable.";
     DurableBatchMarkersTrusted "durable-batch-markers-trusted" "The note omits the markers of a durable batch, although they are created after its flush.";
     LeftoversBlockTheOpen "leftovers-block-the-open" "An open fails if a crash has left files of removed records, and these take the store beyond its budget.";
+    FullDiskKeepsExpired "full-disk-keeps-expired" "A full disk undoes retirements with the rest of their batch, so a running node never frees space.";
+    OpenNeedsSpace "open-needs-space" "An open fails on a full disk, even if the records that fill it have expired.";
 }

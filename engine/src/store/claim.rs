@@ -32,6 +32,7 @@ use std::sync::Arc;
 pub(super) type Lock = Arc<OwnedHandle>;
 
 /// The directory entry that has a record's name.
+#[derive(Debug)]
 pub(super) struct RecordEntry {
     pub(super) kind: EntryKind,
     /// Its length in bytes, or zero if that is unknown.
@@ -39,7 +40,7 @@ pub(super) struct RecordEntry {
 }
 
 /// The store's own files in a listing of its directory.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(super) struct Listing {
     pub(super) records: BTreeMap<RecordName, RecordEntry>,
     /// Names that have a marker: the empty file that reveals if a record is lost.

@@ -1,6 +1,6 @@
 //! Errors from opening a store and from writing a batch.
 
-use crate::host::disk::{DiskError, DiskPath};
+use crate::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use crate::host::observe::{BatchNumber, RecordName};
 
 /// Why a batch could not be written.
@@ -25,6 +25,12 @@ pub enum StoreError {
     /// A disk operation failed.
     #[error(transparent)]
     Disk(#[from] DiskError),
+}
+
+impl StoreError {
+    pub(super) fn is_disk_full(&self) -> bool {
+        matches!(self, Self::Disk(error) if error.kind == DiskErrorKind::NoSpace)
+    }
 }
 
 /// A failed batch.

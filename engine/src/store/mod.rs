@@ -28,6 +28,7 @@ pub mod name;
 mod note;
 mod open;
 mod repair;
+mod space;
 #[cfg(test)]
 mod tests;
 mod write;
@@ -193,6 +194,10 @@ pub struct FileStore {
     uncertain_records: BTreeSet<RecordName>,
     /// See [`leftovers`]. Each stays here until a flush has followed its removal.
     leftovers: BTreeSet<RecordName>,
+    /// Whether a file was unlinked since the last directory flush, so that its space may not be free yet.
+    has_unflushed_unlinks: bool,
+    /// What the open has yet to write. No batch is written before that.
+    repairs: Option<Box<repair::Repairs>>,
 }
 
 impl FileStore {

@@ -59,21 +59,31 @@ impl Note {
         (!listing.note_budgets.is_empty()).then_some(listed)
     }
 
-    /// Replaces the note at `path` with one that lists `files`, and keeps it open.
-    pub(super) async fn create(
+    /// Lists `files` and nothing else. If the note is not open yet, it replaces the store's note with this budget.
+    pub(super) async fn list(
         &mut self,
         host: &Host,
-        path: &DiskPath,
+        root: &DiskPath,
+        budget: u64,
         files: BTreeSet<Listed>,
     ) -> Result<(), DiskError> {
-        let temporary = path.parent().expect("a note is in a directory").join(NOTE_TEMPORARY);
-        self.file = Some(Arc::new(host.own(host.create(&temporary).await?)));
-        self.list(host, files).await?;
-        host.rename(&temporary, path).await
+        if self.is_open() {
+            return self.write(host, files).await;
+        }
+        let temporary = root.join(NOTE_TEMPORARY);
+        let file = Arc::new(host.own(host.create(&temporary).await?));
+        let mut note = Self { file: Some(file), ..Self::default() };
+        note.write(host, files).await?;
+        host.rename(&temporary, &note_path(root, budget)).await?;
+        *self = note;
+        Ok(())
     }
 
-    /// Lists `files` and nothing else.
-    pub(super) async fn list(&mut self, host: &Host, mut files: BTreeSet<Listed>) -> Result<(), DiskError> {
+    pub(super) const fn is_open(&self) -> bool {
+        self.file.is_some()
+    }
+
+    async fn write(&mut self, host: &Host, mut files: BTreeSet<Listed>) -> Result<(), DiskError> {
         let mut lines: Vec<_> =
             self.lines.iter().map(|line| line.filter(|file| files.remove(file))).collect();
         let mut added = files.into_iter();
@@ -84,7 +94,7 @@ impl Note {
         if lines == self.lines && !self.has_failed_write {
             return Ok(());
         }
-        let file = self.file.as_ref().expect("an open store has a note").handle;
+        let file = self.file.as_ref().expect("the note is open").handle;
         let bytes: Vec<u8> = lines.iter().flat_map(|line| encode(*line)).collect();
         let written = host.write(file, 0, bytes.into()).await;
         self.has_failed_write = written.is_err();

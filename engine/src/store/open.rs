@@ -7,6 +7,7 @@ use super::bounded::run_each;
 use super::claim::{Listing, Lock, RecordEntry, claim};
 use super::name::{record_name, record_path};
 use super::note::Note;
+use super::space::{FindExpired, warn_of_full_disk};
 use super::write::{ignore_directory, remove_entry};
 use super::{BadReason, BadRecord, FileStore, OpenError, Scan, StoreConfig, StoredRecord, frame};
 use crate::bugs::{Bug, Bugs};
@@ -45,11 +46,39 @@ impl FileStore {
         root: DiskPath,
         config: StoreConfig,
     ) -> Result<(FileStore, Scan), OpenError> {
+        let (mut store, scan) = Self::open_even_if_full(host, root, config).await?;
+        store.finish_open(&Vec::new).await?;
+        Ok((store, scan))
+    }
+
+    /// Like [`Self::open`], but a full disk only postpones steps 5 and 6. The scan may then not be durable until
+    /// [`Self::finish_open`] or a batch has succeeded.
+    pub(crate) async fn open_even_if_full(
+        host: &Host,
+        root: DiskPath,
+        config: StoreConfig,
+    ) -> Result<(FileStore, Scan), OpenError> {
         // `claim` is step 1, and `restore` does the rest.
         let (lock, listing) = claim(host, &root, config.bugs).await?;
         let mut store = FileStore::new(host, root, config, lock);
         let scan = store.restore(listing).await?;
         Ok((store, scan))
+    }
+
+    /// If a full disk has postponed a part of the open, frees space and does that part.
+    pub(crate) async fn finish_open(&mut self, find_expired: FindExpired<'_>) -> Result<(), OpenError> {
+        if self.repairs.is_some() {
+            self.free_space(find_expired()).await.map_err(|error| self.to_open_error(error))?;
+        }
+        self.resume_repair().await.map_err(|error| self.to_open_error(error))
+    }
+
+    fn to_open_error(&self, error: DiskError) -> OpenError {
+        if error.kind == DiskErrorKind::NotFound && error.path == self.root {
+            OpenError::RootMissing { root: error.path }
+        } else {
+            error.into()
+        }
     }
 
     pub(super) fn new(host: &Host, root: DiskPath, config: StoreConfig, lock: Lock) -> Self {
@@ -73,6 +102,8 @@ impl FileStore {
             unknown_markers: BTreeSet::new(),
             uncertain_records: BTreeSet::new(),
             leftovers: BTreeSet::new(),
+            has_unflushed_unlinks: false,
+            repairs: None,
         }
     }
 
@@ -90,19 +121,29 @@ impl FileStore {
         }
         listing.require_files(&self.root)?;
         if self.bugs.has(Bug::MarkBeforeFlushAtOpen) {
-            self.write_markers(listing.unmarked(), &listing).await?;
+            for name in listing.unmarked() {
+                self.write_marker(name, false).await?;
+            }
             listing = Listing::read(&self.host, &self.root).await?;
         }
         self.flush_root_and_ancestors().await?;
         self.remove_temporaries(&listing.temporaries).await?;
         self.check_budget_at_open(&listing)?;
         let mut scan = self.scan(&mut listing).await?;
-        if let Err(error) = self.repair(&scan, &listing).await {
-            // This only frees space. The next open removes whatever remains.
-            if let Ok(listing) = Listing::read(&self.host, &self.root).await {
-                let _ = self.remove_temporaries(&listing.temporaries).await;
+        let may_free_space = !listing.records.is_empty() && !self.bugs.has(Bug::OpenNeedsSpace);
+        match self.repair(&scan, &listing).await {
+            Ok(()) => {}
+            Err(error) if error.kind == DiskErrorKind::NoSpace && may_free_space => {
+                warn_of_full_disk(&error);
+                self.postpone_repair().await;
             }
-            return Err(error);
+            Err(error) => {
+                // This only frees space. The next open removes whatever remains.
+                if let Ok(listing) = Listing::read(&self.host, &self.root).await {
+                    let _ = self.remove_temporaries(&listing.temporaries).await;
+                }
+                return Err(self.to_open_error(error));
+            }
         }
         if self.bugs.has(Bug::MemoryStoreAfterRestart) {
             scan = Scan::default();
@@ -112,7 +153,7 @@ impl FileStore {
         Ok(scan)
     }
 
-    pub(super) async fn remove_temporaries(&self, paths: &[DiskPath]) -> Result<(), OpenError> {
+    pub(super) async fn remove_temporaries(&self, paths: &[DiskPath]) -> Result<(), DiskError> {
         for path in paths {
             ignore_directory(remove_entry(&self.host, path).await)?;
             self.report_open_step(Step::OpenTemporaryRemoved);

@@ -14,6 +14,7 @@ use super::bounded::{KEEP_GOING, run_each, try_run_all};
 use super::claim::create_directories;
 use super::name::{marker_path, record_name, record_path, temporary_path};
 use super::note::Listed;
+use super::space::FindExpired;
 use super::{BatchError, FileStore, Put, Removal, StoreError, frame};
 use crate::bugs::Bug;
 use crate::host::Host;
@@ -49,27 +50,35 @@ impl FileStore {
         puts: &[Put],
         removals: &[Removal],
     ) -> Result<(), BatchError> {
-        self.write_batch_with_room(batch, puts, removals, usize::MAX).await
+        self.write_batch_for_owner(batch, puts, removals, usize::MAX, &Vec::new).await
     }
 
-    /// Like [`Self::write_batch`], for an owner with this much [room](crate::commit::State::room).
-    pub(super) async fn write_batch_with_room(
+    /// Like [`Self::write_batch`], for an owner with this much [room](crate::commit::State::room). If the disk is
+    /// full, it [frees space](super::space) and tries once more.
+    pub(super) async fn write_batch_for_owner(
         &mut self,
         batch: BatchNumber,
         puts: &[Put],
         removals: &[Removal],
         room: usize,
+        find_expired: FindExpired<'_>,
     ) -> Result<(), BatchError> {
-        let unchanged = |source| Err(BatchError { batch, landed: false, source });
         if !self.try_start_work() {
             let operation = "write, after a close or a cancelled batch, to the store in";
-            let path = self.root.clone();
-            return unchanged(DiskError { kind: DiskErrorKind::BadHandle, operation, path }.into());
+            let error = DiskError { kind: DiskErrorKind::BadHandle, operation, path: self.root.clone() };
+            return Err(BatchError { batch, landed: false, source: error.into() });
         }
-        let result = match self.limit_leftovers(puts, room).await {
-            Ok(()) => self.write_or_clean_up(batch, puts, removals).await,
-            Err(error) => unchanged(self.to_store_error(error)),
-        };
+        let mut result = self.write_or_clean_up(batch, puts, removals, room).await;
+        if let Err(first) = &result
+            && first.source.is_disk_full()
+            && !self.bugs.has(Bug::FullDiskKeepsExpired)
+            && self.free_space(find_expired()).await == Ok(true)
+        {
+            let retried = self.write_or_clean_up(batch, puts, removals, room).await;
+            result = retried.map_err(|error| BatchError { landed: error.landed || first.landed, ..error });
+        }
+        // A failed batch has unlinked its temporary files.
+        self.has_unflushed_unlinks |= result.is_err();
         self.is_busy = false;
         result
     }
@@ -79,14 +88,24 @@ impl FileStore {
         !was_cancelled && !self.lock.is_closed()
     }
 
+    /// Finishes what the open and failed batches have left undone, as far as a batch needs that.
+    async fn prepare(&mut self, puts: &[Put], room: usize) -> Result<(), DiskError> {
+        self.resume_repair().await?;
+        self.limit_leftovers(puts, room).await
+    }
+
     async fn write_or_clean_up(
         &mut self,
         batch: BatchNumber,
         puts: &[Put],
         removals: &[Removal],
+        room: usize,
     ) -> Result<(), BatchError> {
         self_assert!(puts.iter().all(|put| put.name == record_name(&put.record.storage_key)));
         self_assert!(has_distinct_names(puts, removals), "a batch changes a record twice");
+        if let Err(error) = self.prepare(puts, room).await {
+            return Err(BatchError { batch, landed: false, source: self.to_store_error(error) });
+        }
         let temporaries: Vec<DiskPath> =
             puts.iter().map(|put| temporary_path(&self.root, put.name, batch)).collect();
         let mut progress = Progress::default();
@@ -120,6 +139,12 @@ impl FileStore {
             return;
         }
         self.create_markers().await;
+        self.unlink_pending().await;
+        self.is_busy = false;
+    }
+
+    /// Unlinks the files of removed records. Those that fail stay pending.
+    pub(super) async fn unlink_pending(&mut self) {
         let to_unlink = std::mem::take(&mut self.pending_unlinks);
         for name in &to_unlink {
             self_assert!(!self.index.contains_key(name), "record {name} is unlinked while it is in use");
@@ -136,9 +161,9 @@ impl FileStore {
         run_each(&self.host, to_unlink.iter().copied().map(unlink), on_result).await;
         for name in to_unlink.difference(&failed_unlinks) {
             self.uncertain_records.remove(name);
+            self.has_unflushed_unlinks = true;
         }
         self.pending_unlinks = failed_unlinks;
-        self.is_busy = false;
     }
 
     /// The file to unlink before the flush when a record is removed. The marker goes first and the record
@@ -169,8 +194,8 @@ impl FileStore {
             .filter(|name| self.index.contains_key(name))
             .collect();
         self.check_budget(puts, &removed)?;
-        // Even an empty batch must go on if there are unknown markers to repair.
-        if puts.is_empty() && removed.is_empty() && self.unknown_markers.is_empty() {
+        // Even an empty batch must go on if there are unknown markers to repair, or no note.
+        if puts.is_empty() && removed.is_empty() && self.unknown_markers.is_empty() && self.note.is_open() {
             return Ok(());
         }
 
@@ -178,7 +203,8 @@ impl FileStore {
         let files = self.files_to_list(puts, &removed);
         let mut note = self.note.clone();
         let jobs = puts.iter().zip(temporaries).map(|(put, path)| self.write_put(batch, put, path));
-        let (written, listed) = join(try_run_all(&self.host, jobs), note.list(&self.host, files)).await;
+        let listing = note.list(&self.host, &self.root, self.capacity_bytes, files);
+        let (written, listed) = join(try_run_all(&self.host, jobs), listing).await;
         self.note = note;
         written.and(listed).map_err(|error| self.to_store_error(error))?;
 
@@ -261,6 +287,7 @@ impl FileStore {
             self.unknown_markers.extend(self.unflushed_markers.iter().copied());
         }
         self.unflushed_markers.clear();
+        self.has_unflushed_unlinks = false;
         if flushed.is_ok() {
             self.leftovers.retain(|name| self.pending_unlinks.contains(name));
         }
@@ -287,17 +314,19 @@ impl FileStore {
             self.leftovers.remove(&put.name);
         }
         for removal in removals {
-            if let Some(length) = self.index.swap_remove(&removal.name) {
-                self_assert!(
-                    !self.unknown_markers.contains(&removal.name),
-                    "a marker may outlive its record"
-                );
-                self_assert!(length <= self.used_bytes);
-                self.used_bytes -= length;
-                self.pending_unlinks.insert(removal.name);
-            }
+            self.remove_from_index(removal.name);
         }
         self_assert!(self.used_bytes <= most_bytes);
+    }
+
+    /// Schedules the unlinking of a record whose marker is durably removed.
+    pub(super) fn remove_from_index(&mut self, name: RecordName) {
+        if let Some(length) = self.index.swap_remove(&name) {
+            self_assert!(!self.unknown_markers.contains(&name), "a marker may outlive its record");
+            self_assert!(length <= self.used_bytes);
+            self.used_bytes -= length;
+            self.pending_unlinks.insert(name);
+        }
     }
 
     /// Schedules repairs after a batch that failed once it had started to change the directory. Its new

@@ -138,13 +138,14 @@ impl Streams {
         let mut streams = Self { host: host.clone(), config, namespaces, occupancy, commit: None };
         let Storage::Authoritative { capacity_bytes } = config.storage else { return Ok(streams) };
         let bugs = config.bugs;
-        let opened = FileStore::open(host, root, StoreConfig { capacity_bytes, bugs }).await;
+        let opened = FileStore::open_even_if_full(host, root, StoreConfig { capacity_bytes, bugs }).await;
         let report_failure =
             |error: &store::OpenError| host.observe(CommitEvent::LoadFailed { reason: error.id() });
-        let (store, scan) = opened.inspect_err(report_failure)?;
+        let (mut store, scan) = opened.inspect_err(report_failure)?;
         let mut tables = Tables::new(config, tuning);
         // Separate the usable records from those that are missing or damaged.
         let (restored, bad) = tables.restore(scan);
+        store.finish_open(&|| tables.spent_records(host.wall_now())).await.inspect_err(report_failure)?;
         for BadStream { record, why, spells } in &bad {
             host.report(&EngineEvent::Unrestorable { record: *record, reason: why.id(), spells: *spells });
         }

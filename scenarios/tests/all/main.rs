@@ -19,6 +19,7 @@ mod failure_output;
 mod fault_costs;
 mod fault_keys;
 mod fault_pairs;
+mod full_disk;
 mod glossary;
 mod golden;
 mod guarantees;

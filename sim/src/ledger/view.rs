@@ -86,6 +86,11 @@ pub trait View {
     fn may_change_journal(&self, _node: NodeId) -> bool {
         false
     }
+    /// Whether a failed directory flush keeps removed or replaced files allocated, which the node cannot see.
+    #[doc(hidden)]
+    fn has_unfreeable_space(&self, _node: NodeId) -> bool {
+        false
+    }
     /// The current size of the store.
     fn store_use(&self, node: NodeId) -> StoreUse;
     /// The state that the node publishes with

@@ -66,9 +66,11 @@ pub mod prelude {
     pub use std::collections::{BTreeMap, BTreeSet};
 }
 
+use crate::invariants::View;
 use crate::metrics::Instrument;
 use crate::plan::cycles::{Cycle, Load};
 use crate::plan::scenario::Scenario;
+use crate::recovery::FullDisk;
 use bytes::Bytes;
 use prelude::*;
 
@@ -141,6 +143,12 @@ pub trait Program: Send + Sync + 'static {
     #[doc(hidden)]
     fn retry_time_s(&self, _load: &Load<'_>) -> Option<f64> {
         None
+    }
+
+    /// Whether a full disk still holds records that had expired when their node needed the space.
+    #[doc(hidden)]
+    fn keeps_expired_records(&self, _plan: &Plan, _view: &dyn View, _full: &FullDisk) -> bool {
+        false
     }
 
     /// Measures the program's own gauges and limits. Throughput, backlog and refusals are measured without

@@ -15,13 +15,14 @@ pub use crate::compat::modules::protection::*;
 #[doc(hidden)]
 pub use vocabulary::{Detectors, Vocabulary};
 
-use crate::invariants::InvariantSelection;
+use crate::invariants::{InvariantSelection, View};
 use crate::ledger::Readers;
 use crate::ledger::mask::EventMask;
 use crate::metrics::Instrument;
 use crate::plan::cycles::{Cycle, Load};
 use crate::plan::script::EntryKind;
 use crate::plan::{Draft, Entry, Fault, FaultDescription, LinkPlan, Plan, PlanError, Scenario};
+use crate::recovery::FullDisk;
 use crate::units::{NodeId, SimTime};
 use crate::world::network::{Connection, Frame, Outgoing};
 use crate::world::{Node, World};
@@ -126,6 +127,11 @@ pub trait Protection: Send + Sync + 'static {
     /// still be delivered, in a run without faults. `None` if there is no known bound.
     fn retry_time_s(&self, _load: &Load<'_>) -> Option<f64> {
         None
+    }
+
+    /// Whether a full disk still holds records that had expired when their node needed the space.
+    fn keeps_expired_records(&self, _plan: &Plan, _view: &dyn View, _full: &FullDisk) -> bool {
+        false
     }
 
     /// Whether the protection reads and validates this action's `options` itself. If it does not, and the

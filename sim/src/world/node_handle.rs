@@ -4,7 +4,7 @@
 //! [`Node::ready`] or [`Node::open_failed`].
 
 use super::disk::{Disk, Request};
-use super::lifecycle::{REOPEN_AFTER_US, StateProvider, Status};
+use super::lifecycle::{StateProvider, Status};
 use super::machine::SimMachine;
 use super::{Shared, World};
 use crate::ledger::actor::Task;
@@ -111,7 +111,7 @@ impl Node {
         let (node, life) = (self.id(), self.life());
         self.alive(|world| {
             world.record(&Event::OpenFailed { node, life, reason });
-            world.crash_and_reboot(node, Death::Process, REOPEN_AFTER_US);
+            world.crash_and_reboot(node, Death::Process, world.reopen_delay_us(node));
         });
     }
 

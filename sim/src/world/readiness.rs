@@ -1,19 +1,23 @@
 //! Checks the invariant `recovery/ready`: once all faults have ended, every node becomes ready.
 //!
-//! A node is excused if the plan stopped it, its disk is full, or it has read data that a fault corrupted.
+//! A node is excused if the plan stopped it, live records fill its disk, or it has read data that a fault corrupted.
 
 use super::World;
+use super::lifecycle::REOPEN_AFTER_US;
 use super::view::DiskView;
 use crate::cases::{self, CaseCounts};
 use crate::invariants::{MOST_VIOLATIONS_PER_INVARIANT, View};
 use crate::outcome::{Outcome, Violation};
-use crate::recovery::{READY, has_read_corruption, stored_state_subject};
+use crate::recovery::{KEEPS_EXPIRED, READY, has_read_corruption, stored_state_subject};
 use crate::units::NodeId;
 use crate::words::counted;
 
 /// A run does not continue past its planned end for a node that has restarted this often since the faults
 /// ended.
 const MAX_AWAITED_RESTARTS: u32 = 3;
+
+/// A node that cannot start on its full disk waits this fraction of the time for which it has been trying.
+const BACKOFF_DIVISOR: u64 = 16;
 
 impl World {
     /// The nodes that should be running. A node that has left the network is not among them.
@@ -25,6 +29,13 @@ impl World {
     pub(super) fn recovering_nodes(&self) -> u64 {
         let starting = self.expected_nodes().filter(|node| !self.is_ready(*node));
         starting.filter(|node| self.recovery.node(*node).restarts < MAX_AWAITED_RESTARTS).count() as u64
+    }
+
+    /// How long a node waits after a failed start. A disk can stay full for days, so the wait then grows, as that of a
+    /// service manager does.
+    pub(super) fn reopen_delay_us(&self, node: NodeId) -> u64 {
+        let recovery = self.recovery.node(node);
+        REOPEN_AFTER_US.max(recovery.failing_for_space_ns(self.now()) / 1_000 / BACKOFF_DIVISOR)
     }
 
     /// Adds a violation for each node that is not ready at the end of the run.
@@ -42,13 +53,20 @@ impl World {
                 counts.checked += 1;
                 continue;
             }
-            let is_excused = was_stopped || recovery.is_disk_full || has_read_corruption(&view, node);
+            // A start that has not failed may be waiting for space.
+            let is_waiting = recovery.open_failure.is_none() && recovery.has_lacked_space(self.now());
+            let lacked_space_at = if is_waiting { Some(self.now()) } else { recovery.open_lacked_space_at };
+            let is_disk_full = lacked_space_at.is_some_and(|at| {
+                self.recovery.is_full_of_live_records(&self.plan, &view, node, at, self.now())
+            });
+            let is_excused = was_stopped || is_disk_full || has_read_corruption(&view, node);
             if is_excused {
                 counts.skipped += 1;
                 continue;
             }
             counts.checked += 1;
             let symptom = match recovery.open_failure {
+                _ if lacked_space_at.is_some() => KEEPS_EXPIRED.to_owned(),
                 Some(reason) if recovery.restarts > 0 => {
                     format!("it failed to start {} ({reason})", counted(recovery.restarts.into(), "time"))
                 }

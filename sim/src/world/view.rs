@@ -195,6 +195,10 @@ impl View for DiskView<'_> {
         self.disk(node).surviving_files_at(&self.journal_path()).len() > 1
     }
 
+    fn has_unfreeable_space(&self, node: NodeId) -> bool {
+        self.disk(node).has_unfreeable_space()
+    }
+
     fn store_use(&self, node: NodeId) -> StoreUse {
         let (records, bytes) = self.disk(node).counted_files();
         StoreUse { records, bytes }

@@ -170,3 +170,20 @@ async fn open_fails_while_the_store_is_unreadable() {
     node.restart().await;
     assert_eq!(node.receive(ALICE, 5).await, "floor");
 }
+
+#[tokio::test]
+async fn a_peer_whose_record_was_deleted_for_space_gets_a_new_one() {
+    let mut node = Node::start().await;
+    assert_eq!(node.receive(ALICE, 5).await, "accept");
+    // The cleanup comes just too early, so Alice expires while she is still in the table.
+    node.advance_ms(MAX_PEER_AGE_MS - 1);
+    node.guard.clean_up().await.unwrap();
+    node.advance_ms(1);
+    node.machine.fail("flush", "tmp", DiskErrorKind::NoSpace);
+    assert_eq!(node.receive(BOB, 1).await, "accept");
+    assert!(node.stored_record(ALICE).is_none());
+
+    assert_eq!(node.receive(ALICE, 3).await, "accept");
+    node.restart().await;
+    assert_eq!(node.receive(ALICE, 3).await, "floor");
+}

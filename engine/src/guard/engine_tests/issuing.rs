@@ -49,7 +49,7 @@ async fn a_lease_that_is_not_durable_issues_nothing() {
     let node = Node::start().await;
     // Each operation of the lease's write fails once.
     for operation in ["create", "write", "flush", "rename", "flush directory"] {
-        node.machine.fail(operation, ANY_PATH, DiskErrorKind::NoSpace);
+        node.machine.fail(operation, ANY_PATH, DiskErrorKind::Io);
         let error = node.guard.issue(ONE_SEQUENCE).await.unwrap_err();
         assert_eq!(error.id(), "not-durable", "{operation}");
         run_until_idle().await;

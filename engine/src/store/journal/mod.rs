@@ -19,7 +19,7 @@ mod tests;
 
 pub use open::{JournalContents, clear, read_contents};
 
-use super::claim::Lock;
+use super::claim::{Listing, Lock};
 use super::name::{JOURNAL, JOURNAL_TEMPORARY, record_name};
 use super::{BatchError, Put, Record, Removal, StoreError, count_records_by_table};
 use crate::bugs::{Bug, Bugs};
@@ -89,7 +89,6 @@ pub(crate) struct JournalConfig {
 struct Tail {
     file: Arc<OwnedHandle>,
     next_block: usize,
-    file_blocks: usize,
 }
 
 /// An open journal, owned by a single writer. It is `Clone` only for an injected bug of the group commit.
@@ -104,6 +103,10 @@ pub(crate) struct Journal {
     epoch: u64,
     /// `None` if the next batch must compact.
     tail: Option<Tail>,
+    /// The length of the current file.
+    file_blocks: usize,
+    /// What the open has listed, if a full disk has left its writes to the first batch.
+    unfinished_open: Option<Arc<Listing>>,
     /// Frames that are written before this time tell the next open that changes are missing.
     incomplete_until: MonotonicNs,
     pub(super) lock: Lock,
@@ -130,23 +133,17 @@ impl Journal {
         let pinned = self.config.schema.pinned;
         let payloads = self.pack(&changes, changes.get(&pinned).or_else(|| self.records.get(&pinned)));
         let result = match &self.tail {
-            Some(tail) if tail.next_block + payloads.block_count() <= tail.file_blocks => {
+            Some(tail) if tail.next_block + payloads.block_count() <= self.file_blocks => {
                 self.append(tail.clone(), &payloads).await
             }
             _ => {
                 let mut records = self.records.clone();
                 changes.iter().for_each(|(name, entry)| apply(&mut records, *name, entry.clone()));
                 let roles = count_records_by_table(puts, removals);
-                let is_incomplete = self.is_incomplete();
                 let growth = (payloads.block_count() / MIN_FRAME_BLOCKS).min(MAX_SPARE_GROWTH);
-                let spare_blocks = self.spare_blocks();
-                let occasion = Occasion::Batch(batch, roles);
-                match self.compact(&records, is_incomplete, spare_blocks * growth, occasion).await {
-                    // The extra room only saves time, so a disk without it must not stop the journal.
-                    Err(error) if growth > 1 && is_file_too_large(&error) => {
-                        self.compact(&records, is_incomplete, spare_blocks, occasion).await
-                    }
-                    result => result,
+                match self.compact_to_fit(&records, growth, Occasion::Batch(batch, roles)).await {
+                    Ok(()) => self.finish_open().await,
+                    failed => failed,
                 }
             }
         };
@@ -159,8 +156,41 @@ impl Journal {
         Ok(())
     }
 
-    const fn spare_blocks(&self) -> usize {
-        (self.config.spare_bytes as usize).div_ceil(BLOCK_BYTES)
+    /// Compacts with as much room as the disk allows.
+    async fn compact_to_fit(
+        &mut self,
+        records: &Records,
+        growth: usize,
+        occasion: Occasion,
+    ) -> Result<(), DiskError> {
+        let is_incomplete = self.is_incomplete();
+        let mut result = self.compact(records, is_incomplete, Room::Grown(growth), occasion).await;
+        // The extra room only saves time, so a disk without it must not stop the journal.
+        if growth > 1 && result.as_ref().is_err_and(is_file_too_large) {
+            result = self.compact(records, is_incomplete, Room::Least, occasion).await;
+        }
+        // A flood can leave a file beside which not even a smaller one fits. A file without room frees its space.
+        if result.as_ref().is_err_and(is_file_too_large) && self.would_shrink(records) {
+            self.compact(records, is_incomplete, Room::None, occasion).await?;
+            result = self.compact(records, is_incomplete, Room::Least, occasion).await;
+        }
+        result
+    }
+
+    fn would_shrink(&self, records: &Records) -> bool {
+        let payloads = self.pack(records, records.get(&self.config.schema.pinned));
+        self.file_blocks_for(&payloads, Room::Least) < self.file_blocks
+    }
+
+    fn file_blocks_for(&self, first_frame: &Payloads, room: Room) -> usize {
+        let frame_blocks = first_frame.block_count();
+        let growth = match room {
+            Room::None => return frame_blocks,
+            Room::Least => 1,
+            Room::Grown(factor) => factor,
+        };
+        let spare_blocks = (self.config.spare_bytes as usize).div_ceil(BLOCK_BYTES);
+        frame_blocks + (spare_blocks * growth).max(frame_blocks * SPARE_FACTOR)
     }
 
     fn is_incomplete(&self) -> bool {
@@ -175,7 +205,8 @@ impl Journal {
     }
 
     async fn append(&mut self, tail: Tail, payloads: &Payloads) -> Result<(), DiskError> {
-        let Tail { next_block, file_blocks, .. } = tail;
+        let next_block = tail.next_block;
+        let file_blocks = self.file_blocks;
         let file = tail.file.handle;
         let end = next_block + payloads.block_count();
         self_assert!(next_block >= MIN_FRAME_BLOCKS, "an append overwrites the first frame");
@@ -194,12 +225,12 @@ impl Journal {
         Ok(())
     }
 
-    /// Durably replaces the file with one that holds `records`, and has at least `spare_blocks` of room.
+    /// Durably replaces the file with one that holds `records`, and has this much room.
     async fn compact(
         &mut self,
         records: &Records,
         is_incomplete: bool,
-        spare_blocks: usize,
+        room: Room,
         occasion: Occasion,
     ) -> Result<(), DiskError> {
         self_assert!(records.values().all(|entry| *entry != Entry::Removal), "a removed record is kept");
@@ -207,7 +238,7 @@ impl Journal {
         self.epoch = self.epoch.saturating_add(1);
         let payloads = self.pack(records, records.get(&self.config.schema.pinned));
         let next_block = payloads.block_count();
-        let file_blocks = next_block + spare_blocks.max(next_block * SPARE_FACTOR);
+        let file_blocks = self.file_blocks_for(&payloads, room);
         let header = FrameHeader { epoch: self.epoch, blocks: 0..next_block, file_blocks, is_incomplete };
         let mut bytes = payloads.encode(&header);
         let path = self.root.join(JOURNAL);
@@ -224,6 +255,7 @@ impl Journal {
         self.write_temporary(&temporary, bytes.into()).await?;
         self.report(occasion, Step::TemporaryFlushed, None);
         self.host.rename(&temporary, &path).await?;
+        self.file_blocks = file_blocks;
         self.report(occasion, Step::Renamed, Some(Step::OpenRewritten));
         let skips_flush =
             matches!(occasion, Occasion::Batch(..)) && self.config.bugs.has(Bug::JournalNoDirectoryFlush);
@@ -232,7 +264,7 @@ impl Journal {
         }
         self.report(occasion, Step::DirectoryFlushed, Some(Step::OpenDirectoryFlushed));
         let file = Arc::new(self.host.own(self.host.open_with(&path, OpenOptions::new()).await?));
-        self.tail = Some(Tail { file, next_block, file_blocks });
+        self.tail = Some(Tail { file, next_block });
         Ok(())
     }
 
@@ -268,6 +300,15 @@ impl Journal {
     fn report_open_step(&self, step: Step) {
         self.host.observe(CommitEvent::Step { step, batch: FIRST_BATCH, roles: Roles::default() });
     }
+}
+
+/// The room that a compaction leaves for appends.
+#[derive(Clone, Copy)]
+enum Room {
+    None,
+    Least,
+    /// The configured room is multiplied by this factor.
+    Grown(usize),
 }
 
 /// What a compaction is part of.

@@ -1,9 +1,9 @@
 //! Opens a journal, and serves the operator's tools.
 
-use super::block::Entry;
+use super::block::{BLOCK_BYTES, Entry};
 use super::import::{FENCE_KEY, MARKER_KEY};
 use super::recovery::{Recovered, UnsupportedFormat, recover};
-use super::{Journal, JournalConfig, Occasion, Records, SPARE_BYTES, Schema};
+use super::{Journal, JournalConfig, Occasion, Records, Room, SPARE_BYTES, Schema};
 use crate::bugs::{Bug, Bugs};
 use crate::host::Host;
 use crate::host::disk::{DiskError, DiskErrorKind, DiskPath};
@@ -13,9 +13,11 @@ use crate::store::claim::{Listing, Lock, claim, lock_and_list};
 use crate::store::frame::FrameError;
 use crate::store::inspect::StoreContents;
 use crate::store::name::JOURNAL;
+use crate::store::space::warn_of_full_disk;
 use crate::store::write::{ignore_directory, remove_entry};
 use crate::store::{BadReason, BadRecord, OpenError, Scan, StoredRecord};
 use crate::units::MonotonicNs;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// What an open has found.
@@ -27,7 +29,8 @@ pub(crate) struct Restored {
 
 impl Journal {
     /// Opens the journal in `root`. If there is none, creates one with the records that are stored there as
-    /// files. Everything in the result survives any crash.
+    /// files. Everything in the result survives any crash. If the disk is too full to replace an existing
+    /// journal, that holds only once a batch has succeeded.
     ///
     /// # Errors
     /// [`OpenError`]. The lock is not held after an error, and the next open starts from the beginning.
@@ -51,6 +54,8 @@ impl Journal {
             records: Records::new(),
             epoch: 0,
             tail: None,
+            file_blocks: 0,
+            unfinished_open: None,
             incomplete_until: MonotonicNs(0),
         }
     }
@@ -66,9 +71,19 @@ impl Journal {
             ignore_directory(remove_entry(&self.host, &path).await)?;
             self.report_open_step(Step::OpenTemporaryRemoved);
         }
-        let (recovered, _) = self.read(&mut listing).await?;
+        let (recovered, file_bytes) = self.read(&mut listing).await?;
+        self.file_blocks = file_bytes as usize / BLOCK_BYTES;
         let is_incomplete = recovered.is_incomplete;
-        self.rewrite(recovered, listing).await?;
+        let may_postpone = listing.has_journal_marker;
+        match self.rewrite(recovered, listing).await {
+            Err(error) if error.kind == DiskErrorKind::NoSpace && may_postpone => {
+                warn_of_full_disk(&error);
+                self.tail = None;
+                // This frees the space of the temporary files.
+                self.host.flush_directory(&self.root).await?;
+            }
+            result => result?,
+        }
         if is_incomplete {
             self.incomplete_until = self.host.monotonic_now().plus(self.config.quarantine);
         }
@@ -119,13 +134,23 @@ impl Journal {
             "a journal is written while earlier releases can open its directory"
         );
         self.epoch = epoch;
-        self.compact(&records, is_incomplete, self.spare_blocks(), Occasion::Open).await?;
+        self.unfinished_open = Some(Arc::new(listing));
+        let compacted = self.compact(&records, is_incomplete, Room::Least, Occasion::Open).await;
         self_assert!(self.epoch > epoch || epoch == u64::MAX, "blocks of the earlier file would be replayed");
         self.records = records;
-        if !(listing.has_journal_marker && bugs.has(Bug::JournalMarkerTrusted)) {
+        compacted?;
+        self.finish_open().await
+    }
+
+    /// Takes the steps that follow the first compaction, unless they are done.
+    pub(super) async fn finish_open(&mut self) -> Result<(), DiskError> {
+        let Some(listing) = &self.unfinished_open else { return Ok(()) };
+        if !(listing.has_journal_marker && self.config.bugs.has(Bug::JournalMarkerTrusted)) {
             self.write_stop_record(MARKER_KEY).await?;
         }
-        self.remove_imported(&listing).await
+        self.remove_imported(listing).await?;
+        self.unfinished_open = None;
+        Ok(())
     }
 
     /// Locks an existing directory for an operator's tool.

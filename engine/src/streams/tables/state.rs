@@ -11,6 +11,7 @@ use super::custody::DepartureCounter;
 use super::{ReceiverStream, RecordId, RecordKey, Tables};
 use crate::bugs::Bug;
 use crate::commit::State;
+use crate::host::Host;
 use crate::host::observe::RecordName;
 use crate::identity::signing::sha256;
 use crate::reserve::Counter;
@@ -88,6 +89,16 @@ impl State for Tables {
     fn room(&self) -> usize {
         let fullest = self.senders.len().max(self.receivers.len());
         self.config.capacity.saturating_sub(fullest + self.unrestorable.len())
+    }
+
+    fn give_up_expired(&mut self, host: &Host, pending: &[&Undo]) -> Vec<RecordName> {
+        let mut expired = self.spent_records(host.wall_now());
+        for undo in pending {
+            if let Undo::Retired(receiver) = undo {
+                expired.push(receiver.record_id.key.name);
+            }
+        }
+        expired
     }
 
     fn name(&self, key: RecordKey) -> RecordName {

@@ -8,8 +8,10 @@ use super::state::Undo;
 use super::{ArrivingTransaction, ReceiverStream, Tables};
 use crate::bugs::Bug;
 use crate::commit::Staging;
+use crate::host::observe::RecordName;
 use crate::streams::events::EngineEvent;
 use crate::streams::key::StreamKey;
+use crate::units::WallMs;
 
 /// The maximum number of streams that one admission retires.
 pub const SWEPT_AT_A_TIME: usize = 64;
@@ -41,6 +43,12 @@ impl Tables {
             retired.push(event);
         }
         retired
+    }
+
+    /// The records of all streams that are spent at `now`.
+    pub fn spent_records(&self, now: WallMs) -> Vec<RecordName> {
+        let spent = self.receivers.values().filter(|receiver| now > receiver.spent);
+        spent.map(|receiver| receiver.record_id.key.name).collect()
     }
 
     /// The next stream to retire. Those that could make this admission fail come first, because a sweep is

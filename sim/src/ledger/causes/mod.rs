@@ -19,12 +19,16 @@ use super::spans::{Attack, FaultSpans, Lifetime, Period, PeriodId, Site};
 use crate::plan::{LinkFault, Plan};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{FaultId, MessageId, NodeId, SimTime};
+use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::{CommitEvent, RecordName};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 /// The kind of a stop that no fault explains, such as a node's exit after an error of its own.
 const RESTART: &str = "restart";
+
+/// A node cannot start for lack of space, and no flood has taken that space.
+const FULL_DISK: Attack = Attack::new("full-disk", Lifetime::Instant);
 
 /// Two nodes close their connection, and open it again later.
 pub(crate) const RECONNECT: Attack = Attack::new("reconnect", Lifetime::Instant);
@@ -40,6 +44,10 @@ pub(crate) struct NodeCauses {
     pub stopping: Option<PeriodId>,
     /// What failed a disk call since the boot, or since the latest batch was closed.
     pub failed_call: Option<PeriodId>,
+    /// Whether its disk has run out of space in that time, without a fault.
+    lacks_space: bool,
+    /// The flood that has the most records on its disk.
+    pub stored_flood: Option<PeriodId>,
     /// What made its file system read-only.
     pub read_only: Option<PeriodId>,
     /// What failed its latest failed batch.
@@ -95,7 +103,10 @@ impl Causes {
         self.now = now;
         match *event {
             Event::Died { node, fault, .. } => self.stop_node(node, fault),
-            Event::OpenFailed { node, .. } => self.node_mut(node).stopping = self.store_failure(node),
+            Event::OpenFailed { node, .. } => self.node_mut(node).stopping = self.open_failure(node),
+            Event::DiskAnswered { node, error: Some(DiskErrorKind::NoSpace), injected: false, .. } => {
+                self.node_mut(node).lacks_space = true;
+            }
             Event::Ready { node, .. } => {
                 self.node_mut(node).stopping = None;
                 if let Some(downtime) = self.spans.downtime(node) {
@@ -104,9 +115,11 @@ impl Causes {
             }
             Event::Booted { node, .. } => {
                 self.node_mut(node).failed_call = None;
+                self.node_mut(node).lacks_space = false;
                 self.node_mut(node).read_only = None;
             }
             Event::Commit { node, event: CommitEvent::BatchClosed { .. }, .. } => {
+                self.node_mut(node).lacks_space = false;
                 self.node_mut(node).failed_call = None;
             }
             Event::Commit { node, event: CommitEvent::BatchFailed { .. }, .. } => {
@@ -117,9 +130,20 @@ impl Causes {
         self.spans.event(now, event, &self.plan);
     }
 
-    /// Why a store fails now. If no call has failed, it is because of what the store holds.
+    /// Why a store fails now. If no fault has failed a call, it is because of what the store holds.
     fn store_failure(&self, node: NodeId) -> Option<PeriodId> {
-        self.node(node).failed_call.or(self.node(node).latest_damage)
+        let state = self.node(node);
+        state.failed_call.or(if state.lacks_space { state.stored_flood } else { state.latest_damage })
+    }
+
+    /// Why a node has failed to start. If its disk is full, that is not the fault of its previous stop.
+    fn open_failure(&mut self, node: NodeId) -> Option<PeriodId> {
+        let failure = self.store_failure(node);
+        if failure.is_some() || !self.node(node).lacks_space {
+            return failure;
+        }
+        let site = Site::Node(node);
+        Some(self.spans.latest(site, FULL_DISK.kind).unwrap_or_else(|| self.attack(FULL_DISK, site)))
     }
 
     fn stop_node(&mut self, node: NodeId, fault: Option<FaultId>) {

@@ -18,7 +18,7 @@ use super::tested_topics::TestedTopics;
 use super::transport::{self, Transport};
 use super::{Abilities, Act, Judge, Peer, Program, drills, judged, settle_time, workload};
 use crate::accounts::account;
-use crate::invariants::{About, Invariant, InvariantSelection, NoPanic, NoThread, PerBoot};
+use crate::invariants::{About, Invariant, InvariantSelection, NoPanic, NoThread, PerBoot, View};
 use crate::ledger::names::{AccountOf, Names};
 use crate::ledger::{Readers, mask::EventMask};
 use crate::metrics::Instrument;
@@ -31,6 +31,7 @@ use crate::plan::script::EntryKind;
 use crate::plan::traffic::Traffic;
 use crate::plan::{Draft, Entry, FaultKind, Plan, PlanError, Section};
 use crate::protection::{Detectors, Protected, Protection, Setup, Vocabulary};
+use crate::recovery::FullDisk;
 use crate::recovery::{READY, RESOURCES};
 use crate::units::NodeId;
 use crate::world::network::Frame;
@@ -244,6 +245,10 @@ impl<P: Program> Protection for ProgramProtection<P> {
 
     fn retry_time_s(&self, load: &Load<'_>) -> Option<f64> {
         self.program.retry_time_s(load)
+    }
+
+    fn keeps_expired_records(&self, plan: &Plan, view: &dyn View, full: &FullDisk) -> bool {
+        self.program.keeps_expired_records(plan, view, full)
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {

@@ -19,6 +19,7 @@ mod node;
 mod observed;
 mod opening;
 mod probes;
+mod space;
 mod tampering;
 mod two_stores;
 
@@ -27,6 +28,7 @@ pub use observed::Observed;
 #[doc(hidden)]
 pub use crate::compat::keys::guard::*;
 
+use crate::invariants::View;
 use crate::metrics::Instrument;
 use crate::plan::Scenario;
 use crate::plan::cycles::{Cycle, Load};
@@ -35,6 +37,7 @@ use crate::program::has_replays;
 use crate::program::prelude::*;
 use crate::program::settle_time;
 use crate::protections::probes::PROBER;
+use crate::recovery::FullDisk;
 use bytes::Bytes;
 use format::{CURRENT_VERSION, LEGACY_VERSION};
 use serde::Deserialize;
@@ -193,6 +196,10 @@ impl Program for Guard {
     fn retry_time_s(&self, _load: &Load<'_>) -> Option<f64> {
         // `work_ms` includes all copies.
         Some(0.0)
+    }
+
+    fn keeps_expired_records(&self, plan: &Plan, view: &dyn View, full: &FullDisk) -> bool {
+        space::keeps_expired_records(plan, view, full)
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {

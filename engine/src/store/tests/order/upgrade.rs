@@ -53,9 +53,18 @@ async fn an_open_that_is_killed_repeatedly_keeps_its_progress_and_needs_little_s
 }
 
 #[tokio::test]
-async fn a_failed_open_removes_its_temporary_files() {
+async fn an_open_that_lacks_space_frees_its_temporary_files_and_resumes() {
     let machine = store_without_note().await;
     machine.fail("flush", "", DiskErrorKind::NoSpace);
-    FileStore::open(&machine.host(), root(), StoreConfig::default()).await.expect_err("the disk is full");
+    let (_, scan) =
+        FileStore::open(&machine.host(), root(), StoreConfig::default()).await.expect("it resumes");
+    assert_eq!((scan.records.len(), temporary_files(&machine)), (RECORDS, 0));
+}
+
+#[tokio::test]
+async fn a_failed_open_removes_its_temporary_files() {
+    let machine = store_without_note().await;
+    machine.fail("flush", "", DiskErrorKind::Io);
+    FileStore::open(&machine.host(), root(), StoreConfig::default()).await.expect_err("the flush fails");
     assert_eq!(temporary_files(&machine), 0);
 }

@@ -74,6 +74,8 @@ pub(crate) struct Delivers {
     /// other record then does not excuse a withheld message.
     lease: Option<RecordName>,
     recovery: Recovery,
+    /// The plan, if it limits the space on its disks.
+    limited_plan: Option<Plan>,
     /// For this long after quiescence, a message may still fail because of an earlier disk error.
     settling_ns: u64,
     messages: SortedMap<MessageId, NewMessage>,
@@ -89,6 +91,7 @@ impl Delivers {
             expected_refusals,
             lease: lease_key.map(record_name),
             recovery: Recovery::default(),
+            limited_plan: None,
             settling_ns: 0,
             messages: SortedMap::new(),
             forgeries: ForgeryLog::default(),
@@ -179,12 +182,13 @@ impl Judge for Delivers {
     const EVENT_KINDS: EventMask = event_kinds![Commit, Engine].complement();
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "Once all faults have ended, each sender gets new messages through to each \
-         of its receivers, unless the link loses them or the program refuses them for a reason that it has \
-         declared as expected. A replica of a shared server must accept a new message within \
-         server.recovery_ms, even if it has declared such a reason.";
+         of its receivers, unless the link loses them, live records fill a disk, or the program refuses them \
+         for a reason that it has declared as expected. A replica of a shared server must accept \
+         a new message within server.recovery_ms, even if it has declared such a reason.";
 
     fn begin(&mut self, plan: &Plan) {
         self.recovery = Recovery::new(plan);
+        self.limited_plan = (plan.profile.disk_capacity_bytes > 0).then(|| plan.clone());
         self.server_requests = ServerRequests::new(plan);
         self.probes = probes::Probes::new(plan);
         let one_commit_ns = plan.record_commit_ns();

@@ -70,7 +70,7 @@ impl Delivers {
         let &(message, reason) = self.probes.refusals.get(&result.to)?;
         let refused = NewMessage { fate: Fate::Refused { reason }, ..*self.messages.get(&message)? };
         let server = self.probes.server?;
-        let is_explained = self.is_explained_by_fault(&refused, self.recovery.quiesced_at?, found.view)
+        let is_explained = self.is_explained_by_fault(&refused, self.recovery.quiesced_at?, found)
             || recovery::has_read_corruption(found.view, server);
         if result.last_message == Some(message) && !is_explained { Some(reason) } else { None }
     }

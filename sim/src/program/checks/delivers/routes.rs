@@ -24,7 +24,7 @@ impl Delivers {
         }
         let unexcused = messages.iter().filter(|message| message.fate != Fate::Excused);
         let Some(last) = unexcused.max_by_key(|message| message.sent_at) else { return found.skipped() };
-        if self.is_explained_by_fault(last, quiesced_at, found.view) {
+        if self.is_explained_by_fault(last, quiesced_at, found) {
             return found.skipped();
         }
         found.checked();
@@ -36,8 +36,9 @@ impl Delivers {
         &self,
         message: &NewMessage,
         quiesced_at: SimTime,
-        view: &dyn View,
+        found: &Found<'_>,
     ) -> bool {
+        let view = found.view;
         let Route { from, to } = message.route;
         // A node that is still not ready is left to `recovery/ready`, so that it is not reported twice.
         let are_ready = [from, to].iter().all(|node| self.recovery.node(*node).ready_since.is_some());
@@ -55,8 +56,16 @@ impl Delivers {
             // Otherwise the failure may depend on any file, so any corruption that a suspect read excuses it.
             _ => suspects.iter().any(|node| recovery::has_read_corruption(view, *node)),
         };
-        let is_disk_full = suspects.iter().any(|node| self.recovery.node(*node).is_disk_full);
+        let is_disk_full = suspects.iter().any(|node| self.is_full_of_live_records(*node, message, found));
         !are_ready || is_damaged || is_disk_full || is_skewed
+    }
+
+    fn is_full_of_live_records(&self, node: NodeId, message: &NewMessage, found: &Found<'_>) -> bool {
+        let at = message.sent_at;
+        self.recovery.node(node).has_lacked_space(at)
+            && self.limited_plan.as_ref().is_none_or(|plan| {
+                self.recovery.is_full_of_live_records(plan, found.view, node, at, found.at)
+            })
     }
 
     /// Reports a route that delivered none of its `sent_count` messages. `last` is the latest that has no
@@ -64,8 +73,12 @@ impl Delivers {
     fn report_undelivered(&self, last: &NewMessage, sent_count: usize, found: &mut Found<'_>) {
         let Route { from, to } = last.route;
         let is_withheld = last.is_withheld();
+        let refuser = if is_withheld { from } else { to };
         let cause = match last.fate {
             Fate::Lost { cause } => format!("lost ({cause})"),
+            Fate::Refused { reason } if self.recovery.node(refuser).has_lacked_space(last.sent_at) => {
+                format!("refused as {reason} by {refuser}: {}", recovery::KEEPS_EXPIRED)
+            }
             Fate::Refused { reason } if !is_withheld && self.forgeries.has_reached(to) => {
                 format!("refused as {reason}; {FORGERY_HINT}")
             }
@@ -83,7 +96,7 @@ impl Delivers {
         let text =
             format!("acted on none of {sent} from {from} after all faults had ended: the last was {cause}");
         found.did_wrong(to, text);
-        let subject = recovery::stored_state_subject(found.view, if is_withheld { from } else { to });
+        let subject = recovery::stored_state_subject(found.view, refuser);
         found.explain(if is_withheld { subject } else { self.forgeries.add_as_causes(subject) });
     }
 }

@@ -10,7 +10,7 @@ use crate::plan::DiskOperation;
 use crate::program::prelude::*;
 use crate::protections::guard::Config;
 use crate::protections::guard::calls::Call;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::guard::events::GuardEvent;
 use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::CommitEvent;
@@ -28,7 +28,11 @@ struct Allowance {
     must_compact: bool,
     /// Whether a compaction has created a file, and has not tried to rename or remove it yet.
     has_temporary: bool,
-    /// Whether a file of the current batch has not fitted on the disk.
+    /// Whether a full disk has left the writes of the open to the next durable batch.
+    is_open_unfinished: bool,
+    /// The files that the current batch of a journal may create after its first.
+    further_files: u64,
+    /// Whether the current batch has found the disk full.
     has_lacked_space: bool,
     /// Whether the latest file did not fit and had extra room, so that the batch must try a smaller one.
     must_try_smaller: bool,
@@ -41,13 +45,22 @@ struct Allowance {
 }
 
 impl Allowance {
-    /// Allows a compaction to free a file that did not fit, and to try a smaller one once.
+    /// Allows a compaction to free a file that did not fit, and to try smaller ones.
     fn allow_for_full_disk(&mut self) {
         self.directories = 1;
         self.must_free_space = true;
         if !std::mem::replace(&mut self.has_lacked_space, true) {
+            self.further_files += SMALLER_JOURNALS;
+        }
+    }
+
+    /// Renews the allowance for a file that follows another in the same batch of a journal.
+    const fn start_file(&mut self) {
+        if self.writes == 0 && self.further_files > 0 {
+            self.further_files -= 1;
             self.writes = 1;
             self.files = 1;
+            self.blank_blocks = None;
         }
     }
 
@@ -65,6 +78,9 @@ impl Allowance {
     }
 }
 
+/// A journal that did not fit may be followed by one with the least room, one without room, and the former again.
+const SMALLER_JOURNALS: u64 = 3;
+
 /// With more files of failed batches than this, a batch first flushes their removal.
 const MAX_LEFTOVERS: u64 = 64;
 
@@ -79,6 +95,8 @@ pub(super) struct CommitCost {
     config: Config,
     /// The allowance of each incarnation that has become ready.
     allowances: SortedMap<(NodeId, Life), Allowance>,
+    /// The incarnations that found their disk full before they were ready.
+    full_at_open: SortedSet<(NodeId, Life)>,
 }
 
 impl CommitCost {
@@ -117,6 +135,12 @@ impl CommitCost {
             DiskOperation::FlushDirectory if has_journal => {
                 allowance.must_free_space = false;
                 (&mut allowance.directories, "flushed a directory without having compacted its journal")
+            }
+            // What it takes to free space and to finish an open depends on the store, not on the batch.
+            DiskOperation::Flush | DiskOperation::FlushDirectory
+                if allowance.has_lacked_space || allowance.is_open_unfinished =>
+            {
+                return found.skipped();
             }
             DiskOperation::Flush => {
                 (&mut allowance.files, "flushed more files than its batches have records")
@@ -178,7 +202,8 @@ impl Judge for CommitCost {
         64 files. With a journal, it takes one write and one \
         flush, and one of the directory if it compacts, which it must after a failed batch, and otherwise does only for lack of \
         room. A failed compaction removes its file. If the disk was full, it also flushes the directory, and then tries \
-        a file of the minimum size unless it has just done so. A running guard makes no other flush.";
+        a file of the minimum size unless it has just done so. A running guard makes no other flush, except to free \
+        space on a full disk and to finish an open that lacked space.";
     const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };
     const COUNTS_CASES: bool = true;
 
@@ -187,9 +212,17 @@ impl Judge for CommitCost {
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        if let Event::DiskAnswered { node, life, error: Some(DiskErrorKind::NoSpace), .. } = *event {
+            match self.allowances.get_mut(&(node, life)) {
+                None => _ = self.full_at_open.insert((node, life)),
+                Some(allowance) => allowance.has_lacked_space |= !self.config.has_journal(node, life),
+            }
+        }
         match *event {
             Event::Ready { node, life } => {
-                let allowance = Allowance { blank_blocks: Some(self.spare_blocks()), ..Allowance::default() };
+                let is_open_unfinished = self.full_at_open.remove(&(node, life));
+                let blank_blocks = (!is_open_unfinished).then(|| self.spare_blocks());
+                let allowance = Allowance { blank_blocks, is_open_unfinished, ..Allowance::default() };
                 self.allowances.insert((node, life), allowance);
             }
             Event::Commit { node, life, event: CommitEvent::BatchFailed { .. } } => {
@@ -204,7 +237,9 @@ impl Judge for CommitCost {
                 }
             }
             Event::Commit { node, life, event: CommitEvent::BatchDurable { .. } } => {
-                if self.allowances.get(&(node, life)).is_some_and(|allowance| allowance.must_compact) {
+                let Some(allowance) = self.allowances.get_mut(&(node, life)) else { return };
+                allowance.is_open_unfinished = false;
+                if allowance.must_compact {
                     let subject = ViolationSubject::new(node, format!("the store of {node}"));
                     found.violation_about(
                         subject,
@@ -214,6 +249,7 @@ impl Judge for CommitCost {
             }
             Event::Commit { node, life, event: CommitEvent::BatchClosed { records, .. } } => {
                 let Some(allowance) = self.allowances.get_mut(&(node, life)) else { return };
+                allowance.has_lacked_space = false;
                 if self.config.has_journal(node, life) {
                     // A block holds at least one record.
                     let frame_blocks = MIN_FRAME_BLOCKS.max(records.len() as u64);
@@ -224,7 +260,8 @@ impl Judge for CommitCost {
                         directories: 0,
                         writes: 1,
                         blank_blocks,
-                        has_lacked_space: false,
+                        // The marker follows the first journal.
+                        further_files: allowance.is_open_unfinished.into(),
                         ..*allowance
                     };
                 } else {
@@ -239,6 +276,7 @@ impl Judge for CommitCost {
                 if let Some(allowance) = self.allowances.get_mut(&(node, life)) {
                     allowance.has_temporary = error.is_none() && self.config.has_journal(node, life);
                     allowance.must_try_smaller = false;
+                    allowance.start_file();
                 }
             }
             Event::DiskAnswered { node, life, operation, error, .. } => {

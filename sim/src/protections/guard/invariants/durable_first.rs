@@ -10,6 +10,8 @@ use crate::ledger::mask::{EventMask, event_kinds};
 use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
 use crate::protections::guard::{Config, Observed};
+use crate::sorted::SortedSet;
+use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::units::WallMs;
 
@@ -29,6 +31,10 @@ pub(super) struct DurableFirst {
     record_names: Vec<RecordName>,
     config: Config,
     signed: PagedMap<MessageId, SignedMessage>,
+    /// The boots that have found their disk full.
+    lacking_space: SortedSet<(NodeId, Life)>,
+    /// Those that did so in their open, and have not accepted a message yet.
+    unfinished_opens: SortedSet<(NodeId, Life)>,
 }
 
 impl DurableFirst {
@@ -56,9 +62,18 @@ impl DurableFirst {
         !is_excused
     }
 
-    /// Checks the files of a store that has just opened.
+    /// Checks the files of a store that has just opened. If a full disk has postponed that, batches have changed
+    /// some files since, and those are left out.
     fn check_open(&self, node: NodeId, life: Life, found: &mut Found<'_>) {
+        let was_postponed = self.lacking_space.contains(&(node, life));
         for (name, has_marker) in found.view.visible_records(node) {
+            let is_changed = || {
+                !has_marker
+                    || found.view.visible_image(node, name) != found.view.loaded_record(node, name).image
+            };
+            if was_postponed && is_changed() {
+                continue;
+            }
             let Some(consequence) = possible_change(found.view, node, name, has_marker) else {
                 found.checked();
                 continue;
@@ -108,10 +123,10 @@ fn possible_change(
 
 impl Judge for DurableFirst {
     const ID: &'static str = "guard/durable-first";
-    const EVENT_KINDS: EventMask = event_kinds![Seen, Ready];
+    const EVENT_KINDS: EventMask = event_kinds![Seen, Ready, DiskAnswered];
     const READS_OBSERVATIONS: bool = false;
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "A node sends a sequence number only after the lease that contains it is durable. It accepts one only after its record of the sender durably holds that number or a higher one. Once it has opened a store of files, a power failure can change no record that it has read, and separate none from its marker.";
+    const STATES: &'static str = "A node sends a sequence number only after the lease that contains it is durable. It accepts one only after its record of the sender durably holds that number or a higher one. Once it has opened a store of files, or on a full disk once it accepts a message, a power failure can change no record that it has read, and separate none from its marker.";
 
     fn begin(&mut self, plan: &Plan) {
         self.record_names = peer_record_names(plan);
@@ -119,9 +134,19 @@ impl Judge for DurableFirst {
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        if let Event::DiskAnswered { node, life, error, .. } = *event {
+            if error == Some(DiskErrorKind::NoSpace) {
+                self.lacking_space.insert((node, life));
+            }
+            return;
+        }
         if let Event::Ready { node, life } = *event
             && !self.config.has_journal(node, life)
         {
+            if self.lacking_space.contains(&(node, life)) {
+                self.unfinished_opens.insert((node, life));
+                return;
+            }
             return self.check_open(node, life, found);
         }
         if let Some(Observed::Signed { message, node, life, sequence, stamped }) = event.seen::<Observed>() {
@@ -135,6 +160,9 @@ impl Judge for DurableFirst {
             }
         }
         let Some(NodeEvent::Acted { message, node, life, .. }) = event.seen::<NodeEvent>() else { return };
+        if self.unfinished_opens.remove(&(node, life)) {
+            self.check_open(node, life, found);
+        }
         let SignedMessage { sender, sequence, stamped, signed_at } =
             *self.signed.get(message).expect("a message is signed before it arrives");
         // A stale message needs no record. If the commit took so long that the message is stale now, the same

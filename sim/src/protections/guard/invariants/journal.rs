@@ -16,7 +16,7 @@ use crate::protections::guard::opening::{RollbackRefused, RolledBackBesideJourna
 use crate::recovery::stored_state_subject;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::world::DATA_DIRECTORY;
-use groundhog_engine::host::disk::DiskPath;
+use groundhog_engine::host::disk::{DiskErrorKind, DiskPath};
 use groundhog_engine::host::observe::{CommitEvent, RecordName};
 use groundhog_engine::store::name::{JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER, record_name};
 use std::any::Any;
@@ -47,6 +47,10 @@ struct Acknowledged {
     life: Option<Life>,
     /// Has read the journal at its latest check, if that passed.
     reader: JournalReader,
+    /// The latest boot that has found the disk full.
+    lacked_space_in: Option<Life>,
+    /// Whether a full disk has left the writes of the open to the first batch.
+    is_open_unfinished: bool,
 }
 
 /// How a record differs from its expected version, if it does.
@@ -90,7 +94,7 @@ impl Acknowledged {
             _ => (record.name, RecordImage::Torn),
         });
         let expected = std::mem::replace(&mut self.records, loaded.collect());
-        let in_doubt = std::mem::take(&mut self.in_doubt);
+        let in_doubt = &self.in_doubt;
         let is_incomplete = view.has_loaded_incomplete_journal(node);
         let was_incomplete = self.quarantine_end_ns.is_some();
         self.quarantine_end_ns = is_incomplete.then_some(quarantine_end_ns);
@@ -189,7 +193,16 @@ impl Journals {
         let view = found.view;
         let limits = self.config.limits;
         let now_ns = view.monotonic_clock(node, found.at).map_or(0, |now| now.0);
-        if let CommitEvent::Opened { .. } = event {
+        let map = self.nodes.entry(node).or_default();
+        let finishes_open = match event {
+            CommitEvent::Opened { .. } => {
+                map.is_open_unfinished = map.lacked_space_in == Some(life);
+                !map.is_open_unfinished
+            }
+            CommitEvent::BatchDurable { .. } => std::mem::take(&mut map.is_open_unfinished),
+            _ => false,
+        };
+        if finishes_open {
             let result = self.check_directory(view, node);
             // A file that a fault adds or restores during the open is not in its listing.
             let was_tampered_with =
@@ -202,11 +215,14 @@ impl Journals {
         match event {
             CommitEvent::Opened { .. } => {
                 let result = map.recover(view, node, now_ns + limits.quarantine_ns());
-                let since = map.life.replace(life).unwrap_or(life);
+                let since = map.life.unwrap_or(life);
                 // Without the marker, files count again.
                 Self::judge(node, result, &[JOURNAL, JOURNAL_MARKER], since, found);
-                let result = map.check_disk(view, node, limits.journal_spare_bytes);
-                Self::judge(node, result, &[JOURNAL], since, found);
+                if finishes_open {
+                    map.life = Some(life);
+                    let result = map.check_disk(view, node, limits.journal_spare_bytes);
+                    Self::judge(node, result, &[JOURNAL], since, found);
+                }
             }
             CommitEvent::BatchClosed { records, .. } => {
                 map.batch = records.to_vec();
@@ -221,7 +237,8 @@ impl Journals {
                 if map.epoch != earlier_epoch && view.visible_journal(node).is_some_and(has_most_room) {
                     found.reached(super::coverage::ROOM_GROWTH);
                 }
-                Self::judge(node, result, &[JOURNAL], life, found);
+                let since = map.life.replace(life).unwrap_or(life);
+                Self::judge(node, result, &[JOURNAL], since, found);
             }
             _ => {}
         }
@@ -244,7 +261,8 @@ impl Judge for Journals {
     const ID: &'static str = "guard/journal";
     const EVENT_KINDS: EventMask = event_kinds![Commit, DiskAnswered];
     const STATES: &'static str = "After each commit and each restart, a journal durably holds exactly the acknowledged records, in \
-        the documented format. Its marker is durable once it is open, and no earlier release can open its directory as files.";
+        the documented format. Its marker is durable once it is open, and no earlier release can open its directory as files. On \
+        a full disk, the writes of an open may wait for the first commit.";
     const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };
     const COUNTS_CASES: bool = true;
 
@@ -254,6 +272,9 @@ impl Judge for Journals {
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        if let Event::DiskAnswered { node, life, error: Some(DiskErrorKind::NoSpace), .. } = *event {
+            self.nodes.entry(node).or_default().lacked_space_in = Some(life);
+        }
         match *event {
             Event::Commit { node, life, event } if self.config.has_journal(node, life) => {
                 self.on_commit_event(node, life, event, found);

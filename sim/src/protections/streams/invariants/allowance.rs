@@ -4,6 +4,12 @@
 use crate::plan::DiskOperation;
 use groundhog_engine::host::disk::DiskErrorKind;
 
+/// The number of spent records that share a flush when a store frees space.
+const DELETED_AT_ONCE: u64 = 64;
+
+/// A second attempt may flush the removal of leftovers, and its own changes.
+const FLUSHES_OF_RETRY: u64 = 2;
+
 /// How far the store is in repairing the effects of disk errors.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 enum Repair {
@@ -53,6 +59,8 @@ pub(super) struct Allowance {
     uncertain_markers: u64,
     /// Whether a failed batch may have left a new record whose removal is not flushed yet.
     may_have_leftovers: bool,
+    /// Whether the latest batch has found the disk full.
+    pub lacks_space: bool,
 }
 
 impl Allowance {
@@ -73,6 +81,7 @@ impl Allowance {
             self.uncertain_markers = 0;
         }
         self.batch = batch;
+        self.lacks_space = false;
         self.remaining = Remaining {
             creates: batch.written + batch.new + self.uncertain_markers,
             // The records and the note.
@@ -84,6 +93,28 @@ impl Allowance {
             directory_flushes: 1,
             has_early_flush: self.may_have_leftovers && batch.new > 0,
         };
+    }
+
+    /// Allows the batch to delete the note and any of the store's `records`, and to try once more.
+    pub fn disk_full(&mut self, records: u64) {
+        if std::mem::replace(&mut self.lacks_space, true) {
+            return;
+        }
+        self.is_repair_batch = true;
+        // The note is created again like a marker.
+        self.uncertain_markers += records + 1;
+        let remaining = &mut self.remaining;
+        remaining.creates += self.batch.written + self.uncertain_markers;
+        remaining.writes += self.batch.written + 1;
+        remaining.flushes += self.batch.written;
+        // Each group takes two. Records without a marker are in two groups, and the first of those are smaller.
+        let groups = 2 * records.div_ceil(DELETED_AT_ONCE) + u64::from(DELETED_AT_ONCE.ilog2());
+        remaining.directory_flushes += 2 * groups + FLUSHES_OF_RETRY;
+    }
+
+    /// An open that frees space leaves a file that it cannot unlink to the first batch.
+    pub const fn open_lacked_space(&mut self) {
+        self.repair = Repair::Due;
     }
 
     pub fn batch_durable(&mut self) {

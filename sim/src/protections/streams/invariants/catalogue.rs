@@ -85,7 +85,8 @@ invariants! {
         "Every message is dispatched, held as mail, or lost for exactly one known cause.";
     delivered::Delivered, Outcome, "streams/delivered",
         "A message that is sent after all faults have ended is dispatched before the run ends, unless a permitted cause, such as a \
-         refusal, prevents it.";
+         refusal or a disk full of live records, prevents it.",
+        detects FullDiskKeepsExpired;
     stalled_class::StalledClass, Outcome, "streams/stalled-class",
         "A stalled channel delays only the classes that use it. A stalled handler delays only the classes that share a channel with its own class.";
     origin_rate::OriginRate, Outcome, "streams/origin-rate",
@@ -253,7 +254,7 @@ pub fn build_all() -> Vec<(About, Box<dyn Monitor>)> {
 }
 
 /// The injected bugs of `recovery/ready`, which the world checks itself.
-const DETECTED_BY_READY: &[Bug] = &[Bug::LeftoversBlockTheOpen];
+const DETECTED_BY_READY: &[Bug] = &[Bug::LeftoversBlockTheOpen, Bug::OpenNeedsSpace];
 
 /// The invariants that detect an injected bug: its outcome invariant, and its mechanism invariant if there is
 /// one.

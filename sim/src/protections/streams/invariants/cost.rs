@@ -172,7 +172,7 @@ impl NodeCost {
                 unchanged_record = Some(record);
             }
             if bytes.is_some() {
-                size.new += u64::from(self.existing.insert(record));
+                size.new += u64::from(self.existing.insert(record) || now.may_be_freed(node, record));
                 size.written += 1;
             } else {
                 self.existing.remove(&record);
@@ -213,6 +213,9 @@ impl NodeCost {
         operation: DiskOperation,
         error: Option<DiskErrorKind>,
     ) -> Result<(), String> {
+        if error == Some(DiskErrorKind::NoSpace) {
+            self.allowance.disk_full((self.existing.len() + self.unsettled.len()) as u64);
+        }
         let is_early_flush = self.allowance.is_early_flush(operation);
         let deducted = self.allowance.deduct(operation, error);
         let must_create = number < self.only_creates_below && !self.allowance.is_repairing();
@@ -222,8 +225,10 @@ impl NodeCost {
         if self.has_flushed_directory {
             return Err("used its disk between a batch's directory flush and the batch's results".to_owned());
         }
-        self.has_flushed_directory =
-            operation == DiskOperation::FlushDirectory && error.is_none() && !is_early_flush;
+        self.has_flushed_directory = operation == DiskOperation::FlushDirectory
+            && error.is_none()
+            && !is_early_flush
+            && !self.allowance.lacks_space;
         deducted
     }
 
@@ -241,6 +246,9 @@ impl NodeCost {
             }
             Event::World(World::Ready { .. }) => {
                 self.is_ready = true;
+                if now.store(node).is_some_and(|store| store.has_lacked_space) {
+                    self.allowance.open_lacked_space();
+                }
                 self.existing
                     .extend(now.store(node).into_iter().flat_map(|store| store.open.restored.keys()));
                 if self.existing.len() as u64 > concurrent_files(&now.plan) {

@@ -36,6 +36,9 @@ pub struct NodeDirectory {
     batch_had_error: bool,
     /// Whether the batch has yet to create a file. A directory flush then commits nothing of it.
     awaits_first_file: bool,
+    /// Whether the batch has found the disk full. Its flushes may then only free space, so it is checked once it is
+    /// durable.
+    lacks_space: bool,
     /// Whether a rename or a removal has failed. Its temporary file may stay until the next open.
     may_have_temporaries: bool,
     writes_until_comparison: usize,
@@ -55,7 +58,9 @@ impl NodeDirectory {
         let generations: IndexMap<_, _, _> =
             restored.map(|(name, record)| (*name, record.generation)).collect();
         let latest_batch = generations.values().copied().max().unwrap_or(0);
-        Self { generations, latest_batch, is_settled: true, ..Self::default() }
+        // An open that frees space leaves a file that it cannot unlink to the first batch.
+        let is_settled = !now.store(node).is_some_and(|store| store.has_lacked_space);
+        Self { generations, latest_batch, is_settled, ..Self::default() }
     }
 
     fn note_failure(&mut self) {
@@ -64,12 +69,15 @@ impl NodeDirectory {
         self.writes_until_comparison = 0;
     }
 
-    fn note_durable(&mut self, batch: BatchNumber, records: &[(RecordName, bool)]) {
+    fn note_durable(&mut self, node: NodeId, batch: BatchNumber, now: &Now<'_>) {
+        let records = now.batches.records(node);
         for &(record, is_written) in records {
             if is_written {
                 let previous = self.generations.insert(record, batch.0);
                 if previous.is_none() {
                     self.unreported_markers += 1;
+                }
+                if previous.is_none() || now.may_be_freed(node, record) {
                     self.unflushed_markers.push(record);
                 }
             } else {
@@ -82,12 +90,28 @@ impl NodeDirectory {
     }
 
     /// What the note must and may list while the batch of these `records` changes the directory.
-    fn expect_note(&self, records: &[(RecordName, Option<u32>)]) -> NoteCheck {
+    fn expect_note(
+        &self,
+        node: NodeId,
+        records: impl Iterator<Item = (RecordName, bool)>,
+        now: &Now<'_>,
+    ) -> NoteCheck {
         let mut check = NoteCheck::new(self.is_settled, &self.unflushed_markers);
-        for &(record, length) in records {
-            check.add_change(record, self.generations.contains_key(&record), length.is_some());
+        for (record, is_written) in records {
+            if now.may_be_freed(node, record) {
+                check.add_unknown_change(record, is_written);
+            } else {
+                check.add_change(record, self.generations.contains_key(&record), is_written);
+            }
         }
         check
+    }
+
+    fn check_flush(&mut self, node: NodeId, now: &Now<'_>, findings: &mut Found) {
+        if let Some(check) = self.note_check.take() {
+            check.run(node, now, findings);
+        }
+        self.check_flushed_markers(node, now, findings);
     }
 
     /// Checks what a power failure could leave of the markers, once the batch in flight has flushed the
@@ -98,7 +122,7 @@ impl NodeDirectory {
             records.filter(|(_, is_written)| !is_written).map(|(record, _)| *record).collect();
         // After an error, the next batch repairs the markers.
         let due = if self.batch_had_error { Vec::new() } else { std::mem::take(&mut self.unflushed_markers) };
-        let kept = due.iter().filter(|record| !removed.contains(record));
+        let kept = due.iter().filter(|record| !removed.contains(record) && !now.may_be_freed(node, **record));
         for &record in removed.iter().chain(kept).filter(|record| self.generations.contains_key(*record)) {
             let is_removed = removed.contains(&record);
             let versions = now.view.surviving_versions(node, FileId::Marker(record));
@@ -133,7 +157,7 @@ impl NodeDirectory {
                 || is_changed_by_fault(FileId::Record(record))
                 || is_changed_by_fault(FileId::Marker(record))
         };
-        let differences = self.differences(node, now.view);
+        let differences = self.differences(node, now);
         if let Some((record, difference)) = differences.into_iter().find(|(record, _)| !is_excused(*record)) {
             let title = now.record_title(node, record);
             let description = format!("the store of {node} is idle, but {title} {difference}");
@@ -152,7 +176,8 @@ impl NodeDirectory {
     }
 
     /// Each record whose files differ from the model, with the rest of a sentence about it.
-    fn differences(&self, node: NodeId, view: &dyn View) -> Vec<(RecordName, String)> {
+    fn differences(&self, node: NodeId, now: &Now<'_>) -> Vec<(RecordName, String)> {
+        let view = now.view;
         let mut differences = Vec::new();
         for (&record, &expected) in &self.generations {
             let difference = match view.visible_image(node, record) {
@@ -160,6 +185,7 @@ impl NodeDirectory {
                 RecordImage::Whole { generation, .. } => {
                     format!("is from batch {generation} instead of {expected}")
                 }
+                RecordImage::Absent if now.may_be_freed(node, record) => continue,
                 RecordImage::Absent => "is missing".to_owned(),
                 RecordImage::Torn => "is incomplete".to_owned(),
             };
@@ -190,18 +216,17 @@ impl Monitor for Directory {
                 if !is_already_removed {
                     let directory = self.at(node);
                     directory.note_failure();
+                    directory.lacks_space |= error == DiskErrorKind::NoSpace;
                     directory.may_have_temporaries |=
                         matches!(operation, DiskOperation::Rename | DiskOperation::Remove);
                 }
             }
             Event::World(World::DiskAnswered { node, operation: DiskOperation::FlushDirectory, .. })
-                if now.ready.contains(&node) && !self.at(node).awaits_first_file =>
+                if now.ready.contains(&node)
+                    && !self.at(node).awaits_first_file
+                    && !self.at(node).lacks_space =>
             {
-                let directory = self.at(node);
-                if let Some(check) = directory.note_check.take() {
-                    check.run(node, now, findings);
-                }
-                directory.check_flushed_markers(node, now, findings);
+                self.at(node).check_flush(node, now, findings);
             }
             Event::World(World::DiskAnswered { node, operation: DiskOperation::Create, .. }) => {
                 self.at(node).awaits_first_file = false;
@@ -237,13 +262,21 @@ impl Monitor for Directory {
                         directory.awaits_first_file = records.iter().any(|(_, bytes)| bytes.is_some());
                         directory.note_check = None;
                         if directory.writes_until_comparison == 0 {
-                            directory.note_check = Some(directory.expect_note(records));
+                            let records = records.iter().map(|(record, bytes)| (*record, bytes.is_some()));
+                            directory.note_check = Some(directory.expect_note(node, records, now));
                             directory.compare(node, now, findings);
                         }
                         directory.batch_had_error = false;
+                        directory.lacks_space = false;
                     }
                     CommitEvent::BatchDurable { batch } => {
-                        directory.note_durable(batch, now.batches.records(node))
+                        if directory.lacks_space {
+                            // The expected note did not allow for the records that have been deleted since.
+                            let records = now.batches.records(node).iter().copied();
+                            directory.note_check = Some(directory.expect_note(node, records, now));
+                            directory.check_flush(node, now, findings);
+                        }
+                        directory.note_durable(node, batch, now)
                     }
                     CommitEvent::Step { step: Step::Marked, batch: BatchNumber(number), .. } => {
                         if number != directory.latest_durable_batch {

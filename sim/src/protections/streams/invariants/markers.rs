@@ -155,6 +155,12 @@ impl Node {
 fn check_durable_after_open(node: NodeId, now: &Now<'_>, findings: &mut Found) {
     let may_be_lost = |file| now.view.surviving_versions(node, file).contains(&FileVersion::Absent);
     for &record in now.store(node).into_iter().flat_map(|store| store.open.restored.keys()) {
+        let is_unmarked =
+            || now.view.surviving_versions(node, FileId::Marker(record)) == [FileVersion::Absent];
+        if now.may_be_freed(node, record) && is_unmarked() {
+            findings.checked();
+            continue;
+        }
         let consequence = if may_be_lost(FileId::Record(record)) {
             "keep the marker and lose"
         } else if may_be_lost(FileId::Marker(record))

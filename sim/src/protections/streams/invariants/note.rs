@@ -33,6 +33,14 @@ impl NoteCheck {
         }
     }
 
+    /// Adds a change to a record that may or may not have existed.
+    pub(super) fn add_unknown_change(&mut self, record: RecordName, exists: bool) {
+        self.add_change(record, exists, exists);
+        if let Some(allowed) = &mut self.allowed {
+            allowed.insert(marker_name(record));
+        }
+    }
+
     pub(super) fn run(self, node: NodeId, now: &Now<'_>, findings: &mut Found) {
         let Some((path, content)) = now.view.visible_note(node) else { return findings.skipped() };
         let effects = now.view.effects_on(node, FileId::Path(&path), now.life(node));

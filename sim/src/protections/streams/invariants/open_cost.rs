@@ -2,6 +2,7 @@
 
 use super::prelude::*;
 use crate::plan::DiskOperation;
+use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::Step;
 
 /// An open that rewrites more records than this lists them as a range, which includes others.
@@ -46,6 +47,10 @@ impl OpenCost {
                 self.has_lost_power = true;
                 // Garbage makes the note invalid.
                 self.has_plain_history &= !now.plan.disk_model().is_some_and(|model| model.garbage_appends);
+            }
+            // A store deletes its note to free space.
+            Event::World(World::DiskAnswered { error: Some(DiskErrorKind::NoSpace), .. }) => {
+                self.has_plain_history = false;
             }
             Event::World(World::DiskAnswered { operation: DiskOperation::RemoveDirectory, .. }) => {
                 self.boot.has_tried_removal = true;

@@ -1,6 +1,7 @@
 //! `commit/release`: a result is returned only after every record version that it depends on is durable.
 //!
-//! There is one exception: a record may be absent if the engine has reported that a later batch removes it.
+//! There is one exception: a record may be absent if the engine has reported that a later batch removes it,
+//! or if it is spent and the disk was full.
 //!
 //! With each result, the engine reports the records that it depends on and the batch that wrote each. Every
 //! version that a power failure could leave must have at least that batch's number as its generation. It
@@ -65,7 +66,7 @@ impl Release {
             RecordImage::Whole { generation, .. } => {
                 *generation >= batch && !failures.is_undone_for(*generation, transition)
             }
-            RecordImage::Absent => is_removed_later,
+            RecordImage::Absent => is_removed_later || now.may_be_freed(node, record),
             RecordImage::Torn => false,
         });
         findings.violation_unless_excused(excuse, node, subject, description);
@@ -112,7 +113,7 @@ impl Release {
         let is_wrong = |generation: &&Option<u64>| match **generation {
             Some(generation) => generation < batch || failures.is_undone_for(generation, transition),
             // The file could be absent or incomplete.
-            None => !is_removed_later,
+            None => !is_removed_later && !now.may_be_freed(node, record),
         };
         // An empty list would be a bug in the view, since even an absent record is a state. It is reported as
         // a loss.

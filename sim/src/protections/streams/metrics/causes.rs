@@ -52,8 +52,12 @@ impl HostileEntries {
         if self.displaced.len() < self.owners.len() {
             self.displaced.insert(record);
         }
+        if self.displaced.contains(&record) { self.largest_flood() } else { None }
+    }
+
+    fn largest_flood(&self) -> Option<PeriodId> {
         let (flood, entries) = self.counts.iter().max_by_key(|(_, entries)| **entries)?;
-        (*entries > 0 && self.displaced.contains(&record)).then_some(*flood)
+        (*entries > 0).then_some(*flood)
     }
 }
 
@@ -87,6 +91,7 @@ impl Tracer {
                     spans.latest_at(Site::Node(node)).filter(|id| spans.get(*id).lifetime == Lifetime::Flood);
                 if let Some(flood) = floods.max_by_key(|id| spans.get(*id).closed_at) {
                     self.hostile_entries.entry(node).or_default().add(record, flood);
+                    self.update_stored_flood(node, metrics);
                 }
             }
             Observed::Answered { message: Some(message), node, record, answer, transaction, .. }
@@ -148,6 +153,13 @@ impl Tracer {
                 .iter()
                 .filter(|(_, length)| length.is_none())
                 .for_each(|(record, _)| entries.remove(record));
+        }
+    }
+
+    /// Call this when a batch is durable, so that the disk holds the same streams as the table.
+    pub fn update_stored_flood(&self, node: NodeId, metrics: &mut Metrics) {
+        if let Some(entries) = self.hostile_entries.get(&node) {
+            metrics.causes().node_mut(node).stored_flood = entries.largest_flood();
         }
     }
 

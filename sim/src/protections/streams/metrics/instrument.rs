@@ -182,6 +182,8 @@ impl Instrument for StreamsInstrument {
             self.on_reported(node, report, metrics);
         } else if let Event::Commit { node, event: CommitEvent::BatchClosed { records, .. }, .. } = *event {
             self.tracer.batch_closed(node, records);
+        } else if let Event::Commit { node, event: CommitEvent::BatchDurable { .. }, .. } = *event {
+            self.tracer.update_stored_flood(node, metrics);
         } else if let Event::Died { node, .. } = event {
             // Quotas are kept in memory, so a crash refills them.
             self.quotas.remove(node);

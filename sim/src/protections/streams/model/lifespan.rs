@@ -2,7 +2,8 @@
 //!
 //! It uses only signed fields and clock readings, and shares no code with the engine. A node may retire a
 //! stream only during an admission, and only if its clock is then past the last instant at which any
-//! transaction that the stream admitted could be delivered.
+//! transaction that the stream admitted could be delivered. On a full disk, it may delete the record of such a stream
+//! at any time.
 
 use super::prelude::*;
 use crate::ledger::paged_map::PagedMap;
@@ -48,6 +49,12 @@ impl Lifespans {
         for highest in [self.highest_clock.at(node), self.highest_clock_since_boot.at(node)] {
             *highest = wall.max(*highest);
         }
+    }
+
+    /// Records the node's wall clock at a time when it may delete spent records, while their streams stay in memory.
+    pub(super) fn may_free_space(&mut self, node: NodeId, wall: WallMs) {
+        let highest = self.highest_clock.at(node);
+        *highest = wall.max(*highest);
     }
 
     pub(crate) fn booted(&mut self, node: NodeId) {

@@ -163,6 +163,16 @@ impl SharedModel {
         self.stores.get(node).is_some_and(|store| store.is_removed(node, view))
     }
 
+    /// Whether the node may have deleted the files of a spent record in this boot, to free space on its full disk.
+    pub(crate) fn may_be_freed(&self, node: NodeId, name: RecordName) -> bool {
+        if !self.stores.get(node).is_some_and(|store| store.has_lacked_space) {
+            return false;
+        }
+        let record = self.numbers.of_name(node, name);
+        let is_lease = record.is_some_and(|record| self.numbers.identity(record).0 == Table::Sender);
+        !is_lease && self.lifespans.may_be_retired(node, record)
+    }
+
     /// Describes a record for a violation message, by its stream if that is known.
     pub(crate) fn record_title(&self, node: NodeId, name: RecordName) -> String {
         let Some(record) = self.numbers.of_name(node, name) else { return format!("record {name}") };

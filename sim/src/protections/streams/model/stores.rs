@@ -50,12 +50,15 @@ pub(crate) struct Store {
     opened_in: Option<Life>,
     /// When the current boot became ready, if it has.
     ready_at: Option<SimTime>,
+    /// Whether the disk has been full in the current boot.
+    pub has_lacked_space: bool,
 }
 
 impl Store {
     pub(super) fn booted(&mut self, life: Life) {
         self.life = life;
         self.ready_at = None;
+        self.has_lacked_space = false;
     }
 
     pub(super) fn became_ready(&mut self, at: SimTime) {

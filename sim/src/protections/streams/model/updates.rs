@@ -13,6 +13,7 @@ use super::batches::NodeBatches;
 use super::prelude::*;
 use super::stalls::Stall;
 use crate::sorted::SortedSet;
+use groundhog_engine::host::disk::DiskErrorKind;
 
 impl SharedModel {
     /// Applies the updates that monitors must see together with the event.
@@ -40,6 +41,9 @@ impl SharedModel {
                 self.update_slots(*node, event);
             }
             Event::World(World::Ready { node, .. }) => self.load_store(*node, view),
+            Event::World(World::DiskAnswered { node, error, .. }) => {
+                self.note_disk_answer(*node, *error, at, view)
+            }
             Event::World(World::FaultBegan { fault }) => self.note_fault_began(*fault),
             Event::World(World::FaultEnded { fault }) => self.stalls.retain(|(id, _)| id != fault),
             Event::Seen(Observed::Arrived { node, passage, .. }) => {
@@ -89,6 +93,18 @@ impl SharedModel {
                 self.lifespans.accepted(self.numbers.record(), transaction);
             }
             _ => {}
+        }
+    }
+
+    /// A node whose disk is full deletes the records that are spent by then, even without an admission.
+    fn note_disk_answer(&mut self, node: NodeId, error: Option<DiskErrorKind>, at: SimTime, view: &dyn View) {
+        let store = self.stores.at(node);
+        store.has_lacked_space |= error == Some(DiskErrorKind::NoSpace);
+        if store.has_lacked_space
+            && let Some(wall) = view.wall_clock(node, at)
+        {
+            self.lifespans.may_free_space(node, wall);
+            self.slots.at(node).saw_clock(wall);
         }
     }
 

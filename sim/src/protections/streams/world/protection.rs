@@ -7,7 +7,7 @@
 use super::node;
 use super::prelude::*;
 use super::set_up::set_up_run;
-use crate::invariants::InvariantSelection;
+use crate::invariants::{InvariantSelection, View};
 use crate::metrics::Instrument;
 use crate::plan::cycles::{Cycle, Load};
 use crate::plan::script::EntryKind;
@@ -16,12 +16,14 @@ use crate::plan::{
 };
 use crate::protection::{Protection, Setup, Vocabulary};
 use crate::protections::streams::metrics::instrument::StreamsInstrument;
+use crate::protections::streams::model::stored_records::{earliest_spent_on_disk, was_spent_at};
 use crate::protections::streams::workload::fault::ParsedFault;
 use crate::protections::streams::workload::hostile::HostileBurst;
 use crate::protections::streams::workload::{draft, lost_mail, overtaking, script, settle_time};
 use crate::protections::streams::{
     Act, Own, Plan as StreamsPlan, Streams, VOCABULARY, config, coverage, cycles,
 };
+use crate::recovery::FullDisk;
 use crate::words::time;
 use crate::world::Node;
 use futures_util::future::BoxFuture;
@@ -110,6 +112,11 @@ impl Protection for Streams {
 
     fn retry_time_s(&self, load: &Load<'_>) -> Option<f64> {
         cycles::retry_time_s(load)
+    }
+
+    fn keeps_expired_records(&self, _plan: &GeneralPlan, view: &dyn View, full: &FullDisk) -> bool {
+        let earliest = earliest_spent_on_disk(view, full.node);
+        earliest.is_some_and(|spent| was_spent_at(view, full.node, spent, full.at..full.now))
     }
 
     /// Creates the collector of a run's throughput metrics.

@@ -75,6 +75,9 @@ impl RunningGuard {
             GuardEvent::Dropped { reason, .. } => self.check_dropped(reason, context)?,
             GuardEvent::Reserved { transition, first, last, lease, .. } => {
                 self.tables.transition = transition.0;
+                if !self.expired_peers.is_empty() {
+                    self.check_cleanup(context.monotonic_ns())?;
+                }
                 self.reservations.predict_after_lease_read(&mut self.tables, context)?;
                 let actual = Reserved { first: first.0, last: last.0, lease_end: lease.0 };
                 self.reservations.check_reservation(

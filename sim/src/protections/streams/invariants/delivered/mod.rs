@@ -13,6 +13,7 @@ mod routes;
 use super::excuses;
 use super::prelude::*;
 use crate::protections::streams::model::deliveries::{DeliveryStatus, STILL_HELD};
+use crate::recovery::KEEPS_EXPIRED;
 use crate::sorted::{SortedMap, SortedSet};
 use doomed_batches::DoomedBatches;
 use overtaking::Overtaking;
@@ -136,10 +137,14 @@ impl Monitor for Delivered {
 
 impl Delivered {
     /// Checks that the message was dispatched, or was lost for a reason that the guarantee allows.
-    fn check_outcome(&self, due: &DueMessage, now: &Now<'_>, findings: &mut Found) {
+    fn check_outcome(&mut self, due: &DueMessage, now: &Now<'_>, findings: &mut Found) {
         // The message's final status in the shared model, which is `NotIntended` if it was never offered.
         let status = now.fates.ending(due.message);
-        if status == DeliveryStatus::Lost(LossCause::FAILED_BATCH) && self.is_batch_failure_explained(due) {
+        let full_node = self.doomed_batches.needlessly_full_node(due, now);
+        if status == DeliveryStatus::Lost(LossCause::FAILED_BATCH)
+            && full_node.is_none()
+            && self.is_batch_failure_explained(due)
+        {
             return findings.skipped();
         }
         findings.checked();
@@ -152,7 +157,11 @@ impl Delivered {
         };
         let DueMessage { message, ends: (from, to, class), .. } = *due;
         let detail = "was not dispatched, though it was due after all faults had ended";
-        findings.violation(to, format!("{class} message {message} from {from} to {to} {detail}: {cause_id}"));
+        let space = full_node.map(|node| format!(" at {node}; {KEEPS_EXPIRED}")).unwrap_or_default();
+        findings.violation(
+            to,
+            format!("{class} message {message} from {from} to {to} {detail}: {cause_id}{space}"),
+        );
     }
 
     /// Whether the message's batch failed because the store was at its budget or the disk had an error.

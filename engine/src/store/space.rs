@@ -1,0 +1,104 @@
+//! Frees space on a full disk, by deleting the files of *expired* records: those that protect nothing any more.
+//!
+//! An ordinary removal cannot do that, because it fails with the writes of its batch. The deletion here belongs to
+//! no batch and is never undone. The owner may keep an expired record in memory, and remove or write it later.
+//!
+//! Listing the markers in the note could need space, so the note is deleted first. By the rule of [`super::note`],
+//! that lists every file. The next batch or repair creates a new note.
+
+use super::FileStore;
+use super::name::{NOTE_TEMPORARY, marker_path, note_path};
+use super::write::remove_entry;
+use crate::host::disk::{DiskError, DiskErrorKind};
+use crate::host::observe::RecordName;
+
+/// Returns the owner's expired records. A store calls it only if its disk is full.
+pub(crate) type FindExpired<'a> = &'a (dyn Fn() -> Vec<RecordName> + Sync);
+
+/// The most records that share a flush. A crash or an error leaves no more than these without a marker.
+const DELETED_AT_ONCE: usize = 64;
+
+pub(super) fn warn_of_full_disk(error: &DiskError) {
+    tracing::warn!(topic = "full-disk", %error, "nothing is accepted until there is space or records expire");
+}
+
+impl FileStore {
+    /// Durably deletes the expired records, and the files that await removal. Returns whether there were any.
+    pub(super) async fn free_space(&mut self, mut expired: Vec<RecordName>) -> Result<bool, DiskError> {
+        expired.retain(|name| self.index.contains_key(name));
+        expired.sort_unstable();
+        expired.dedup();
+        if expired.is_empty() {
+            self.unlink_pending().await;
+            let has_unlinked = self.has_unflushed_unlinks;
+            if has_unlinked {
+                // A file system may reuse blocks only once their removal is durable.
+                self.flush_root().await?;
+            }
+            return Ok(has_unlinked);
+        }
+        self.delete_notes().await?;
+        let mut unmarked = Vec::new();
+        for group in expired.chunks(DELETED_AT_ONCE) {
+            unmarked.extend(self.delete_marked(group).await?);
+        }
+        self.delete_unmarked(&unmarked).await?;
+        Ok(true)
+    }
+
+    async fn delete_notes(&mut self) -> Result<(), DiskError> {
+        std::mem::take(&mut self.note).close();
+        remove_entry(&self.host, &self.root.join(NOTE_TEMPORARY)).await?;
+        if let Some(repairs) = &self.repairs {
+            self.remove_temporaries(&repairs.outdated_notes).await?;
+        }
+        remove_entry(&self.host, &note_path(&self.root, self.capacity_bytes)).await
+    }
+
+    /// Deletes those of the records that have a marker, which needs no space. Returns the others.
+    async fn delete_marked(&mut self, names: &[RecordName]) -> Result<Vec<RecordName>, DiskError> {
+        let mut marked = Vec::new();
+        let mut unmarked = Vec::new();
+        for &name in names {
+            self.unknown_markers.insert(name);
+            match self.host.remove(&marker_path(&self.root, name)).await {
+                Err(error) if error.kind == DiskErrorKind::NotFound => unmarked.push(name),
+                // A directory has the marker's name. The owner's own removal deals with that.
+                Err(error) if error.kind == DiskErrorKind::WrongKind => {}
+                Err(error) => return Err(error),
+                Ok(()) => marked.push(name),
+            }
+        }
+        self.flush_root().await?;
+        for &name in &marked {
+            self.unknown_markers.remove(&name);
+            self.remove_from_index(name);
+        }
+        if let Some(repairs) = &mut self.repairs {
+            // A record stays listed until its file is gone.
+            self.uncertain_records.extend(&marked);
+            repairs.cancel(&marked);
+        }
+        self.unlink_pending().await;
+        self.flush_root().await?;
+        Ok(unmarked)
+    }
+
+    /// A marker that is not visible may still be on the disk, if the flush of its removal has failed. Only a new
+    /// marker can replace it, and that needs space. The note has left enough for the first record, and each group
+    /// leaves enough for one of twice the size.
+    async fn delete_unmarked(&mut self, mut names: &[RecordName]) -> Result<(), DiskError> {
+        let mut group_size = 1;
+        while !names.is_empty() {
+            let (group, later) = names.split_at(names.len().min(group_size));
+            self.make_durable(group).await?;
+            for &name in group {
+                self.create_marker(&marker_path(&self.root, name)).await?;
+            }
+            self.delete_marked(group).await?;
+            names = later;
+            group_size = DELETED_AT_ONCE.min(2 * group_size);
+        }
+        Ok(())
+    }
+}
