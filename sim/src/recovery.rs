@@ -1,7 +1,7 @@
 //! Tracks how each node recovers once all faults have ended, which the event `Quiesced` marks.
 //!
 //! The liveness invariants `recovery/ready` and `recovery/delivers` both read this state. This module also
-//! describes the two invariants that the world checks itself.
+//! describes the invariants that the world checks itself.
 
 use crate::invariants::{About, EffectCause, FileId, InvariantKind, View};
 use crate::ledger::event::Event;
@@ -28,6 +28,15 @@ pub(crate) const RESOURCES: About = About {
 
 /// What a violation says about a node that lacks space only because it has not freed any.
 pub(crate) const KEEPS_EXPIRED: &str = "its disk is full, but still holds expired records";
+
+/// The world checks this invariant for the protections that list it, if the plan asks for that.
+pub(crate) const REST: About = About {
+    id: "recovery/rest",
+    kind: InvariantKind::Outcome,
+    states: "Once all faults have ended and every lifetime has passed, a node serves a new sender, unless what never \
+             expires leaves no room for one. Its tables, buffers and disk then hold nothing that has expired. Only runs \
+             with time.rest=1 check this.",
+};
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct NodeRecovery {

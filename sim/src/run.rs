@@ -12,7 +12,6 @@ pub use crate::compat::paths::run::*;
 
 use crate::executor::Runtime;
 use crate::invariants::Explanation;
-use crate::ledger::totals::cryptography_figure;
 use crate::metrics::{ENDED_EARLY, Tolerance};
 use crate::outcome::Outcome;
 use crate::plan::{Plan, PlanError};
@@ -208,9 +207,7 @@ async fn drive_to_outcome(
     let early_end_reason = crate::world::drive(&shared, &stop, &reached_us).await;
     check_not_aborted(&shared)?;
     let finished = shared.with(|world| {
-        let cryptography = cryptography_figure(TALLY.get());
-        let mut outcome = world.outcome(early_end_reason);
-        outcome.figures.extend(cryptography);
+        let outcome = world.outcome(early_end_reason);
         let moments = world.take_moments();
         FinishedRun { explanations: world.explain(&outcome), probed: world.probed(), moments, outcome }
     });

@@ -10,6 +10,7 @@ use crate::support::small_limits;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::input::{has_extension, read_text};
 use groundhog_sim::plan::generator::generate_checked;
+use groundhog_sim::plan::keys::TIME;
 use groundhog_sim::plan::{Crypto, Dice, Key, Plan, PlanError, Scenario, generate, generate_swarm};
 use groundhog_sim::protection::{self, Protected};
 use groundhog_sim::run::Nondeterminism;
@@ -32,6 +33,8 @@ pub struct Target {
     /// hash, which is a faster stand-in.
     pub ed25519_one_in: Option<NonZeroU64>,
     pub small_limit_seeds: Option<small_limits::Seeds>,
+    /// If set, one seed in this many checks `recovery/rest`, if the protection allows that.
+    pub rest_one_in: Option<NonZeroU64>,
     /// Each value but 0 runs the same plans with another task order, and other jitter of disks and links.
     pub repetition: u64,
 }
@@ -52,6 +55,7 @@ impl Target {
             swarm: false,
             ed25519_one_in: None,
             small_limit_seeds: None,
+            rest_one_in: None,
             repetition: 0,
         }
     }
@@ -67,9 +71,9 @@ impl Target {
     }
 
     fn for_seed<'a>(&self, scenario: &'a Scenario, seed: u64) -> Cow<'a, Scenario> {
-        match &self.small_limits(seed)[..] {
+        match &self.keys_of_seed(seed)[..] {
             [] => Cow::Borrowed(scenario),
-            limits => Cow::Owned(small_limits::applied(scenario, limits)),
+            keys => Cow::Owned(small_limits::applied(scenario, keys)),
         }
     }
 
@@ -81,10 +85,23 @@ impl Target {
         small_limits::choose(scenario, seed, seeds)
     }
 
+    /// The keys that a nightly run changes for this seed, with their values.
+    fn keys_of_seed(&self, seed: u64) -> Vec<(&'static Key, i64)> {
+        let mut keys = self.small_limits(seed);
+        if let (Some(one_in), Some(scenario)) = (self.rest_one_in, self.as_scenario())
+            && scenario.protection.can_check_rest()
+            && !scenario.draws.contains_key(TIME.rest.path)
+            && Dice::new(seed, &format!("rest of {}", scenario.name), 0).below(one_in.get()) == 0
+        {
+            keys.push((&TIME.rest, 1));
+        }
+        keys
+    }
+
     /// The values of `--set` with which `run` generates the plan of this seed.
     pub fn settings_of_seed(&self, seed: u64) -> Vec<String> {
-        let limits = self.small_limits(seed).into_iter();
-        let mut settings = Vec::from_iter(limits.map(|(key, value)| format!("{}={value}", key.path)));
+        let keys = self.keys_of_seed(seed).into_iter();
+        let mut settings = Vec::from_iter(keys.map(|(key, value)| format!("{}={value}", key.path)));
         if self.replaces_ed25519(seed) {
             settings.push("crypto=keyed-hash".to_owned());
         }

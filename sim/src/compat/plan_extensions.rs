@@ -18,6 +18,7 @@ impl Plan {
             disk_model: None,
             processor_model: None,
             crash_model: None,
+            ending: None,
             adjustments: Vec::new(),
             script: Vec::new(),
             is_fixed: false,

@@ -13,7 +13,7 @@ pub const CHECKPOINT_EVENTS: u64 = 1_024;
 const BUFFER_BYTES: usize = 4_096;
 
 /// The fingerprint of the events so far.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Fingerprint {
     hash: Sha256,
     /// Encoded events that are not hashed yet.

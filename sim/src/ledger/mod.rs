@@ -110,6 +110,8 @@ pub struct Ledger {
     narrator: Narrator,
     shows_aliases: bool,
     violations: Vec<Violation>,
+    /// Whether the monitor has produced its outcome. Later events are only hashed and passed to the sink.
+    is_finished: bool,
 }
 
 impl Ledger {
@@ -123,6 +125,7 @@ impl Ledger {
             narrator: Narrator::default(),
             shows_aliases: false,
             violations: Vec::new(),
+            is_finished: false,
         }
     }
 
@@ -144,7 +147,9 @@ impl Ledger {
 
     /// See [`Monitor::observation`].
     pub(crate) fn observe(&mut self, at: SimTime, node: NodeId, value: &dyn Any, view: &dyn View) {
-        self.readers.monitor.observation(at, node, value, view);
+        if !self.is_finished {
+            self.readers.monitor.observation(at, node, value, view);
+        }
     }
 
     /// Adds a detail that an event does not hold, such as the files of a disk operation, to the line of the
@@ -210,7 +215,9 @@ impl Ledger {
             self.fingerprint.skip();
         }
         let violations_before = self.violations.len();
-        self.readers.monitor.event(at, event, view, &mut self.violations);
+        if !self.is_finished {
+            self.readers.monitor.event(at, event, view, &mut self.violations);
+        }
         if let Some(sink) = &mut self.sink {
             let Readers { names, subjects, .. } = &mut self.readers;
             let (node, _boot) = event.place();
@@ -236,9 +243,15 @@ impl Ledger {
         let outcome = self.readers.monitor.finish(at, view, is_complete, &mut self.violations);
         let mut violations = std::mem::take(&mut self.violations);
         violations.sort_by_key(|violation| violation.at);
+        self.is_finished = true;
+        self.with_fingerprint(Outcome { violations, ..outcome })
+    }
+
+    /// Gives an outcome the fingerprint of all events so far.
+    pub(crate) fn with_fingerprint(&self, outcome: Outcome) -> Outcome {
         let events = self.fingerprint.events();
         // Checkpoints are intermediate hashes, which show where two runs begin to differ.
-        let (fingerprint, checkpoints) = std::mem::take(&mut self.fingerprint).finish();
-        Outcome { fingerprint, checkpoints, events, violations, ..outcome }
+        let (fingerprint, checkpoints) = self.fingerprint.clone().finish();
+        Outcome { fingerprint, checkpoints, events, ..outcome }
     }
 }

@@ -174,6 +174,7 @@ impl Plan {
             ensure_in_range("profile.disk_latency", ns, 0, MAX_WAIT_NS)?;
         }
         self.crash_model().check()?;
+        self.check_ending()?;
         self.processor_model().check()?;
         if let Some(model) = self.disk_model() {
             model.check(latency)?;

@@ -11,6 +11,7 @@ pub mod cycles;
 mod describe;
 mod dice;
 pub(crate) mod disk_model;
+mod ending;
 mod entry;
 pub(crate) mod exact_seeds;
 pub(crate) mod fault;
@@ -152,6 +153,8 @@ pub(crate) struct Extensions {
     pub processor_model: Option<processor_model::ProcessorModel>,
     #[serde(rename = "groundhog_crashes", default, skip_serializing_if = "Option::is_none")]
     pub crash_model: Option<crash_model::CrashModel>,
+    #[serde(rename = "groundhog_ending", default, skip_serializing_if = "Option::is_none")]
+    pub ending: Option<ending::Ending>,
     #[serde(rename = "groundhog_adjusted", default, skip_serializing_if = "Vec::is_empty")]
     pub adjustments: Vec<Adjustment>,
     #[serde(rename = "groundhog_script", default, skip_serializing_if = "Vec::is_empty")]

@@ -115,6 +115,16 @@ pub trait Program: Send + Sync + 'static {
     #[doc(hidden)]
     const LEASE_KEY: Option<&'static str> = None;
 
+    /// Whether its nodes can be visited for `recovery/rest`. Only built-in programs can offer that.
+    #[doc(hidden)]
+    const CHECKS_REST: bool = false;
+
+    /// The longest time for which a node keeps something that expires, in milliseconds, if that is known.
+    #[doc(hidden)]
+    fn longest_lifetime_ms(&self, _plan: &Plan) -> Option<u64> {
+        None
+    }
+
     /// An upper bound on the time that one node needs to send or receive `messages`, in milliseconds. A
     /// generated run continues this long after its last message. The default allows one sequential durable
     /// write per message.

@@ -107,6 +107,11 @@ pub trait Protection: Send + Sync + 'static {
         plan.end_us
     }
 
+    /// The longest time for which a node keeps something that expires, in milliseconds, if that is known.
+    fn longest_lifetime_ms(&self, _plan: &Plan) -> Option<u64> {
+        None
+    }
+
     /// Validates the protection-specific parts of a plan. The other parts are already validated.
     ///
     /// # Errors

@@ -88,8 +88,7 @@ impl World {
         // the protection counts.
         let unfinished = backlog + self.recovering_nodes() + self.protection().unfinished(self);
         if unfinished == 0 {
-            self.ended = true;
-            return;
+            return self.end_work();
         }
         let now = self.now();
         let drain = self.drain.get_or_insert_with(|| Drain {
@@ -105,7 +104,10 @@ impl World {
         }
         let is_stuck = now > self.progress_at && drain.idle_ns >= drain.timeout_ns;
         self.is_abandoned = !is_stuck && now >= TIME_LIMIT;
-        if is_stuck || self.is_abandoned {
+        if is_stuck {
+            return self.end_work();
+        }
+        if self.is_abandoned {
             self.ended = true;
             return;
         }

@@ -4,12 +4,18 @@
 use super::view::DiskView;
 use super::{World, footprint};
 use crate::ledger::effects::Explanation;
+use crate::ledger::totals::cryptography_figure;
 use crate::outcome::{Cut, Outcome, Violation};
+use groundhog_engine::identity::tally::TALLY;
 
 impl World {
     /// Finishes the checks and metrics, and returns the run's outcome. `cut` is why it ended early, if it
     /// did.
     pub fn outcome(&mut self, cut: Option<Cut>) -> Outcome {
+        if self.is_resting() {
+            return self.outcome_at_rest(cut);
+        }
+        let cryptography = cryptography_figure(TALLY.get());
         // Let the protection record its final events, which `record` would ignore after the end.
         self.ended = false;
         self.protection().over(self);
@@ -46,6 +52,7 @@ impl World {
             nondeterminism.alter_outcome(&mut outcome);
         }
         self.report_metrics(&mut outcome);
+        outcome.figures.extend(cryptography);
         outcome.fault_spans.append(&mut self.faults.second_errors);
         outcome.fault_spans.sort_by_key(|span| span.from);
         outcome

@@ -254,7 +254,7 @@ impl World {
         state.processor.restart();
         state.life = Life(life.0 + 1);
         self.executor.kill(state.executor);
-        self.boot_at(self.now().plus_ns(down_us.saturating_mul(1_000)), node);
+        self.boot_at(self.now().plus_ns(self.slowed_period_ns(down_us.saturating_mul(1_000))), node);
     }
 
     /// Decides what a crash leaves on the node's disk, and labels each loss with `origin`.

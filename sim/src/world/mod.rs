@@ -9,6 +9,11 @@
 //! *True time* is the simulation's own time, which no clock fault affects.
 
 mod access;
+#[cfg_attr(
+    not(feature = "streams"),
+    allow(dead_code, unused_imports, reason = "only streams uses all of it")
+)]
+pub(crate) mod aftermath;
 mod causes;
 pub mod clock;
 pub(crate) mod completions;
@@ -73,6 +78,7 @@ pub use machine::Wait;
 pub use node_handle::Node;
 pub use shared::Shared;
 
+use self::aftermath::Aftermath;
 use self::completions::Slots;
 use self::disk::Disk;
 use self::disk_calls::DiskCallMeta;
@@ -91,7 +97,7 @@ use self::resources::ResourceAudit;
 use self::results::ExposedResults;
 use self::timeline::{QueueEntry, Timeline};
 use self::timers::Timer;
-use self::view::Explanations;
+use self::view::{DiskView, Explanations};
 use crate::executor;
 use crate::ledger::Ledger;
 use crate::ledger::actor::Actor;
@@ -160,6 +166,7 @@ pub struct World {
     has_instant_boots: bool,
     /// Present once the run has passed its planned end with unfinished work.
     drain: Option<Drain>,
+    aftermath: Aftermath,
     /// Whether the run ended with work in progress, which is then not a violation.
     is_abandoned: bool,
     /// The latest time given to [`World::await_until`].
@@ -261,6 +268,11 @@ impl World {
             self.is_abandoned = true;
             self.ended = true;
         }
+    }
+
+    pub(crate) fn view(&self) -> DiskView<'_> {
+        DiskView::new(&self.disks, &self.nodes, &self.store_root)
+            .with_fault_record(&self.link_delays, &self.explanations)
     }
 
     fn node(&mut self, node: NodeId) -> &mut NodeState {

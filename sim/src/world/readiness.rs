@@ -4,12 +4,11 @@
 
 use super::World;
 use super::lifecycle::REOPEN_AFTER_US;
-use super::view::DiskView;
 use crate::cases::{self, CaseCounts};
 use crate::invariants::{MOST_VIOLATIONS_PER_INVARIANT, View};
 use crate::outcome::{Outcome, Violation};
 use crate::recovery::{KEEPS_EXPIRED, READY, has_read_corruption, stored_state_subject};
-use crate::units::NodeId;
+use crate::units::{NodeId, SimTime};
 use crate::words::counted;
 
 /// A run does not continue past its planned end for a node that has restarted this often since the faults
@@ -21,7 +20,7 @@ const BACKOFF_DIVISOR: u64 = 16;
 
 impl World {
     /// The nodes that should be running. A node that has left the network is not among them.
-    fn expected_nodes(&self) -> impl Iterator<Item = NodeId> {
+    pub(super) fn expected_nodes(&self) -> impl Iterator<Item = NodeId> {
         self.plan.nodes.iter().map(|node| node.id).filter(|node| self.protection().boots(self, *node))
     }
 
@@ -38,35 +37,43 @@ impl World {
         REOPEN_AFTER_US.max(recovery.failing_for_space_ns(self.now()) / 1_000 / BACKOFF_DIVISOR)
     }
 
+    fn start_lacked_space_at(&self, node: NodeId) -> Option<SimTime> {
+        let recovery = self.recovery.node(node);
+        // A start that has not failed may be waiting for space.
+        let is_waiting = recovery.open_failure.is_none() && recovery.has_lacked_space(self.now());
+        if is_waiting { Some(self.now()) } else { recovery.open_lacked_space_at }
+    }
+
+    pub(super) fn may_be_unready(&self, node: NodeId) -> bool {
+        let recovery = self.recovery.node(node);
+        // The node is down without having failed to open. Either the plan stopped it after the faults had
+        // ended, or it panicked, which another invariant reports.
+        let was_stopped = !self.is_up(node) && recovery.open_failure.is_none();
+        let view = self.view();
+        let is_disk_full = self
+            .start_lacked_space_at(node)
+            .is_some_and(|at| self.recovery.is_full_of_live_records(&self.plan, &view, node, at, self.now()));
+        was_stopped || is_disk_full || has_read_corruption(&view, node)
+    }
+
     /// Adds a violation for each node that is not ready at the end of the run.
     pub(super) fn check_readiness(&self, outcome: &mut Outcome) {
-        let view = DiskView::new(&self.disks, &self.nodes, &self.store_root)
-            .with_fault_record(&self.link_delays, &self.explanations);
+        let view = self.view();
         let mut counts = CaseCounts::default();
         let mut violations = Vec::new();
         for node in self.expected_nodes() {
             let recovery = self.recovery.node(node);
-            // The node is down without having failed to open. Either the plan stopped it after the faults had
-            // ended, or it panicked, which another invariant reports.
-            let was_stopped = !self.is_up(node) && recovery.open_failure.is_none();
             if self.is_ready(node) {
                 counts.checked += 1;
                 continue;
             }
-            // A start that has not failed may be waiting for space.
-            let is_waiting = recovery.open_failure.is_none() && recovery.has_lacked_space(self.now());
-            let lacked_space_at = if is_waiting { Some(self.now()) } else { recovery.open_lacked_space_at };
-            let is_disk_full = lacked_space_at.is_some_and(|at| {
-                self.recovery.is_full_of_live_records(&self.plan, &view, node, at, self.now())
-            });
-            let is_excused = was_stopped || is_disk_full || has_read_corruption(&view, node);
-            if is_excused {
+            if self.may_be_unready(node) {
                 counts.skipped += 1;
                 continue;
             }
             counts.checked += 1;
             let symptom = match recovery.open_failure {
-                _ if lacked_space_at.is_some() => KEEPS_EXPIRED.to_owned(),
+                _ if self.start_lacked_space_at(node).is_some() => KEEPS_EXPIRED.to_owned(),
                 Some(reason) if recovery.restarts > 0 => {
                     format!("it failed to start {} ({reason})", counted(recovery.restarts.into(), "time"))
                 }

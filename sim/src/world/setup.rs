@@ -2,6 +2,7 @@
 //!
 //! The type of that queue is `Timeline`. It holds what is still due, unlike the timeline in a report.
 
+use super::aftermath::Aftermath;
 use super::completions::Slots;
 use super::disk::{Disk, DiskConfig};
 use super::faults::ActiveFaults;
@@ -91,6 +92,7 @@ impl World {
                 resource_audit: audits_resources.then(ResourceAudit::default),
                 has_instant_boots: plan.protection.has_instant_boots(&plan),
                 drain: None,
+                aftermath: Aftermath::of(&plan, &selected_invariants),
                 is_abandoned: false,
                 progress_at: SimTime(0),
                 last_arrival_due: SimTime(0),

@@ -59,6 +59,8 @@ pub enum QueueEntry {
     Quiesce,
     /// The run ends.
     End,
+    /// The visits of `recovery/rest` begin, or time out.
+    Visit,
 }
 
 impl QueueEntry {
@@ -77,6 +79,7 @@ impl QueueEntry {
             Self::CorrectClock(_) => "a clock is corrected",
             Self::Quiesce => "all faults end",
             Self::End => "the run ends",
+            Self::Visit => "a new sender visits each node",
         }
     }
 }

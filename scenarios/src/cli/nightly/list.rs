@@ -70,6 +70,7 @@ fn derive_list(arguments: &Arguments, now_s: u64) -> Result<List> {
         backlog,
         ed25519_one_in: Some(seed_list::ED25519_ONE_IN),
         small_limits_one_in: Some(seed_list::SMALL_LIMITS_ONE_IN),
+        rest_one_in: Some(seed_list::REST_ONE_IN),
     };
     let time = time_limit(arguments, None);
     let rounded_up_s = time.as_secs() + u64::from(time.subsec_nanos() > 0);

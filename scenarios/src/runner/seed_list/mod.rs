@@ -44,6 +44,9 @@ pub struct NightlySpec {
     /// One seed in this many shrinks limits of the engine, in the built-in scenarios. None does if this is absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub small_limits_one_in: Option<NonZeroU64>,
+    /// One seed in this many checks `recovery/rest`. None does if this is absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rest_one_in: Option<NonZeroU64>,
 }
 
 /// The default of [`NightlySpec::ed25519_one_in`]. Signing takes up to 60 % of a run, so the other seeds
@@ -52,6 +55,9 @@ pub const ED25519_ONE_IN: NonZeroU64 = NonZeroU64::new(8).expect("it is not zero
 
 /// The default of [`NightlySpec::small_limits_one_in`].
 pub const SMALL_LIMITS_ONE_IN: NonZeroU64 = NonZeroU64::new(4).expect("it is not zero");
+
+/// The default of [`NightlySpec::rest_one_in`].
+pub const REST_ONE_IN: NonZeroU64 = NonZeroU64::new(8).expect("it is not zero");
 
 /// The number of seeds reserved for each day, which is more than any nightly run uses.
 pub const SEEDS_PER_DAY: u64 = 100_000_000;
@@ -70,6 +76,7 @@ impl NightlySpec {
     pub fn targets(&self) -> Result<Vec<Target>, String> {
         let found = self.shares.iter().map(|(name, _)| target::find(name, &[]));
         let mut targets = found.collect::<Result<Vec<_>, _>>()?.concat();
+        targets.iter_mut().for_each(|target| target.rest_one_in = self.rest_one_in);
         // Only unmodified built-in scenarios are changed. A user's scenario or program runs with the signatures
         // and the limits that it asks for.
         let is_third_party = REGISTERED.get().is_some();
@@ -118,6 +125,7 @@ mod tests {
             backlog: Backlog::default(),
             ed25519_one_in: Some(ED25519_ONE_IN),
             small_limits_one_in: Some(SMALL_LIMITS_ONE_IN),
+            rest_one_in: None,
         }
     }
 

@@ -149,7 +149,7 @@ impl JournalImage {
     }
 
     /// Decodes the fields of a [`JournalFile`].
-    pub(super) fn decode_padded(head: &[u8], length: usize) -> Self {
+    pub(crate) fn decode_padded(head: &[u8], length: usize) -> Self {
         let is_blank = |index: usize| match head.chunks(BLOCK_BYTES).nth(index) {
             Some(sector) => sector == BLANK_BLOCK,
             None => index < length / BLOCK_BYTES,

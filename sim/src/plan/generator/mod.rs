@@ -33,6 +33,7 @@ pub use crate::compat::keys::time::*;
 
 use super::check::MAX_RUN_US;
 use super::crash_model::CrashModel;
+use super::ending::Ending;
 use super::script::DraftScript;
 use super::swarm::{self, Levels};
 use super::{Action, Dice, Entry, Extensions, Fault, Plan, PlanError, Scenario, When};
@@ -172,6 +173,7 @@ fn finish(mut draft: Draft) -> Plan {
     crash_times::sample(&mut draft);
     let triggers = std::mem::take(&mut draft.triggers);
     let crash_model = Some(CrashModel::current(crashes::recent_replays(&draft), triggers));
+    let ending = Some(Ending::sample(&draft));
     report_unused_keys(&draft);
     let adjustments = draft.adjustments.into_inner().unwrap_or_else(PoisonError::into_inner);
 
@@ -210,6 +212,7 @@ fn finish(mut draft: Draft) -> Plan {
         disk_model,
         processor_model,
         crash_model,
+        ending,
         adjustments,
         script,
         is_fixed: false,

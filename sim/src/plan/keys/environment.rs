@@ -12,9 +12,11 @@ declare! {
         /// Length of the period with faults, in milliseconds.
         chaos_ms = 2_000, 1..=604_800_000;
         /// Length of the fault-free period at the end of the run, in milliseconds. An HTTP service gets this long for background work before its effects are counted.
-        settle_ms = 5_000, 100..=604_800_000;
+        settle_ms = 5_000, 100..=2_592_000_000;
         /// If 1, the run is lengthened so that no fault is cut short. It defaults to 1 if you give the duration of a fault with --set, unless you also give time.chaos_ms that way.
         fit_faults = 0, 0..=1;
+        /// If 1, a run of a built-in protection goes on until every lifetime has passed, and checks recovery/rest. The metrics do not include that time.
+        rest = 0, 0..=1;
     }
 }
 

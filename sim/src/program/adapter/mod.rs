@@ -31,8 +31,7 @@ use crate::plan::script::EntryKind;
 use crate::plan::traffic::Traffic;
 use crate::plan::{Draft, Entry, FaultKind, Plan, PlanError, Section};
 use crate::protection::{Detectors, Protected, Protection, Setup, Vocabulary};
-use crate::recovery::FullDisk;
-use crate::recovery::{READY, RESOURCES};
+use crate::recovery::{FullDisk, READY, RESOURCES, REST};
 use crate::units::NodeId;
 use crate::world::network::Frame;
 use crate::world::{DATA_DIRECTORY, Node, World};
@@ -94,11 +93,14 @@ fn all_invariants<P: Program>(program: &P, guarantee: Guarantee) -> Vec<Box<dyn 
 
 /// Describes every invariant that applies to the program, including those that the world itself checks.
 fn describe_invariants<P: Program>(program: &P) -> Vec<About> {
-    let checked_by_world: &[About] = if P::RELEASES_RESOURCES { &[RESOURCES, READY] } else { &[READY] };
+    let mut checked_by_world = if P::RELEASES_RESOURCES { vec![RESOURCES, READY] } else { vec![READY] };
+    if P::CHECKS_REST {
+        checked_by_world.push(REST);
+    }
     all_invariants(program, Guarantee::default())
         .iter()
         .map(|invariant| *invariant.about())
-        .chain(checked_by_world.iter().copied())
+        .chain(checked_by_world)
         .collect()
 }
 
@@ -172,6 +174,10 @@ impl<P: Program> Protection for ProgramProtection<P> {
 
     fn at_rest_us(&self, plan: &Plan) -> u64 {
         settle_time::estimate_idle_us(plan, |messages| self.program.work_ms(plan, messages))
+    }
+
+    fn longest_lifetime_ms(&self, plan: &Plan) -> Option<u64> {
+        self.program.longest_lifetime_ms(plan)
     }
 
     fn check(&self, plan: &Plan) -> Result<(), PlanError> {

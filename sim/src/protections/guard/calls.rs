@@ -82,8 +82,8 @@ pub(super) enum Step {
 
 /// A guard whose calls are visible to the invariants.
 pub(super) struct ObservedGuard {
-    peer: Peer,
-    guard: Guard,
+    pub peer: Peer,
+    pub guard: Guard,
     /// The call that was polled last.
     current_call: Arc<Mutex<Option<Call>>>,
     next_call_id: AtomicU64,

@@ -22,6 +22,7 @@ mod probes;
 mod space;
 mod tampering;
 mod two_stores;
+mod visit;
 
 pub use observed::Observed;
 
@@ -154,6 +155,7 @@ impl Program for Guard {
         &[keys::GuardKeys::SECTION.starting_at(&keys::GUARD.max_peers)];
     const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
     const RELEASES_RESOURCES: bool = true;
+    const CHECKS_REST: bool = true;
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
     const COVERAGE: &'static [Point] = invariants::COVERAGE;
     // `guard/true-refusal` and `guard/verdict` check each of these.
@@ -172,6 +174,12 @@ impl Program for Guard {
         let resending_ms = u64::from(config.copies - 1) * config.again_ms;
         let messages_with_probes = messages.saturating_mul(config.load_factor());
         settle_time::work_ms(plan, messages_with_probes, records).saturating_add(resending_ms)
+    }
+
+    fn longest_lifetime_ms(&self, plan: &Plan) -> Option<u64> {
+        let Config { limits, .. } = plan.config.read_validated();
+        let quarantine_ms = limits.max_age_ms + limits.max_skew_ms;
+        Some(quarantine_ms + limits.max_peer_age_ms + probes::CLEANUP_INTERVAL_MS)
     }
 
     fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {

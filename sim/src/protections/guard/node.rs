@@ -6,7 +6,7 @@ use super::calls::{ObservedGuard, Provenance};
 use super::causes::{of_issue_error, of_refusal};
 use super::format::LEGACY_VERSION;
 use super::tampering::Tampering;
-use super::{Config, Observed, inherited, opening, probes};
+use super::{Config, Observed, inherited, opening, probes, visit};
 use crate::ledger::alias::AliasKind;
 use crate::plan::traffic;
 use crate::program::{Message, Packet, Peer, Work};
@@ -78,6 +78,7 @@ pub(super) async fn run(peer: Peer) {
         Ok(guard) => Arc::new(ObservedGuard::start(&peer, guard)),
         Err(error) => return peer.exit_and_restart(exit_reason(&error)),
     };
+    peer.node.on_visit(&guard, visit::run);
     if settings.is_probed(peer.id()) {
         peer.start("prober", probes::run(peer.clone(), settings, Arc::clone(&guard)));
     }

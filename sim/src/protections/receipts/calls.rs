@@ -211,6 +211,10 @@ impl ObservedReceipts {
         self.observer.observe(Call::CountersRead(self.counters()));
     }
 
+    pub fn traffic(&self) -> groundhog_engine::receipts::Traffic {
+        self.receipts.traffic()
+    }
+
     pub fn counters(&self) -> Counters {
         self.receipts.counters()
     }

@@ -113,6 +113,7 @@ impl Program for Receipts {
         &[keys::ReceiptKeys::SECTION.starting_at(&keys::RECEIPTS.introduction_window_ms)];
     const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
     const RELEASES_RESOURCES: bool = true;
+    const CHECKS_REST: bool = true;
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
     const COVERAGE: &'static [Point] = invariants::COVERAGE;
     // These refusals follow from a limit or from a failed introduction, so they can occur without a fault.
@@ -134,6 +135,11 @@ impl Program for Receipts {
         let processor_ms =
             settle_time::work_ms(plan, messages.saturating_mul(timing.attempts.get().into()), 0);
         handler_ms.saturating_mul(handler_rounds).saturating_add(stall_ms).saturating_add(processor_ms)
+    }
+
+    fn longest_lifetime_ms(&self, plan: &Plan) -> Option<u64> {
+        let Config { handler_ms, timing, .. } = plan.config.read_validated();
+        Some(timing.longest_send_ms() + timing.deferred_ceiling_ms + handler_ms)
     }
 
     fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {

@@ -52,6 +52,12 @@ impl Timing {
         self.introduction_window_ms.max(self.ordinary_window_ms)
     }
 
+    /// An upper bound on the time from a send until its last window closes.
+    pub fn longest_send_ms(&self) -> u64 {
+        const LONGEST_RETRY_DELAY_MS: u64 = 5_200;
+        u64::from(self.attempts.get()) * (self.longest_window_ms() + LONGEST_RETRY_DELAY_MS)
+    }
+
     pub const fn is_receipt_after_handler(&self) -> bool {
         self.receipt_after_handler == 1
     }

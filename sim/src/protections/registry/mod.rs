@@ -27,6 +27,7 @@ use crate::protections::probes::PROBER;
 use calls::ProbedRegistry;
 use node::client::Client;
 use node::server::Server;
+use node::visit::Visited;
 use serde::Deserialize;
 use std::sync::Arc;
 
@@ -106,6 +107,7 @@ impl Program for Registry {
         &[keys::RegistryKeys::SECTION.starting_at(&keys::REGISTRY.cancelled_per_mille)];
     const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
     const RELEASES_RESOURCES: bool = true;
+    const CHECKS_REST: bool = true;
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
     const COVERAGE: &'static [Point] = invariants::COVERAGE;
     // `registry/true-refusal` checks each of these.
@@ -129,6 +131,11 @@ impl Program for Registry {
             if late_copies == 0 { 0 } else { valid_for_s * 1_000 + late_copies * LATE_COPY_INTERVAL_MS };
         let last_submission_ms = tries.saturating_mul(again_ms).max(late_copies_ms);
         last_submission_ms.saturating_add(authentication_ms + handler_ms).saturating_add(processor_ms)
+    }
+
+    fn longest_lifetime_ms(&self, plan: &Plan) -> Option<u64> {
+        let config: Config = plan.config.read_validated();
+        Some((config.lifetime_limit_s() + 1) * 1_000 + config.authentication_ms + config.handler_ms)
     }
 
     fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
@@ -162,6 +169,8 @@ impl Program for Registry {
             let mut server = Server::new(&peer, config);
             let client = Arc::new(Client::new(&peer, config));
             peer.start("answers", Arc::clone(&client).read_answers());
+            let visited = Arc::new(server.visited());
+            peer.node.on_visit(&visited, Visited::visit);
             peer.ready();
             if peer.id() == PROBER && (config.probes > 0 || config.probe_floods == 1) {
                 peer.start("prober", probes::run(peer.clone(), config));

@@ -51,7 +51,7 @@ const MILLISECOND_NS: u64 = 1_000_000;
 const HOUR_MS: u64 = 3_600_000;
 
 /// The shortest time between two cleanups that arriving messages start.
-const CLEANUP_INTERVAL_MS: u64 = 60_000;
+pub(super) const CLEANUP_INTERVAL_MS: u64 = 60_000;
 
 /// Runs the floods, if enabled, and then the configured number of probes.
 pub(super) async fn run(peer: Peer, config: Config, guard: Arc<ObservedGuard>) {
@@ -109,6 +109,10 @@ impl Prober {
     async fn probe(&mut self) {
         let sender = self.dice.below(self.senders.len() as u64) as usize;
         self.pause(sender).await;
+        // Further probes would keep their senders from expiring.
+        if self.peer.node.alive(|world| world.is_resting()) == Some(true) {
+            std::future::pending::<()>().await;
+        }
         match self.dice.below(20) {
             0..2 => self.issue().await,
             2 => self.guard.clean_up().await,

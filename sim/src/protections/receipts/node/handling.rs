@@ -51,6 +51,7 @@ impl Device {
         // Under a limit on concurrent handlers, hanging ones would eventually block all others.
         let are_handlers_unlimited = handlers == 0;
         if are_handlers_unlimited && self.sample_chance(Chance::HandlerHangs, hanging_per_mille, id) {
+            self.state().hanging_handlers += 1;
             self.peer.hang().await;
         }
         self.peer.host().sleep(Duration::from_millis(handler_ms)).await;

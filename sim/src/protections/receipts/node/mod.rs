@@ -13,6 +13,7 @@
 mod handling;
 mod receiving;
 mod sending;
+mod visit;
 
 use super::calls::{CopyTag, Instance, ObservedReceipts, Observer};
 use super::faults::FaultInjector;
@@ -48,6 +49,8 @@ pub(super) async fn run(peer: Peer) {
         config.timing.attempts,
     ));
     peer.start("listener", device.clone().receive_control_messages(receipts.clone()));
+    let visited = Arc::new((device.clone(), receipts.clone()));
+    peer.node.on_visit(&visited, visit::run);
     let for_invariants = receipts.clone();
     peer.ready_with_state(move || for_invariants.counters());
     let floods_enabled = config.faults.probe_floods == 1;
@@ -91,6 +94,8 @@ struct AppState {
     unhandled: FxHashMap<(Did, engine::MessageId), VecDeque<Packet>>,
     /// The peers whose introduction has been handled, and whether it succeeded.
     introductions: FxHashMap<Did, bool>,
+    hanging_handlers: usize,
+    visit: visit::Progress,
 }
 
 #[derive(Clone, Copy)]
@@ -121,6 +126,10 @@ fn random_purpose(MessageId { action, ordinal }: MessageId) -> u64 {
 
 impl engine::Device for Device {
     fn send(&self, to: Did, frame: Bytes) -> BoxFuture<'static, Result<(), Cause>> {
+        if to == visit::SENDER {
+            self.state().visit.is_answered = true;
+            return ready(Ok(())).boxed();
+        }
         match Frame::decode(&frame) {
             Ok(Frame::Message { message, attempt }) => self.write_attempt(message.id, attempt - 1, &frame),
             Ok(Frame::Receipt { id, attempt }) => self.write_answer(to, id, attempt - 1, frame),
@@ -130,6 +139,10 @@ impl engine::Device for Device {
     }
 
     fn handle(&self, from: Did, message: engine::Message) -> BoxFuture<'static, Handled> {
+        if from == visit::SENDER {
+            self.state().visit.is_handled = true;
+            return ready(Handled::Done).boxed();
+        }
         self.start_handler(from, message)
     }
 

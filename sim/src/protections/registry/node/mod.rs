@@ -4,3 +4,4 @@ pub(super) mod client;
 pub(super) mod observed;
 pub(super) mod server;
 pub(super) mod submission;
+pub(super) mod visit;

@@ -5,6 +5,7 @@
 
 use super::observed::Observed;
 use super::submission::{IdWord, Submission};
+use super::visit::Visited;
 use crate::ledger::alias::AliasKind;
 use crate::ledger::causes::{Causes, Route};
 use crate::ledger::spans::PeriodId;
@@ -58,6 +59,13 @@ impl Server {
         }
         let application = Application { peer: peer.clone(), config, handler_runs: Arc::default() };
         Self { application, registries, connections: SortedMap::new() }
+    }
+
+    pub fn visited(&self) -> Visited {
+        Visited {
+            peer: self.application.peer.clone(),
+            registries: self.registries.values().cloned().collect(),
+        }
     }
 
     /// Starts a task that processes an arrived packet concurrently with all others.

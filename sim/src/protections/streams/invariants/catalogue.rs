@@ -7,7 +7,7 @@
 use super::prelude::Monitor;
 use super::*;
 use crate::invariants::{About, NoPanic, NoThread};
-use crate::recovery::READY;
+use crate::recovery::{READY, REST};
 use groundhog_engine::bugs::Bug;
 
 /// One invariant of the catalogue.
@@ -253,8 +253,15 @@ pub fn build_all() -> Vec<(About, Box<dyn Monitor>)> {
     INVARIANTS.iter().map(|entry| (entry.about, (entry.build)())).collect()
 }
 
-/// The injected bugs of `recovery/ready`, which the world checks itself.
-const DETECTED_BY_READY: &[Bug] = &[Bug::LeftoversBlockTheOpen, Bug::OpenNeedsSpace];
+/// The outcome invariant of an injected bug, if the world checks that itself.
+fn detector_in_world(bug: Bug) -> Option<&'static str> {
+    let detectors = [
+        (Bug::LeftoversBlockTheOpen, READY.id),
+        (Bug::OpenNeedsSpace, READY.id),
+        (Bug::DepartedChunksKept, REST.id),
+    ];
+    detectors.into_iter().find(|(detected, _)| *detected == bug).map(|(_, invariant)| invariant)
+}
 
 /// The invariants that detect an injected bug: its outcome invariant, and its mechanism invariant if there is
 /// one.
@@ -263,12 +270,7 @@ pub fn detected_by(bug: Bug) -> (&'static str, Option<&'static str>) {
         let detects = |entry: &&Entry| entry.about.kind == kind && entry.detects.contains(&bug);
         INVARIANTS.iter().find(detects).map(|entry| entry.about.id)
     };
-    let outcome =
-        first_detector(InvariantKind::Outcome).or(DETECTED_BY_READY.contains(&bug).then_some(READY.id));
-    if outcome.is_none() && bug == Bug::DepartedChunksKept {
-        // It wastes memory, which no outcome invariant reads.
-        return (audited::Reassembly::ID, None);
-    }
+    let outcome = first_detector(InvariantKind::Outcome).or(detector_in_world(bug));
     let outcome = outcome.unwrap_or_else(|| unreachable!("{}: no invariant is named for it", bug.id()));
     (outcome, first_detector(InvariantKind::Mechanism))
 }
@@ -313,7 +315,7 @@ mod tests {
                 of_kind.filter(|entry| entry.detects.contains(&bug)).count()
             };
             let outcome =
-                count_detectors(InvariantKind::Outcome) + usize::from(DETECTED_BY_READY.contains(&bug));
+                count_detectors(InvariantKind::Outcome) + usize::from(detector_in_world(bug).is_some());
             let mechanism = count_detectors(InvariantKind::Mechanism);
             assert!(outcome == 1 && mechanism <= 1, "{}: {outcome}, {mechanism}", bug.id());
         }

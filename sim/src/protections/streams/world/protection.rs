@@ -16,6 +16,8 @@ use crate::plan::{
 };
 use crate::protection::{Protection, Setup, Vocabulary};
 use crate::protections::streams::metrics::instrument::StreamsInstrument;
+use crate::protections::streams::model::lifespan::{CLOCK_TOLERANCE_MS, RELAY_INBOX_MAX_MS};
+use crate::protections::streams::model::specified::MAX_LIFETIME_MS;
 use crate::protections::streams::model::stored_records::{earliest_spent_on_disk, was_spent_at};
 use crate::protections::streams::workload::fault::ParsedFault;
 use crate::protections::streams::workload::hostile::HostileBurst;
@@ -68,6 +70,10 @@ impl Protection for Streams {
     fn at_rest_us(&self, plan: &GeneralPlan) -> u64 {
         StreamsPlan::of(&Arc::new(plan.clone()))
             .map_or(plan.end_us, |plan| settle_time::estimate_idle_us(&plan))
+    }
+
+    fn longest_lifetime_ms(&self, _plan: &GeneralPlan) -> Option<u64> {
+        Some(MAX_LIFETIME_MS + RELAY_INBOX_MAX_MS + 2 * CLOCK_TOLERANCE_MS)
     }
 
     fn check(&self, plan: &GeneralPlan) -> Result<(), PlanError> {
@@ -160,6 +166,7 @@ impl Protection for Streams {
     fn ready(&self, world: &mut World, node: NodeId) {
         StreamsWorld(world).enter_ring(node);
         StreamsWorld(world).replay_recent(node);
+        StreamsWorld(world).resume_all_passes();
     }
 
     fn died(&self, world: &mut World, node: NodeId) {
@@ -221,6 +228,7 @@ impl Protection for Streams {
     /// Counts the change. Each member of the ring refreshes its view when it next sees a higher count.
     fn reachability_changed(&self, world: &mut World) {
         StreamsWorld(world).streams_mut().ring_changes += 1;
+        StreamsWorld(world).resume_all_passes();
     }
 
     /// Starts a streams-specific fault. Returns whether the world should end it when its time is up.

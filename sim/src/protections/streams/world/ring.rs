@@ -124,7 +124,7 @@ impl StreamsWorld<'_> {
         let Some(ring) = &plan.ring else { return };
         let Member { present, changes_seen, .. } = *self.member(node);
         let is_stale = present && changes_seen != *ring_changes;
-        self.schedule_maintenance(node, life, ring.maintenance_ms * 1_000_000);
+        self.schedule_maintenance(node, life, self.slowed_period_ns(ring.maintenance_ms * 1_000_000));
         if is_stale {
             self.refresh_view(node);
         }

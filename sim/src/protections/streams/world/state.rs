@@ -110,6 +110,7 @@ pub(super) struct NodeState {
     pub unreachable: UnreachableCarriers,
     /// The number of mails that carriers hold for this node.
     pub mails_waiting: u32,
+    pub mail_changed_at: SimTime,
     /// The delay before the application takes dispatched mail. `None` while it takes none.
     pub take_delay_us: Option<u64>,
     pub volatile: VolatileState,
@@ -144,7 +145,7 @@ pub(super) struct VolatileState {
     /// The number of unfinished calls of the engine's `drain_inbox` and `take_mail`. It must be 0 for an idle
     /// node at the end of the run, which detects a call that hangs.
     pub unfinished_mail_calls: u32,
-    /// Signals a ring member to drain its inbox.
+    /// Signals a ring member to drain its inbox, and any other node to resume its regular passes.
     pub drain_requests: Queue<()>,
     /// Whether mail was waiting at the node's previous periodic maintenance of the ring. If so, the node
     /// drains its inbox once more, so that the engine is also tested with an empty inbox.
@@ -182,6 +183,7 @@ impl RunState {
             carrier: CheckedCarrier::new(config, audit.auditor(Component::RelayInbox, node.id)),
             unreachable: UnreachableCarriers { until: SimTime(0), carriers: Vec::new() },
             mails_waiting: 0,
+            mail_changed_at: SimTime(0),
             take_delay_us: mail.map(|mail| mail.take_after_us),
             volatile: VolatileState::default(),
         });

@@ -10,6 +10,7 @@ mod actions;
 mod fetching;
 mod hand_off;
 mod holding;
+mod idle;
 
 pub(super) use actions::UnreachableCarriers;
 pub(super) use fetching::NextTake;
@@ -119,5 +120,6 @@ impl StreamsWorld<'_> {
         let MailId { message, transaction } = mail_id;
         let life = self.life(node);
         self.record_observed(&Observed::Mail { message, node, life, transaction, step });
+        self.resume_passes(node);
     }
 }

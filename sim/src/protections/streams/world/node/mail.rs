@@ -16,6 +16,7 @@ use crate::protections::streams::metrics::NO_LATENCY;
 use crate::protections::streams::world::mail::{MailId, NextTake};
 use crate::protections::streams::world::prelude::*;
 use futures_util::FutureExt;
+use futures_util::future::select;
 use groundhog_engine::streams::node::{Application, Step};
 use groundhog_engine::streams::record::Introducer;
 use groundhog_engine::streams::verify::Verified;
@@ -50,11 +51,7 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
         unanswered: Mutex::new(None),
     };
     loop {
-        if process.plan.ring.is_some() {
-            process.wait_for(|world, waker| world.volatile(node).drain_requests.pop(waker)).await;
-        } else {
-            process.machine.host().sleep(Duration::from_micros(every_us)).await;
-        }
+        wait_for_pass(&process, every_us.saturating_mul(1_000)).await;
         let mails = process.if_alive(|world| world.read_inbox(node)).unwrap_or_default();
         let has_mail = !mails.is_empty();
         let inbox =
@@ -69,6 +66,23 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
             application.auditor.compare("the number of mails admitted but not dispatched", undispatched, 0);
         }
     }
+}
+
+async fn wait_for_pass(process: &Process, period_ns: u64) {
+    let node = process.node;
+    let request = process.wait_for(|world, waker| world.volatile(node).drain_requests.pop(waker));
+    if process.plan.ring.is_some() {
+        return request.await;
+    }
+    let host = process.machine.host();
+    let mut wait_ns = period_ns;
+    if let Some(skipped_ns) = process.with_world(|world| world.time_without_passes_ns(node, period_ns)) {
+        let began = host.monotonic_now();
+        select(pin!(request), pin!(host.sleep(Duration::from_nanos(skipped_ns)))).await;
+        // The passes that remain keep their times.
+        wait_ns -= (host.monotonic_now().0 - began.0) % period_ns;
+    }
+    host.sleep(Duration::from_nanos(wait_ns)).await;
 }
 
 /// Queues dispatched mail for [`take`].

@@ -17,6 +17,7 @@ mod mail;
 mod namespace;
 mod sender;
 mod shutdown;
+mod visit;
 
 pub use identity::{Identity, SET_UP_BEFORE_MS};
 
@@ -195,6 +196,7 @@ pub async fn run_boot(machine: world::Node) {
     // Let the invariants read the engine's counters.
     let counters = process.engine.streams().watch_counters();
     let read_counters: StateProvider = Box::new(move || Some(Box::new(counters()?)));
+    machine.on_visit(&process, visit::run);
     machine.ready(Some(read_counters));
     // Start a reader for each lane when its first frame arrives. The world queues such lanes in the node's
     // volatile state, which a crash discards.

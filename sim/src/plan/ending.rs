@@ -1,0 +1,47 @@
+//! The optional rules for the end of a run, which a plan's JSON holds in `groundhog_ending`.
+
+use super::check::ensure;
+use super::keys::TIME;
+use super::{Draft, Plan, PlanError, is_default};
+use crate::protection::Protected;
+use crate::recovery::REST;
+use serde::{Deserialize, Serialize};
+
+/// Each rule is off by default, so a plan of an earlier release ends as it did there.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Ending {
+    /// A node leaves out drain passes while its mail does not change.
+    pub skips_idle_passes: bool,
+    /// The run goes on to check `recovery/rest`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub checks_rest: bool,
+}
+
+impl Ending {
+    pub(super) fn sample(draft: &Draft) -> Self {
+        Self {
+            skips_idle_passes: true,
+            checks_rest: draft.roll::<u8>(&TIME.rest, &mut draft.dice(TIME.rest.path, 0)) == 1,
+        }
+    }
+}
+
+impl Protected {
+    /// Whether its scenarios can set `time.rest`.
+    #[doc(hidden)]
+    pub fn can_check_rest(&self) -> bool {
+        self.vocabulary().invariants.contains(&REST)
+    }
+}
+
+impl Plan {
+    pub(crate) fn ending(&self) -> Ending {
+        self.extensions().ending.unwrap_or_default()
+    }
+
+    pub(super) fn check_ending(&self) -> Result<(), PlanError> {
+        let problem = "only the tables of a built-in protection can be checked for expired entries";
+        ensure(!self.ending().checks_rest || self.protection.can_check_rest(), TIME.rest.path, problem)
+    }
+}

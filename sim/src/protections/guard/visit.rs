@@ -1,0 +1,94 @@
+//! The [`Visit`] of a guard.
+
+use super::Config;
+use super::calls::ObservedGuard;
+use super::format::{self, LEASE_KEY, canonical_key};
+use super::node::NETWORK;
+use crate::invariants::{RecordImage, View};
+use crate::ledger::effects::JournalImage;
+use crate::units::NodeId;
+use crate::world::aftermath::{Answer, Visit, visitor_keys};
+use bytes::Bytes;
+use groundhog_engine::commit::CommitError;
+use groundhog_engine::guard::envelope::Envelope;
+use groundhog_engine::guard::regime::Regime;
+use groundhog_engine::guard::{Connection, Refusal};
+use groundhog_engine::host::disk::DiskErrorKind;
+use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::store::StoreError;
+use groundhog_engine::store::name::record_name;
+use groundhog_engine::units::Sequence;
+use std::sync::Arc;
+
+/// The records that an unsupported peer can keep under the other spellings of its name.
+const ALIASES: usize = 2;
+
+pub(super) async fn run(observed: Arc<ObservedGuard>) -> Visit {
+    let ObservedGuard { peer, guard, .. } = &*observed;
+    let keys = visitor_keys();
+    let account = keys.public().did();
+    let header = (Sequence(1), peer.host().wall_now());
+    let envelope = Envelope::sign(&keys, header, (1, Bytes::new()), NETWORK, peer.crypto());
+    let verdict = guard.receive(&envelope, Connection { peer: account, shown: None }).await;
+    peer.node.wait_until_idle().await;
+
+    let live = [record_name(LEASE_KEY), record_name(&canonical_key(account))];
+    let records = peer.node.shared().with(|world| stored_records(&world.view(), peer.id(), &live));
+    let own_version = peer.config::<Config>().record_version(peer.id(), peer.life());
+    let count =
+        |kind| records.iter().filter(|image| RecordKind::of(image, own_version.into()) == kind).count();
+    let unsupported = count(RecordKind::Unsupported);
+    let idle_peers = guard.counters().active_peers.saturating_sub(unsupported + usize::from(verdict.is_ok()));
+    let answer = match verdict.map_err(|refused| refused.reason) {
+        Ok(_) => Answer::Served,
+        Err(reason) if lacks_room(&reason, unsupported) => Answer::NoRoom(reason.id()),
+        Err(reason) => Answer::Refused(reason.id()),
+    };
+    let expired_records = count(RecordKind::Active).saturating_sub(ALIASES * unsupported);
+    Visit { answer, expired: vec![(idle_peers, "idle peer"), (expired_records, "expired record")] }
+}
+
+fn stored_records(view: &dyn View, node: NodeId, except: &[RecordName]) -> Vec<RecordImage> {
+    let names = match view.visible_journal(node) {
+        Some(file) => Vec::from_iter(JournalImage::decode_padded(&file.head, file.length).names()),
+        None => Vec::from_iter(view.visible_records(node).into_iter().map(|(name, _)| name)),
+    };
+    names
+        .into_iter()
+        .filter(|name| !except.contains(name))
+        .map(|name| view.visible_image(node, name))
+        .collect()
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RecordKind {
+    /// It stays until an operator clears it.
+    Unsupported,
+    /// It has a sequence that the node would restore.
+    Active,
+    /// A dormant peer may have any other record.
+    Other,
+}
+
+impl RecordKind {
+    fn of(image: &RecordImage, own_version: u64) -> Self {
+        let RecordImage::Whole { value, .. } = image else { return Self::Other };
+        match format::decode(value)[..] {
+            [version, ..] if version > own_version => Self::Unsupported,
+            [version, ..] if version < own_version => Self::Other,
+            [_, regime, _] if regime > format::regime_tag(Regime::Migrates) => Self::Unsupported,
+            [_, _, highest] if highest > 0 => Self::Active,
+            _ => Self::Other,
+        }
+    }
+}
+
+fn lacks_room(refusal: &Refusal, unsupported_peers: usize) -> bool {
+    match refusal {
+        Refusal::Full { .. } => unsupported_peers > 0,
+        Refusal::NotDurable(CommitError::Failed(batch)) => {
+            matches!(&batch.source, StoreError::Disk(error) if error.kind == DiskErrorKind::NoSpace)
+        }
+        _ => false,
+    }
+}

@@ -1,0 +1,37 @@
+//! The [`Visit`] of a device.
+
+use super::Device;
+use crate::protections::receipts::calls::{CopyTag, ObservedReceipts};
+use crate::world::aftermath::{Answer, Visit};
+use bytes::Bytes;
+use groundhog_engine::identity::Did;
+use groundhog_engine::receipts::frame::Frame;
+use groundhog_engine::receipts::{Kind, Message, MessageId, Sender};
+use std::sync::Arc;
+
+pub(super) const SENDER: Did = Did(*b"a visitor of devices");
+
+/// What the engine has done with the visitor's message.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Progress {
+    pub is_answered: bool,
+    pub is_handled: bool,
+}
+
+pub(super) async fn run(visited: Arc<(Device, Arc<ObservedReceipts>)>) -> Visit {
+    let (device, receipts) = &*visited;
+    let message = Message { kind: Kind::Reply, id: MessageId([0; 16]), body: Bytes::new() };
+    let frame = CopyTag(0).appended_to(&Frame::Message { message, attempt: 1 }.encode());
+    let verdict = receipts.receive(Sender::Claimed(SENDER), &frame);
+    device.peer.node.wait_until_idle().await;
+    let traffic = receipts.traffic();
+    let state = device.state();
+    let answer = match verdict {
+        Err(dropped) => Answer::Refused(dropped.id()),
+        Ok(_) if !state.visit.is_answered => Answer::Refused("unanswered"),
+        Ok(_) if !state.visit.is_handled => Answer::Refused("unhandled"),
+        Ok(_) => Answer::Served,
+    };
+    let unfinished = traffic.backlog.saturating_sub(state.hanging_handlers).max(state.unhandled.len());
+    Visit { answer, expired: vec![(traffic.waiting, "expired wait"), (unfinished, "unfinished message")] }
+}

@@ -1,0 +1,193 @@
+//! Checks the invariant `recovery/rest`.
+//!
+//! The outcome is taken when the work is done, so no metric and no other invariant sees the aftermath. At its end,
+//! each node gets a *visit*: a task in which a new sender calls its engine, and which then counts what has expired.
+
+use super::Aftermath;
+use crate::accounts::derive_key;
+use crate::cases::{self, CaseCounts};
+use crate::invariants::{InvariantSelection, MOST_VIOLATIONS_PER_INVARIANT, View};
+use crate::ledger::actor::Task;
+use crate::outcome::{Cut, Outcome, Violation};
+use crate::plan::Plan;
+use crate::recovery::{REST, stored_state_subject};
+use crate::sorted::{SortedMap, SortedSet};
+use crate::units::NodeId;
+use crate::words::counted;
+use crate::world::timeline::QueueEntry;
+use crate::world::{Node, World};
+use futures_util::future::BoxFuture;
+use groundhog_engine::identity::signing::KeyPair;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Nothing is timed while the nodes come to rest, so a period grows to a quarter of the time so far.
+pub(super) const PERIOD_DIVISOR: u64 = 4;
+
+/// A visit hangs if it takes a year. The slowest disk needs weeks to remove a full table.
+const VISIT_TIMEOUT_NS: u64 = 365 * 86_400 * 1_000_000_000;
+
+/// The keys of the new sender.
+pub(crate) fn visitor_keys() -> KeyPair {
+    derive_key(&[b"groundhog visitor"])
+}
+
+/// What a node did with the messages of a new sender.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Answer {
+    Served,
+    Refused(&'static str),
+    /// Refused at a limit that may have no room even without anything that has expired.
+    NoRoom(&'static str),
+}
+
+pub(crate) struct Visit {
+    pub answer: Answer,
+    /// The number of expired things of each kind that the node still holds, with the kind as a singular noun.
+    pub expired: Vec<(usize, &'static str)>,
+}
+
+impl Visit {
+    /// Completes a sentence that starts with the node, if the visit shows a violation.
+    fn problem(&self) -> Option<String> {
+        let expired = self.expired.iter().filter(|(count, _)| *count > 0);
+        let held = Vec::from_iter(expired.map(|(count, noun)| counted(*count as u64, noun))).join(" and ");
+        match self.answer {
+            Answer::Served | Answer::NoRoom(_) if held.is_empty() => None,
+            Answer::Served => Some(format!("served a new sender, but still held {held}")),
+            Answer::Refused(reason) if held.is_empty() => Some(format!("refused a new sender as {reason}")),
+            Answer::Refused(reason) | Answer::NoRoom(reason) => {
+                Some(format!("refused a new sender as {reason}, and still held {held}"))
+            }
+        }
+    }
+}
+
+#[derive(Default)]
+pub(in crate::world) struct Rest {
+    is_selected: bool,
+    /// The task that visits the latest boot of each node.
+    visitors: SortedMap<NodeId, (Node, BoxFuture<'static, ()>)>,
+    /// The outcome at the end of the work.
+    outcome: Option<Outcome>,
+    /// The nodes whose visits are in progress.
+    visited: SortedSet<NodeId>,
+    counts: CaseCounts,
+    violations: Vec<Violation>,
+}
+
+impl Aftermath {
+    pub(in crate::world) fn of(plan: &Plan, invariants: &InvariantSelection) -> Self {
+        if !plan.ending().checks_rest {
+            return Self::None;
+        }
+        Self::Rest(Box::new(Rest { is_selected: invariants.takes(REST.id, REST.kind), ..Rest::default() }))
+    }
+}
+
+impl Node {
+    /// Waits for the disk calls with which a store finishes a batch after it has returned the results. That takes at
+    /// least a second, which also refills any quota.
+    pub(crate) async fn wait_until_idle(&self) {
+        let is_busy =
+            |world: &mut World| world.disk_calls.open_slots().any(|(_, call)| call.node == self.id());
+        loop {
+            self.host().sleep(Duration::from_secs(1)).await;
+            if self.alive(is_busy) != Some(true) {
+                return;
+            }
+        }
+    }
+
+    /// Registers the visit of this boot. It does not keep `state` alive, so an engine can still be closed.
+    pub(crate) fn on_visit<S: Send + Sync + 'static, F: Future<Output = Visit> + Send + 'static>(
+        &self,
+        state: &Arc<S>,
+        visit: fn(Arc<S>) -> F,
+    ) {
+        self.alive(|world| {
+            let Aftermath::Rest(rest) = &mut world.aftermath else { return };
+            let node = self.clone();
+            let state = Arc::downgrade(state);
+            let task = async move {
+                let visit = visit(state.upgrade().expect("a ready node has its engine")).await;
+                node.alive(|world| world.end_visit(node.id(), &visit));
+            };
+            rest.visitors.insert(self.id(), (self.clone(), Box::pin(task)));
+        });
+    }
+}
+
+impl World {
+    fn rest(&mut self) -> &mut Rest {
+        let Aftermath::Rest(rest) = &mut self.aftermath else { unreachable!("the plan checks rest") };
+        rest
+    }
+
+    /// Whether the work is done, and the run continues only to check rest.
+    pub(crate) fn is_resting(&self) -> bool {
+        matches!(&self.aftermath, Aftermath::Rest(rest) if rest.outcome.is_some())
+    }
+
+    pub(super) fn begin_rest(&mut self) {
+        let outcome = self.outcome(None);
+        self.rest().outcome = Some(outcome);
+        self.ended = false;
+        self.timeline.schedule(self.now().plus_ns(self.aftermath_ns()), QueueEntry::Visit);
+    }
+
+    /// Starts the visits, or gives up on those that are in progress.
+    pub(in crate::world) fn start_or_abandon_visits(&mut self) {
+        let hanging = std::mem::take(&mut self.rest().visited);
+        if hanging.is_empty() {
+            Vec::from_iter(self.expected_nodes()).into_iter().for_each(|node| self.start_visit(node));
+            self.timeline.schedule(self.now().plus_ns(VISIT_TIMEOUT_NS), QueueEntry::Visit);
+        }
+        for node in hanging {
+            self.report_unrest(node, "never answered a new sender");
+        }
+        self.ended = self.rest().visited.is_empty();
+    }
+
+    fn start_visit(&mut self, node: NodeId) {
+        if self.is_ready(node) {
+            let (machine, task) = self.rest().visitors.remove(&node).expect("each boot registers a visit");
+            self.rest().visited.insert(node);
+            machine.start(Task::Program { does: "visitor", of: "", peer: None }, task);
+        } else if self.may_be_unready(node) {
+            self.rest().counts.skipped += 1;
+        } else {
+            self.report_unrest(node, "still failed to start");
+        }
+    }
+
+    fn end_visit(&mut self, node: NodeId, visit: &Visit) {
+        match visit.problem() {
+            Some(problem) => self.report_unrest(node, &problem),
+            None => _ = self.rest().counts.count(visit.answer == Answer::Served),
+        }
+        self.rest().visited.remove(&node);
+        self.ended = self.rest().visited.is_empty();
+    }
+
+    fn report_unrest(&mut self, node: NodeId, problem: &str) {
+        let saw = format!("after every lifetime had passed, {node} {problem}");
+        let violation = Violation { invariant: REST.id, at: self.now(), node: Some(node), saw };
+        let view = self.view();
+        view.explain(&violation, stored_state_subject(&view, node).explain(&view, self.now()));
+        self.rest().counts.checked += 1;
+        self.rest().violations.push(violation);
+    }
+
+    /// The outcome of a run that [is resting](Self::is_resting).
+    pub(in crate::world) fn outcome_at_rest(&mut self, cut: Option<Cut>) -> Outcome {
+        let Rest { is_selected, outcome, counts, violations, .. } = std::mem::take(self.rest());
+        let mut outcome = outcome.expect("the work is done");
+        self.ended = true;
+        if is_selected {
+            outcome.violations.extend(violations.into_iter().take(MOST_VIOLATIONS_PER_INVARIANT));
+            cases::add_to_outcome(&mut outcome, REST.id, counts);
+        }
+        self.ledger.with_fingerprint(Outcome { cut, ..outcome })
+    }
+}
