@@ -8,7 +8,10 @@ use crate::overview::{counts_by_frequency, format_period};
 use crate::sections::Section;
 use crate::totals::{ATTACKERS, CUSTODY_STALLS, Totals};
 use groundhog_sim::figures::{Cell, LimitUse, Shape};
-use groundhog_sim::metrics::{CUSTODY_STALL, FLOOD, FaultEffect, LARGEST_FLOOD, OTHER_CAUSES};
+use groundhog_sim::metrics::{
+    CUSTODY_STALL, EFFECT_PREFIX, FLOOD, FaultEffect, LARGEST_FLOOD, LOCKOUT, LOWER_BOUNDS, OTHER_CAUSES,
+    lockout_ns,
+};
 use std::cmp::Reverse;
 
 /// The name of a count in the metric, and its value.
@@ -30,6 +33,7 @@ const BLANK: &str = "-";
 pub(crate) struct Effect {
     pub kind: &'static str,
     measured: FaultEffect,
+    is_recovery_lower_bound: bool,
 }
 
 pub(crate) fn label(kind: &str) -> String {
@@ -38,7 +42,8 @@ pub(crate) fn label(kind: &str) -> String {
 
 impl Effect {
     pub fn has_cost(&self) -> bool {
-        COST_COLUMNS.iter().any(|(_, value)| value(&self.measured) > 0)
+        // A stall has refused mail, even if that counts under the fault that caused the stall.
+        self.kind == CUSTODY_STALL || COST_COLUMNS.iter().any(|(_, value)| value(&self.measured) > 0)
     }
 
     /// If it has no cost: the line that lists it, and the number of messages that the line is about.
@@ -60,16 +65,30 @@ impl Effect {
             .map(|(name, value)| (name, value(&self.measured)))
             .filter(|(_, messages)| *messages > 0);
         let costs = Vec::from_iter(costs.map(|(name, messages)| format!("{} {name}", count(messages))));
-        if costs.is_empty() { self.line().0.to_owned() } else { costs.join(", ") }
+        match costs[..] {
+            [] if self.has_cost() => self.recovery(),
+            [] => self.line().0.to_owned(),
+            _ => costs.join(", "),
+        }
     }
 
     fn recovery(&self) -> String {
-        match self.measured {
-            FaultEffect { unrecovered: 1.., .. } => "not yet".to_owned(),
-            FaultEffect { recovery_ns: 0, .. } => "at once".to_owned(),
-            FaultEffect { recovery_ns, .. } => format_period(recovery_ns),
-        }
+        format_recovery(self.measured.recovery_ns, self.is_recovery_lower_bound)
     }
+}
+
+fn format_recovery(ns: u64, is_lower_bound: bool) -> String {
+    match (ns, is_lower_bound) {
+        (0, true) => "not seen".to_owned(),
+        (0, false) => "at once".to_owned(),
+        (_, true) => format!("over {}", format_period(ns)),
+        (_, false) => format_period(ns),
+    }
+}
+
+fn is_lower_bound(totals: &Totals, metric: &str) -> bool {
+    let shape = totals.figures.get(LOWER_BOUNDS).map(|total| &total.figure.shape);
+    matches!(shape, Some(Shape::Counts(metrics)) if metrics.contains_key(metric))
 }
 
 const NO_COST: &str = "no cost";
@@ -79,8 +98,13 @@ const NEVER_STRUCK: &str = "never struck";
 /// An entry for each kind of fault in the plans, the worst first. Delays only break ties.
 pub(crate) fn effects(totals: &Totals) -> Vec<Effect> {
     let measured = totals.figures.iter().filter_map(|(id, total)| FaultEffect::read(id, &total.figure));
-    let mut effects = Vec::from_iter(measured.map(|(kind, measured)| Effect { kind, measured }));
-    effects.sort_by_key(|Effect { kind, measured }| {
+    let mut effects = Vec::from_iter(measured.map(|(kind, measured)| {
+        // Results of earlier releases list no lower bounds.
+        let is_unlisted = measured.unrecovered > 0 && !totals.figures.contains_key(LOWER_BOUNDS);
+        let is_listed = is_lower_bound(totals, &format!("{EFFECT_PREFIX}{kind}.recovery"));
+        Effect { kind, measured, is_recovery_lower_bound: is_listed || is_unlisted }
+    }));
+    effects.sort_by_key(|Effect { kind, measured, .. }| {
         (Reverse((measured.undelivered() + measured.duplicated, measured.delayed)), *kind)
     });
     effects
@@ -130,10 +154,11 @@ pub(crate) fn lines(totals: &Totals, effects: &[Effect]) -> Vec<(String, String)
     if !effects.is_empty() {
         lines.extend(counts_by_frequency(totals, OTHER_CAUSES).map(|reasons| (label(OTHER_CAUSES), reasons)));
     }
-    for Effect { kind, measured } in effects {
+    lines.extend(lockout_remark(totals).map(|remark| (LOCKOUT.to_owned(), remark)));
+    for effect @ Effect { kind, measured, .. } in effects {
         let mut remarks = Vec::from_iter(match *kind {
             FLOOD => flood_remark(totals),
-            CUSTODY_STALL => custody_remark(totals),
+            CUSTODY_STALL => custody_remark(totals, effect),
             _ => None,
         });
         if measured.overrun_ns > 0 {
@@ -196,8 +221,17 @@ fn flood_remark(totals: &Totals) -> Option<String> {
     Some(format!("reached no limit: one connection had up to {streams} ({advice})"))
 }
 
-fn custody_remark(totals: &Totals) -> Option<String> {
+fn lockout_remark(totals: &Totals) -> Option<String> {
+    let ns = lockout_ns(&totals.figures.get(LOCKOUT)?.figure).filter(|ns| *ns > 0)?;
+    let time = format_recovery(ns, is_lower_bound(totals, &format!("{LOCKOUT}.longest")));
+    Some(format!("refusals that are traced to no fault kept a sender out for {time}"))
+}
+
+fn custody_remark(totals: &Totals, stall: &Effect) -> Option<String> {
     let Shape::Spans(spans) = &totals.figures.get(CUSTODY_STALLS)?.figure.shape else { return None };
     let longest_ns = spans.iter().map(|span| span.length_ns()).max()?;
-    Some(format!("custody was full for up to {}", format_period(longest_ns)))
+    // Probes can follow a stall past the end of the run.
+    let time = format_period(longest_ns.max(stall.measured.recovery_ns));
+    let bound = if stall.is_recovery_lower_bound { "over" } else { "up to" };
+    Some(format!("custody was full for {bound} {time}"))
 }

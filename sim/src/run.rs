@@ -11,9 +11,10 @@ pub use crate::compat::renamed::run::*;
 pub use crate::compat::paths::run::*;
 
 use crate::executor::Runtime;
-use crate::invariants::Explanation;
-use crate::metrics::{ENDED_EARLY, Tolerance};
-use crate::outcome::Outcome;
+use crate::invariants::{Explanation, InvariantSelection};
+use crate::ledger::LedgerOptions;
+use crate::metrics::{ENDED_EARLY, Tolerance, UnseenRecovery, adopt_recoveries};
+use crate::outcome::{Cut, Outcome};
 use crate::plan::{Plan, PlanError};
 use crate::world::history_probe::{HistoryProbe, Moments};
 use crate::world::nondeterminism::InjectedNondeterminism;
@@ -75,7 +76,7 @@ pub fn run_explained(plan: &Plan, options: RunOptions) -> Result<(Outcome, Vec<E
 /// Like [`run`], but ends the run once it has lost more messages than `tolerance` allows. That moment depends only
 /// on the plan.
 ///
-/// The outcome of such a run has the metric [`ENDED_EARLY`] instead of a [`Cut`](crate::outcome::Cut). It has the
+/// The outcome of such a run has the metric [`ENDED_EARLY`] instead of a [`Cut`]. It has the
 /// violations so far, but the checks for the end of a run are skipped.
 ///
 /// # Errors
@@ -95,6 +96,7 @@ struct FinishedRun {
     explanations: Vec<Explanation>,
     probed: Probed,
     moments: Moments,
+    unseen_recoveries: Vec<UnseenRecovery>,
 }
 
 /// What a sweep or a search wants to learn from a run.
@@ -103,6 +105,7 @@ enum Probing {
     CrashPoints(Probe),
     History(HistoryProbe),
     Losses(Tolerance),
+    Recoveries(Vec<UnseenRecovery>),
 }
 
 /// Whether the `tracing` events of node code are added to the timeline.
@@ -132,10 +135,38 @@ pub(crate) fn run_history(
     Ok((finished.outcome, finished.probed, finished.moments))
 }
 
-/// Validates the plan, and simulates it on a new thread.
+/// Validates the plan and simulates it, a second time if it has recoveries to probe.
 fn run_with(plan: &Plan, options: RunOptions, probing: Probing, logs: Logs) -> Result<FinishedRun, RunError> {
     plan.check()?;
     let plan = Arc::new(plan.clone());
+    let is_sweep = matches!(probing, Probing::CrashPoints(_) | Probing::History(_));
+    let second_options = RunOptions {
+        ledger: LedgerOptions { invariants: InvariantSelection::None, unhashed: true, sink: None },
+        poll_budget: options.poll_budget,
+        stop: Arc::clone(&options.stop),
+        ..RunOptions::default()
+    };
+    let mut first = run_on_thread(Arc::clone(&plan), options, probing, logs)?;
+    let unseen = std::mem::take(&mut first.unseen_recoveries);
+    let has_passed = first.outcome.cut.is_none() && first.outcome.violations.is_empty();
+    if plan.ending().probes_recovery && has_passed && !is_sweep && !unseen.is_empty() {
+        let second = run_on_thread(plan, second_options, Probing::Recoveries(unseen), Logs::Ignored)?.outcome;
+        match second.cut {
+            None => adopt_recoveries(&mut first.outcome, &second),
+            Some(Cut::Interrupted) => first.outcome.cut = second.cut,
+            // The probes have used up the polls, so the recoveries stay lower bounds.
+            Some(_) => {}
+        }
+    }
+    Ok(first)
+}
+
+fn run_on_thread(
+    plan: Arc<Plan>,
+    options: RunOptions,
+    probing: Probing,
+    logs: Logs,
+) -> Result<FinishedRun, RunError> {
     // Some kinds of injected nondeterminism imitate state that was created before the run, so they are set up
     // on the calling thread.
     let nondeterminism = options.plant.map(InjectedNondeterminism::before_the_run);
@@ -169,21 +200,20 @@ fn simulate(
     let runtime = Runtime::new(plan.schedule_seed);
     let stop = Arc::clone(&options.stop);
     let reached_us = Arc::clone(&options.reached_us);
-    let tolerance = if let Probing::Losses(tolerance) = probing { Some(tolerance) } else { None };
-    let (probe, history_probe) = match probing {
-        Probing::Nothing | Probing::Losses(_) => (None, None),
-        Probing::CrashPoints(probe) => (Some(probe), None),
-        Probing::History(probe) => (Some(Probe::default()), Some(probe)),
+    let probe = match &probing {
+        Probing::CrashPoints(probe) => Some(probe.clone()),
+        Probing::History(_) => Some(Probe::default()),
+        _ => None,
     };
     let world = World::begin(plan, runtime.handle(), options, nondeterminism, probe)?;
     #[cfg(feature = "external")]
     world.with(|world| state.attach_to(world));
-    if let Some(probe) = history_probe {
-        world.with(|world| world.probe_history(probe));
-    }
-    if let Some(tolerance) = tolerance {
-        world.with(|world| world.limit_losses(tolerance));
-    }
+    world.with(|world| match probing {
+        Probing::Nothing | Probing::CrashPoints(_) => {}
+        Probing::History(probe) => world.probe_history(probe),
+        Probing::Losses(tolerance) => world.limit_losses(tolerance),
+        Probing::Recoveries(unseen) => world.probe_recoveries(unseen),
+    });
     // Building the world is no cost of the nodes.
     TALLY.set(Tally::default());
     let driver = drive_to_outcome(world.clone(), stop, reached_us);
@@ -209,7 +239,14 @@ async fn drive_to_outcome(
     let finished = shared.with(|world| {
         let outcome = world.outcome(early_end_reason);
         let moments = world.take_moments();
-        FinishedRun { explanations: world.explain(&outcome), probed: world.probed(), moments, outcome }
+        let unseen_recoveries = std::mem::take(&mut world.unseen_recoveries);
+        FinishedRun {
+            explanations: world.explain(&outcome),
+            probed: world.probed(),
+            moments,
+            unseen_recoveries,
+            outcome,
+        }
     });
     // The protection's final checks can still abort the run.
     let final_check = check_not_aborted(&shared);

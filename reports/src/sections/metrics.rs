@@ -10,8 +10,8 @@ use crate::totals::{ATTACKERS, CUSTODY_STALLS, DeviationUse, FigureTotal, Totals
 use groundhog_sim::figures::{ByName, Cell, LimitUse, Shape};
 use groundhog_sim::latency::{LADDER, Latency, percentile};
 use groundhog_sim::metrics::{
-    BACKLOG_TROUGHS, FAULT_SIZES, FOOTPRINT, FaultEffect, LARGEST_FLOOD, MET_TRAFFIC, OTHER_CAUSES, RECOVERY,
-    RISING_GAUGES, STEADY_LATENCY, WARMUP, WARMUP_REFUSALS,
+    BACKLOG_TROUGHS, FAULT_SIZES, FOOTPRINT, FaultEffect, LARGEST_FLOOD, LOCKOUT, LOWER_BOUNDS, MET_TRAFFIC,
+    OTHER_CAUSES, RECOVERY, RISING_GAUGES, STEADY_LATENCY, WARMUP, WARMUP_REFUSALS, lockout_ns,
 };
 use hdrhistogram::Histogram;
 use std::cmp::Reverse;
@@ -102,8 +102,16 @@ fn limit_row(total: &FigureTotal, used: LimitUse, seeds: u64) -> Vec<StyledCell>
 }
 
 /// Metrics that only carry data for other parts of Groundhog, and are never shown as tables.
-const INTERNAL_METRICS: [&str; 7] =
-    [LARGEST_FLOOD, MET_TRAFFIC, BACKLOG_TROUGHS, FAULT_SIZES, RISING_GAUGES, WARMUP, WARMUP_REFUSALS];
+const INTERNAL_METRICS: [&str; 8] = [
+    LARGEST_FLOOD,
+    LOWER_BOUNDS,
+    MET_TRAFFIC,
+    BACKLOG_TROUGHS,
+    FAULT_SIZES,
+    RISING_GAUGES,
+    WARMUP,
+    WARMUP_REFUSALS,
+];
 
 /// The table of one metric, or `None` if the metric is internal or is shown elsewhere.
 fn metric_section(id: &'static str, total: &FigureTotal) -> Option<Section> {
@@ -111,6 +119,7 @@ fn metric_section(id: &'static str, total: &FigureTotal) -> Option<Section> {
     let is_shown_elsewhere = cases::covers_metric(id)
         || overview::covers_metric(id, figure)
         || id == OTHER_CAUSES
+        || (id == LOCKOUT && lockout_ns(figure).is_some())
         || FaultEffect::read(id, figure).is_some();
     if is_shown_elsewhere || INTERNAL_METRICS.contains(&id) {
         return None;

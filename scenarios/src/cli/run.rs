@@ -116,6 +116,9 @@ impl Arguments {
             .into());
         }
         self.check_options(&targets)?;
+        if self.require.iter().any(Requirement::names_recovery) {
+            targets.iter_mut().for_each(|target| target.probes_recovery = Some(true));
+        }
         Ok(targets)
     }
 

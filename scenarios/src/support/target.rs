@@ -35,6 +35,8 @@ pub struct Target {
     pub small_limit_seeds: Option<small_limits::Seeds>,
     /// If set, one seed in this many checks `recovery/rest`, if the protection allows that.
     pub rest_one_in: Option<NonZeroU64>,
+    /// Whether runs probe their recoveries. If this is not set, those of a script do.
+    pub probes_recovery: Option<bool>,
     /// Each value but 0 runs the same plans with another task order, and other jitter of disks and links.
     pub repetition: u64,
 }
@@ -56,6 +58,7 @@ impl Target {
             ed25519_one_in: None,
             small_limit_seeds: None,
             rest_one_in: None,
+            probes_recovery: None,
             repetition: 0,
         }
     }
@@ -111,6 +114,9 @@ impl Target {
     fn with_options(&self, mut plan: Plan, seed: u64, bugs: &[Bug]) -> Plan {
         if self.replaces_ed25519(seed) {
             plan.crypto = Crypto::KeyedHash;
+        }
+        if let Some(probes_recovery) = self.probes_recovery {
+            plan.set_probes_recovery(probes_recovery);
         }
         if self.repetition > 0 {
             plan.schedule_seed = Dice::new(plan.schedule_seed, "repetition", self.repetition).bits();

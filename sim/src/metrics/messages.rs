@@ -136,10 +136,18 @@ impl Messages {
         self.undelivered.contains_key(&message)
     }
 
+    /// When a message was offered, unless it has settled.
+    pub fn in_flight_since(&self, message: MessageId) -> Option<SimTime> {
+        self.undelivered
+            .get(&message)
+            .filter(|state| !state.has_failed)
+            .map(|state| state.journey.route.offered_at)
+    }
+
     /// Records that a copy was refused or lost.
     pub fn fail(&mut self, now: SimTime, message: MessageId, failure: Failure) {
         let Some(state) = self.undelivered.get_mut(&message) else { return };
-        self.effects.fail(&mut state.journey, failure);
+        self.effects.fail(message, &mut state.journey, failure);
         if let Failure::Refused(reason) = failure {
             state.refusal = Some(reason);
         }
@@ -162,7 +170,7 @@ impl Messages {
         }
         let latency_ns = now.0 - state.journey.route.offered_at.0;
         self.series.deliver(now, latency_ns, class);
-        self.effects.deliver(&state.journey);
+        self.effects.deliver(message, &state.journey);
         self.completed += u64::from(self.is_measured(now));
         if self.is_measured(state.journey.route.offered_at) {
             self.delivered += 1;
@@ -234,9 +242,9 @@ impl Messages {
                 Shape::Latency([("traffic", std::mem::take(&mut self.latency))].into_iter().collect());
             figures.push((STEADY_LATENCY, Figure::new("Latency after the warm-up", "messages", latency)));
         }
-        for state in self.undelivered.values() {
+        for (message, state) in &self.undelivered {
             self.series.never_delivered(state.journey.route.offered_at, state.cause());
-            self.effects.never_delivered(&state.journey);
+            self.effects.never_delivered(*message, &state.journey);
         }
         self.series.change_backlog(end, self.backlog, self.backlog);
         figures.extend(std::mem::take(&mut self.series).figures());

@@ -6,8 +6,9 @@
 use super::effects::Failure;
 use super::gauge::{self, Gauge};
 use super::messages::{Messages, Settled};
+use super::outages::Outages;
 use super::slices::Slices;
-use super::{FOOTPRINT, Instrument, Metrics};
+use super::{FOOTPRINT, Instrument, Metrics, UnseenRecovery};
 use crate::figures::{ByName, Figure, Shape};
 use crate::ledger::causes::{Causes, Route};
 use crate::ledger::event::Event;
@@ -15,7 +16,7 @@ use crate::ledger::spans::FaultSpans;
 use crate::outcome::Outcome;
 use crate::plan::Plan;
 use crate::sorted::SortedSet;
-use crate::units::{FaultId, NodeId, SimTime};
+use crate::units::{FaultId, MessageId, NodeId, SimTime};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -81,6 +82,16 @@ impl Meter {
         &self.metrics.messages.effects.causes.spans
     }
 
+    pub const fn outages(&mut self) -> (&mut Outages, &Causes) {
+        let effects = &mut self.metrics.messages.effects;
+        (&mut effects.outages, &effects.causes)
+    }
+
+    /// See [`Messages::in_flight_since`].
+    pub fn in_flight_since(&self, message: MessageId) -> Option<SimTime> {
+        self.metrics.messages.in_flight_since(message)
+    }
+
     /// Records the space that a node's files occupy.
     pub fn set_disk_space(&mut self, node: NodeId, bytes: u64) {
         self.metrics.set(DISK_SPACE, node, bytes);
@@ -93,7 +104,7 @@ impl Meter {
         outcome: &mut Outcome,
         idle_faults: &SortedSet<FaultId>,
         footprint: impl FnOnce(u64) -> Figure,
-    ) {
+    ) -> Vec<UnseenRecovery> {
         let Metrics { slices, mut messages, gauges, settings, memory_per_record, .. } = self.metrics;
         let mut common = ByName::from_iter(messages.figures(outcome.covered));
         // Do not overwrite a third-party protection's metric with the same id.
@@ -111,11 +122,10 @@ impl Meter {
             figures.insert(FOOTPRINT, footprint(memory_per_record));
         }
         self.instrument.finish(figures);
-        for (id, figure) in messages.effects.figures(idle_faults) {
-            figures.entry(id).or_insert(figure);
-        }
+        let unseen = messages.effects.finish(idle_faults, outcome);
         // These are the limits that differ from production.
-        figures.extend(settings);
+        outcome.figures.extend(settings);
+        unseen
     }
 }
 

@@ -12,6 +12,7 @@ mod effects;
 mod gauge;
 #[cfg(any(feature = "streams", feature = "guard"))]
 pub(crate) mod leases;
+pub(crate) mod lower_bounds;
 mod messages;
 mod meter;
 mod percentiles;
@@ -32,8 +33,11 @@ pub use capacity::{
 pub(crate) use capacity::{CapacityMeter, LossLimit};
 pub use capacity::{RECOVERY, UTILISATION};
 #[doc(hidden)]
-pub use effects::{EFFECT_PREFIX, FaultEffect, OTHER_CAUSES};
+pub use effects::{EFFECT_PREFIX, FaultEffect, LOCKOUT, OTHER_CAUSES, lockout_ns};
+pub(crate) use effects::{UnseenRecovery, adopt_recoveries, outages};
 pub use gauge::Gauge;
+#[doc(hidden)]
+pub use lower_bounds::LOWER_BOUNDS;
 pub(crate) use messages::Settled;
 pub(crate) use meter::Meter;
 pub use slices::MAX_SLICES;

@@ -13,6 +13,11 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct Ending {
     /// A node leaves out drain passes while its mail does not change.
     pub skips_idle_passes: bool,
+    /// The run does not end while a send, a retry or a handler is due.
+    pub awaits_work: bool,
+    /// A second run measures the recoveries that the workload does not show.
+    #[serde(skip_serializing_if = "is_default")]
+    pub probes_recovery: bool,
     /// The run goes on to check `recovery/rest`.
     #[serde(skip_serializing_if = "is_default")]
     pub checks_rest: bool,
@@ -22,6 +27,9 @@ impl Ending {
     pub(super) fn sample(draft: &Draft) -> Self {
         Self {
             skips_idle_passes: true,
+            awaits_work: true,
+            // A second run of real processes could make a passing program exceed the watchdog's limit.
+            probes_recovery: !draft.script.source.is_empty() && !draft.scenario.protection.is_external(),
             checks_rest: draft.roll::<u8>(&TIME.rest, &mut draft.dice(TIME.rest.path, 0)) == 1,
         }
     }
@@ -38,6 +46,13 @@ impl Protected {
 impl Plan {
     pub(crate) fn ending(&self) -> Ending {
         self.extensions().ending.unwrap_or_default()
+    }
+
+    /// Chooses whether recoveries are measured with probes, or reported as lower bounds. The events stay the same.
+    #[doc(hidden)]
+    pub fn set_probes_recovery(&mut self, probes_recovery: bool) {
+        let ending = Ending { probes_recovery, ..self.ending() };
+        self.change_extensions(|extensions| extensions.ending = Some(ending));
     }
 
     pub(super) fn check_ending(&self) -> Result<(), PlanError> {

@@ -293,6 +293,24 @@ impl Peer {
         self.node.alive(|world| world.trace(Some(message), find));
     }
 
+    /// Keeps the run from ending before `work` has, which takes up to `limit_ms` on the node's clock.
+    #[cfg(feature = "receipts")]
+    pub(crate) async fn due<T>(&self, limit_ms: u64, work: impl Future<Output = T>) -> T {
+        /// Allows for a clock that runs at half speed.
+        const TRUE_NS_PER_MS: u64 = 2_000_000;
+        if self.node.alive(|world| world.plan.ending().awaits_work) != Some(true) {
+            return work.await;
+        }
+        self.node.alive(|world| {
+            world.protection_state_mut::<Transport>().reports_due_work = true;
+            transport::inbox(world, self.id()).due_work += 1;
+            world.await_until(world.now().plus_ns(limit_ms.saturating_mul(TRUE_NS_PER_MS)));
+        });
+        let result = work.await;
+        self.node.alive(|world| transport::inbox(world, self.id()).due_work -= 1);
+        result
+    }
+
     /// Simulates a handler that never returns. The engine's task that called the handler can then never end,
     /// so it is not counted as leaked.
     #[cfg(feature = "receipts")]

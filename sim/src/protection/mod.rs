@@ -23,7 +23,7 @@ use crate::plan::cycles::{Cycle, Load};
 use crate::plan::script::EntryKind;
 use crate::plan::{Draft, Entry, Fault, FaultDescription, LinkPlan, Plan, PlanError, Scenario};
 use crate::recovery::FullDisk;
-use crate::units::{NodeId, SimTime};
+use crate::units::{MessageId, NodeId, SimTime};
 use crate::world::network::{Connection, Frame, Outgoing};
 use crate::world::{Node, World};
 use futures_util::future::BoxFuture;
@@ -187,6 +187,10 @@ pub trait Protection: Send + Sync + 'static {
 
     /// Performs repetition `ordinal` of the action at this index of the plan.
     fn act(&self, world: &mut World, action_index: u32, ordinal: u32);
+
+    /// Sends one more message like those of its action, to measure a recovery. Without this, recoveries that the
+    /// workload does not show stay lower bounds.
+    fn send_probe(&self, _world: &mut World, _message: MessageId, _to: NodeId) {}
 
     /// Called when a timer fires, with the number that the protection passed to [`World::due_at`].
     fn due(&self, _world: &mut World, _timer_number: u32) {}

@@ -111,7 +111,7 @@ impl World {
         // The first entry advances time. The others are those that are due at that same time.
         while processed == 0 || (!self.ended && self.timeline.is_due()) {
             let previous = self.now();
-            // The queue is never empty, because it holds an `End` or `Visit` entry until the run has ended.
+            // The queue is never empty, because it holds an `End`, `Visit` or `Probe` until the run has ended.
             let entry = self.timeline.pop().expect("the end is always due");
             self.count_idle_time(previous);
             self.process_entry(entry);
@@ -163,6 +163,7 @@ impl World {
             }
             QueueEntry::End => self.end_or_drain(),
             QueueEntry::Visit => self.start_or_abandon_visits(),
+            QueueEntry::Probe(index) => self.continue_probes(index),
         }
     }
 }

@@ -6,6 +6,7 @@ use super::{World, footprint};
 use crate::ledger::effects::Explanation;
 use crate::ledger::totals::cryptography_figure;
 use crate::outcome::{Cut, Outcome, Violation};
+use crate::units::NodeId;
 use groundhog_engine::identity::tally::TALLY;
 
 impl World {
@@ -59,10 +60,17 @@ impl World {
     }
 
     fn report_metrics(&mut self, outcome: &mut Outcome) {
+        for node in (0..).map(NodeId).take(self.nodes.len()) {
+            let has_left = !self.protection().boots(self, node);
+            if let Some(causes) = self.causes() {
+                causes.node_mut(node).has_left = has_left;
+            }
+        }
         if let Some(meter) = self.meter.take() {
-            meter.finish(outcome, &self.faults.without_effect, |memory_per_record| {
-                footprint::metric(&self.disks, &self.store_root, memory_per_record)
-            });
+            self.unseen_recoveries =
+                meter.finish(outcome, &self.faults.without_effect, |memory_per_record| {
+                    footprint::metric(&self.disks, &self.store_root, memory_per_record)
+                });
         }
         self.capacity.finish(&self.plan, self.timeline.now(), &self.faults.without_effect, outcome);
     }

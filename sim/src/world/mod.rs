@@ -101,7 +101,7 @@ use self::view::{DiskView, Explanations};
 use crate::executor;
 use crate::ledger::Ledger;
 use crate::ledger::actor::Actor;
-use crate::metrics::{CapacityMeter, Meter};
+use crate::metrics::{CapacityMeter, Meter, UnseenRecovery};
 use crate::plan::Plan;
 use crate::plan::script::IneffectiveItems;
 use crate::protection::Protected;
@@ -167,6 +167,8 @@ pub struct World {
     /// Present once the run has passed its planned end with unfinished work.
     drain: Option<Drain>,
     aftermath: Aftermath,
+    /// What a second run could probe. It is filled when the outcome is taken.
+    pub(crate) unseen_recoveries: Vec<UnseenRecovery>,
     /// Whether the run ended with work in progress, which is then not a violation.
     is_abandoned: bool,
     /// The latest time given to [`World::await_until`].

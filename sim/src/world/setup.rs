@@ -93,6 +93,7 @@ impl World {
                 has_instant_boots: plan.protection.has_instant_boots(&plan),
                 drain: None,
                 aftermath: Aftermath::of(&plan, &selected_invariants),
+                unseen_recoveries: Vec::new(),
                 is_abandoned: false,
                 progress_at: SimTime(0),
                 last_arrival_due: SimTime(0),

@@ -61,6 +61,8 @@ pub enum QueueEntry {
     End,
     /// The visits of `recovery/rest` begin, or time out.
     Visit,
+    /// The next probe of the series at this index is due.
+    Probe(u32),
 }
 
 impl QueueEntry {
@@ -80,6 +82,7 @@ impl QueueEntry {
             Self::Quiesce => "all faults end",
             Self::End => "the run ends",
             Self::Visit => "a new sender visits each node",
+            Self::Probe(_) => "a probe tests whether a sender has recovered",
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::support::names;
 use crate::support::registration::REGISTERED;
 use crate::support::scenario_file::nearest;
 use groundhog_reports::{duration, measurement, simulated};
-use groundhog_sim::metrics::EFFECT_PREFIX;
+use groundhog_sim::metrics::{EFFECT_PREFIX, LOCKOUT};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
@@ -68,6 +68,12 @@ impl Selector {
         let suffixes = [("%", Unit::Percent), ("/s", Unit::PerSecond)];
         let (name, unit) = suffixes.into_iter().find_map(with_unit).unwrap_or((text, None));
         Self::new(name, unit)
+    }
+
+    /// Whether it is a time that only probes can be relied on to measure.
+    pub fn is_recovery(&self) -> bool {
+        let Some((id, column)) = self.name.split_once('.') else { return false };
+        id == LOCKOUT || (id.starts_with(EFFECT_PREFIX) && column.starts_with("recovery"))
     }
 
     /// Whether another seed could measure this metric, although these runs lack it. That is so if it belongs to a
@@ -245,7 +251,12 @@ impl Column {
 
     /// The measured value, formatted for people.
     pub fn format(&self, metrics: &Metrics) -> String {
-        self.unit.format(self.value(metrics))
+        let value = self.unit.format(self.value(metrics));
+        if self.is_lower_bound(metrics) { format!("over {value}") } else { value }
+    }
+
+    pub fn is_lower_bound(&self, metrics: &Metrics) -> bool {
+        metrics.lower_bounds.contains(&self.name.trim_end_matches("[0]"))
     }
 
     /// Whether this is a percentile with too few samples above it to be reliable.

@@ -73,6 +73,10 @@ impl Requirement {
         self.resolve(runs).is_err() && !self.metric.may_appear_later(runs)
     }
 
+    pub fn names_recovery(&self) -> bool {
+        self.metric.is_recovery()
+    }
+
     /// Parses `METRIC OPERATOR THRESHOLD`.
     pub fn parse(text: &str) -> Result<Self, String> {
         const EXPECTED: &str =
@@ -138,8 +142,12 @@ pub struct Check {
 }
 
 impl Check {
-    /// Whether the requirement is met. It is not if there was nothing to measure.
+    /// Whether the requirement is met. It is not if there was nothing to measure, and a lower bound never meets an
+    /// upper limit.
     pub fn holds(&self, metrics: &Metrics) -> bool {
+        if self.column.is_lower_bound(metrics) && self.requirement.side() != Some(Side::Lower) {
+            return false;
+        }
         self.column.value(metrics).is_some_and(|value| self.requirement.accepts(value))
     }
 

@@ -2,6 +2,8 @@
 
 mod edited_plans;
 mod random;
+mod recovery;
+mod rest;
 
 use crate::common::{assert_exit, exit, groundhog_in, single_spaced, stdout_json};
 use groundhog_sim::plan::{FaultKind, Plan, When};

@@ -56,6 +56,10 @@ pub(crate) struct NodeCauses {
     damage: SortedMap<Option<RecordName>, PeriodId>,
     /// What last damaged any part of its store.
     pub latest_damage: Option<PeriodId>,
+    /// The loss of mail whose entries fill its custody.
+    pub custody_filled_by: Option<PeriodId>,
+    /// Whether it has left the network.
+    pub has_left: bool,
     clock_errors: Vec<clocks::ErrorShare>,
 }
 
@@ -194,6 +198,12 @@ impl Causes {
             .or(self.node(node).stopping)
             .or_else(|| self.holder_of(Queue::Machine(node)))
             .or_else(|| self.holder_of(Queue::Work(node)))
+    }
+
+    /// Why the node's custody is full, if it is.
+    pub fn custody_stall(&self, node: NodeId) -> Option<PeriodId> {
+        let stall = self.spans.open_at(Site::Inbox(node)).next()?;
+        self.node(node).custody_filled_by.or(Some(stall))
     }
 
     /// Why two running nodes cannot reach each other.

@@ -158,6 +158,11 @@ impl Period {
         self.planned.as_ref()?.effect
     }
 
+    /// When the recovery from it began. `None` while it lasts. A state that ends only by recovery counts as a whole.
+    pub fn recovering_since(&self) -> Option<SimTime> {
+        if self.lifetime == Lifetime::UntilRecovery { Some(self.from) } else { self.ended_at }
+    }
+
     /// The latest time at which a planned fault ends.
     pub fn deadline(&self) -> SimTime {
         self.planned.as_ref().map_or(self.from, |planned| planned.deadline)

@@ -148,6 +148,9 @@ impl CapacityMeter {
         let mut new_figures = Vec::new();
         if let Some(figure) = self.restarts.figure(end) {
             new_figures.push((RECOVERY, figure));
+            for metric in [RECOVERY, "recovery.longest"] {
+                super::lower_bounds::set(outcome, metric, self.restarts.is_unfinished());
+            }
         }
         if let Some(mut steady) = self.steady.take() {
             if let Some(figure) = self.loss_limit.as_ref().and_then(|limit| limit.figure(end)) {

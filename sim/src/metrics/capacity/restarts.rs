@@ -35,6 +35,10 @@ impl Restarts {
         }
     }
 
+    pub fn is_unfinished(&self) -> bool {
+        !self.starting_since.is_empty()
+    }
+
     /// Builds the metric, or returns `None` if no node restarted. A node that never became ready counts until
     /// `end`.
     pub fn figure(&self, end: SimTime) -> Option<Figure> {

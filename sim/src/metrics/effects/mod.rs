@@ -6,15 +6,20 @@
 //! A message *meets* a fault if it is in flight while the fault is in effect at its sender, its receiver, a relay or
 //! a link that it uses. That shows what a fault has tested, and never assigns a cost.
 
+pub(crate) mod outages;
+mod recoveries;
 mod summary;
 
+pub use recoveries::{LOCKOUT, lockout_ns};
+pub(crate) use recoveries::{UnseenRecovery, adopt_recoveries};
 pub use summary::{EFFECT_PREFIX, FaultEffect, OTHER_CAUSES};
 
 use crate::ledger::causes::{Causes, Route};
 use crate::ledger::loss::LossCause;
 use crate::ledger::spans::{Lifetime, Period, PeriodId, Site};
 use crate::sorted::SortedMap;
-use crate::units::{NodeId, SimTime};
+use crate::units::{MessageId, NodeId, SimTime};
+use outages::{Outages, is_probe};
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
@@ -78,6 +83,7 @@ impl Journey {
 
 pub(super) struct FaultEffects {
     pub causes: Causes,
+    pub outages: Outages,
     /// The reasons for which a copy fails in the normal course of a delivery, so that a later failure decides.
     pub routine_reasons: Vec<&'static str>,
     /// For each sender and receiver, when the newest of the delivered messages was offered.
@@ -93,6 +99,7 @@ impl FaultEffects {
     pub fn new(causes: Causes) -> Self {
         Self {
             causes,
+            outages: Outages::default(),
             routine_reasons: vec![LossCause::LINK_LOSS.id(), LossCause::REFUSED.id()],
             newest_delivered: FxHashMap::default(),
             costs: SortedMap::new(),
@@ -101,11 +108,20 @@ impl FaultEffects {
         }
     }
 
-    pub fn fail(&mut self, journey: &mut Journey, failure: Failure) {
-        let fault = journey.traced.take().or(journey.diverted_by);
+    pub fn fail(&mut self, message: MessageId, journey: &mut Journey, failure: Failure) {
+        let mut fault = journey.traced.take().or(journey.diverted_by);
+        if is_probe(message) {
+            // The sender has not been served since that fault.
+            fault = fault.or_else(|| self.outages.current_fault(&journey.route));
+        }
         let is_decided = journey.setback.as_ref().is_some_and(|setback| {
             setback.fault.is_some() || !self.routine_reasons.contains(&setback.failure.reason())
         });
+        // A later copy shows that an outage goes on only if it fails as the first did.
+        let is_repeated = |setback: &Setback| setback.failure == failure && setback.fault == fault;
+        if !is_decided || journey.setback.as_deref().is_some_and(is_repeated) {
+            self.record_outage(message, &journey.route, failure, fault);
+        }
         let setback =
             journey.setback.get_or_insert_with(|| Box::new(Setback { failure, fault, met: SmallVec::new() }));
         let Causes { spans, server, now, .. } = &self.causes;
@@ -133,9 +149,33 @@ impl FaultEffects {
         }
     }
 
+    fn record_outage(
+        &mut self,
+        message: MessageId,
+        route: &Route,
+        failure: Failure,
+        fault: Option<PeriodId>,
+    ) {
+        let is_lockout = matches!(failure, Failure::Refused(reason) if !self.routine_reasons.contains(&reason))
+            && self.causes.plan.ending().probes_recovery;
+        if (fault.is_some() || is_lockout)
+            && self.outages.fail(message, route, fault, &self.causes)
+            && let Some(fault) = fault
+        {
+            self.last_cost_at.insert(fault, self.causes.now);
+        }
+    }
+
     /// Counts a message that is delivered now.
-    pub fn deliver(&mut self, journey: &Journey) {
+    pub fn deliver(&mut self, message: MessageId, journey: &Journey) {
         let route = &journey.route;
+        self.outages.serve(route, &self.causes, |fault, at| {
+            let last_cost_at = self.last_cost_at.entry(fault).or_default();
+            *last_cost_at = at.max(*last_cost_at);
+        });
+        if is_probe(message) {
+            return;
+        }
         if self.causes.spans.is_empty() {
             return self.causes.record_usual_latency(route);
         }
@@ -182,12 +222,12 @@ impl FaultEffects {
     }
 
     /// Counts a message that is undelivered at the end of the run.
-    pub fn never_delivered(&mut self, journey: &Journey) {
+    pub fn never_delivered(&mut self, message: MessageId, journey: &Journey) {
         let route = &journey.route;
         let (failure, fault, mut met) = match &journey.setback {
             Some(setback) => (Some(setback.failure), setback.fault, setback.met.clone()),
             None if route.is_mail => {
-                let stall = self.causes.spans.open_at(Site::Inbox(route.receiver)).next();
+                let stall = self.causes.custody_stall(route.receiver);
                 (None, stall.or(journey.diverted_by), self.met_by(route))
             }
             None => (None, self.causes.delay(route), self.met_by(route)),
@@ -198,6 +238,9 @@ impl FaultEffects {
             *self.other_causes.entry(failure.map_or(IN_FLIGHT, Failure::reason)).or_default() += 1;
             return self.count_by_kind(&met, |effect| &mut effect.untraced);
         };
+        if failure.is_none() && !is_probe(message) {
+            self.record_outage(message, route, Failure::Lost(IN_FLIGHT), Some(fault));
+        }
         let effect = self.costs_of(fault);
         match failure {
             Some(Failure::Refused(_)) => effect.refused += 1,

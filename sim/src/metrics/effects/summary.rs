@@ -1,8 +1,9 @@
 //! Stores the effect of each kind of fault as a metric, so that the results of several seeds can be merged.
 //! Only this module knows the layout of those metrics.
 
-use super::FaultEffects;
+use super::{FaultEffects, UnseenRecovery, recoveries};
 use crate::figures::{Cell, Figure, Shape, Span};
+use crate::ledger::causes::Causes;
 use crate::ledger::spans::{Lifetime, Period, counted_kind};
 use crate::metrics::TIMELINE;
 use crate::outcome::Outcome;
@@ -136,7 +137,7 @@ impl FaultEffect {
         self.refused + self.lost + self.unsent + self.waiting
     }
 
-    fn figure(mut self) -> Figure {
+    pub(super) fn figure(mut self) -> Figure {
         let cell = |(column, value): (usize, &mut u64)| {
             if TIME_COLUMNS.contains(&column) { Cell::Longest { ns: *value } } else { Cell::Count(*value) }
         };
@@ -145,30 +146,27 @@ impl FaultEffect {
     }
 
     /// `last_cost_at` is `None` if no message has met the fault.
-    fn add_period(&mut self, period: &Period, last_cost_at: Option<SimTime>, faults_end: SimTime) {
+    fn add_period(&mut self, period: &Period, last_cost_at: Option<SimTime>, causes: &Causes) {
         self.packets += period.packets;
         if period.packets == 0 && period.parent.is_none() {
             self.struck += 1;
             self.idle += u64::from(last_cost_at.is_none());
         }
-        match (period.ended_at, period.closed_at) {
-            (Some(ended_at), Some(closed_at)) => {
-                let recovered_at = closed_at.max(last_cost_at.unwrap_or_default());
-                self.recovery_ns = self.recovery_ns.max(recovered_at.0 - ended_at.0);
-                if period.lifetime == Lifetime::Flood {
-                    self.overrun_ns = self.overrun_ns.max(ended_at.0.saturating_sub(faults_end.0));
-                }
-            }
-            // The node has booted, but is not ready.
-            (Some(_), None) => self.unrecovered += 1,
-            // A node that has left for good, or a run that was stopped, is no failure to recover.
-            (None, _) => self.unrecovered += u64::from(period.lifetime == Lifetime::UntilRecovery),
+        // A node that has left for good, or a run that was stopped, is no failure to recover.
+        let Some(since) = period.recovering_since() else { return };
+        // The period is still open if its node has booted without becoming ready, or if custody is still full.
+        self.unrecovered += u64::from(period.closed_at.is_none());
+        let recovered_at = period.closed_at.unwrap_or(causes.now).max(last_cost_at.unwrap_or_default());
+        self.recovery_ns = self.recovery_ns.max(recovered_at.0 - since.0);
+        if period.lifetime == Lifetime::Flood {
+            let faults_end = SimTime::from_us(causes.plan.quiesce_us);
+            self.overrun_ns = self.overrun_ns.max(since.0.saturating_sub(faults_end.0));
         }
     }
 }
 
 /// Joins a prefix and a kind. The id of a metric must be `'static`, so each distinct result is leaked once.
-fn metric_id(prefix: &str, kind: &str) -> &'static str {
+pub(super) fn metric_id(prefix: &str, kind: &str) -> &'static str {
     static IDS: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
     let id = format!("{prefix}{kind}");
     let mut ids = IDS.lock().unwrap_or_else(PoisonError::into_inner);
@@ -181,9 +179,9 @@ fn metric_id(prefix: &str, kind: &str) -> &'static str {
 }
 
 impl FaultEffects {
-    /// The metrics of a run that has ended. `idle_faults` began but had no effect.
-    pub fn figures(self, idle_faults: &SortedSet<FaultId>) -> Vec<(&'static str, Figure)> {
-        let Self { causes, mut costs, last_cost_at, other_causes, .. } = self;
+    /// Adds the metrics to the outcome of a run. `idle_faults` began but had no effect.
+    pub fn finish(self, idle_faults: &SortedSet<FaultId>, outcome: &mut Outcome) -> Vec<UnseenRecovery> {
+        let Self { causes, mut costs, last_cost_at, other_causes, outages, .. } = self;
         // A kind that never struck is reported too.
         for fault in causes.plan.faults.iter().filter(|fault| causes.spans.of_fault(fault.id).is_none()) {
             costs.entry(counted_kind(&causes.plan.describe_fault(fault))).or_default();
@@ -194,11 +192,7 @@ impl FaultEffects {
             if period.planned.as_ref().is_some_and(|planned| idle_faults.contains(&planned.id)) {
                 continue;
             }
-            effect.add_period(
-                period,
-                last_cost_at.get(&id).copied(),
-                SimTime::from_us(causes.plan.quiesce_us),
-            );
+            effect.add_period(period, last_cost_at.get(&id).copied(), &causes);
             let from = period.struck_at.unwrap_or(period.from);
             let until = period.ended_at.unwrap_or(causes.now).max(from);
             spans.entry(period.kind).or_default().push(Span { label: period.label(), from, until });
@@ -213,9 +207,10 @@ impl FaultEffects {
                 Figure::new("Faults", TIMELINE, Shape::Spans(spans)),
             ));
         }
-        figures.extend(
-            costs.into_iter().map(|(kind, effect)| (metric_id(EFFECT_PREFIX, kind), effect.figure())),
-        );
-        figures
+        figures.extend(costs.iter().map(|(kind, effect)| (metric_id(EFFECT_PREFIX, kind), effect.figure())));
+        for (id, figure) in figures {
+            outcome.figures.entry(id).or_insert(figure);
+        }
+        recoveries::report(outages, &causes, &costs, outcome)
     }
 }

@@ -18,7 +18,7 @@ const INEFFECTIVE: &str = "without-target";
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct EntryTrace {
     #[serde(rename = "do")]
-    kind: String,
+    pub kind: String,
     #[serde(skip_serializing_if = "is_default")]
     pub actions: Vec<ActionId>,
     #[serde(skip_serializing_if = "is_default")]

@@ -32,7 +32,7 @@ use crate::plan::traffic::Traffic;
 use crate::plan::{Draft, Entry, FaultKind, Plan, PlanError, Section};
 use crate::protection::{Detectors, Protected, Protection, Setup, Vocabulary};
 use crate::recovery::{FullDisk, READY, RESOURCES, REST};
-use crate::units::NodeId;
+use crate::units::{MessageId, NodeId};
 use crate::world::network::Frame;
 use crate::world::{DATA_DIRECTORY, Node, World};
 use bytes::Bytes;
@@ -274,6 +274,10 @@ impl<P: Program> Protection for ProgramProtection<P> {
 
     fn act(&self, world: &mut World, index: u32, ordinal: u32) {
         transport::execute_action(world, index, ordinal);
+    }
+
+    fn send_probe(&self, world: &mut World, message: MessageId, to: NodeId) {
+        transport::send_probe(world, message, to);
     }
 
     fn due(&self, world: &mut World, timer: u32) {

@@ -75,6 +75,14 @@ pub(in crate::program) fn execute_action(world: &mut World, index: u32, ordinal:
     }
 }
 
+pub(in crate::program) fn send_probe(world: &mut World, message: MessageId, to: NodeId) {
+    let index = world.plan.actions.partition_point(|action| action.id < message.action);
+    match world.protection_state::<Transport>().actions[index].clone() {
+        ParsedAction::Send(burst) => offer_message(world, index as u32, message.ordinal, &burst, None),
+        _ => _ = offer_single_message(world, index as u32, message.ordinal, to),
+    }
+}
+
 /// Hands a message to the node of the action at `index`.
 pub(in crate::program) fn offer_single_message(
     world: &mut World,

@@ -27,6 +27,8 @@ pub(in crate::program) struct Inbox {
     pub(super) undecided_packets: SortedMap<FrameNumber, Option<MessageId>>,
     /// Whether an HTTP service owes a response. That can be so after it has acted, or for a copy.
     pub owes_response: bool,
+    /// The number of sends and handlers that have not ended.
+    pub due_work: usize,
 }
 
 /// A queue with a single waiting task.
@@ -74,11 +76,11 @@ impl Transport {
 }
 
 /// The amount of unfinished work for which the end of the run must wait. The world already waits for the
-/// workload's messages, but not for replays. If the plan replays accepted packets or has a server, this
-/// therefore counts the drills and the held work. Otherwise it is 0.
+/// workload's messages, but not for their replays and retries. If the plan replays accepted packets or has a
+/// server, or the program reports its retries, this therefore counts the drills and the held work. Otherwise it is 0.
 pub(in crate::program) fn unfinished_work(world: &World) -> u64 {
     let transport = world.protection_state::<Transport>();
-    if !transport.history.is_enabled && transport.server.is_none() {
+    if !transport.history.is_enabled && transport.server.is_none() && !transport.reports_due_work {
         return 0;
     }
     // The world itself decides how long to wait for a node that does not start.
@@ -94,7 +96,10 @@ pub(in crate::program) fn unfinished_work(world: &World) -> u64 {
 pub(super) fn held_work(world: &World) -> u64 {
     let transport = world.protection_state::<Transport>();
     let held_by = |inbox: &Inbox| {
-        inbox.work.waiting.len() + inbox.undecided_packets.len() + usize::from(inbox.owes_response)
+        inbox.work.waiting.len()
+            + inbox.undecided_packets.len()
+            + usize::from(inbox.owes_response)
+            + inbox.due_work
     };
     let held: usize = transport.inboxes.iter().map(held_by).sum();
     held as u64 + u64::from(world.has_frames_in_flight())

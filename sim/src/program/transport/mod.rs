@@ -19,7 +19,7 @@ mod inboxes;
 pub(super) mod late_crashes;
 pub(super) mod replays;
 
-pub(super) use actions::{execute_action, first_due_us, offer_single_message};
+pub(super) use actions::{execute_action, first_due_us, offer_single_message, send_probe};
 pub(super) use decisions::{MAX_RETRIES, Verdict, packet_decided, request_retry};
 pub(super) use frames::{FrameHeader, frame_arrived, send_control_message, send_frame, send_packet};
 pub(super) use inboxes::{inbox, next_work, node_crashed, unfinished_work};
@@ -83,6 +83,8 @@ pub(super) struct Transport {
     sends_wait: bool,
     /// Whether the run counts the [attacks and faults that reached the program](super::tested_topics).
     counts_topics: bool,
+    /// Whether the program reports the sends and handlers that the run must wait for.
+    pub reports_due_work: bool,
     alter: Alter,
     pub abilities: Vec<Abilities>,
     pub history: History,
@@ -140,6 +142,7 @@ impl Transport {
             has_horizon: Guarantee::of(plan).horizon_ms > 0,
             sends_wait: PlanFields::of(plan).sends_wait,
             counts_topics,
+            reports_due_work: false,
             alter,
             abilities: vec![abilities.clone(); plan.nodes.len()],
             history,

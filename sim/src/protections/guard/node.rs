@@ -126,7 +126,11 @@ impl Node {
     /// it reports the message as withheld instead.
     async fn send(self: Arc<Self>, mut message: Message) {
         let sequence = match self.next_sequence().await {
-            Ok(sequence) => sequence,
+            Ok(issued) => self
+                .peer
+                .node
+                .shared()
+                .with(|world| world.number_to_sign(message.id, self.peer.life(), issued)),
             Err(error) => {
                 self.peer.trace(message.id, |causes, route| of_issue_error(causes, route.sender, &error));
                 return self.peer.withhold(&message);

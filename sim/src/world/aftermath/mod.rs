@@ -2,12 +2,14 @@
 //!
 //! That takes up to weeks, so whatever repeats at a fixed period slows down as the aftermath goes on.
 
+mod probes;
 mod rest;
 
 pub(crate) use rest::{Answer, Visit, visitor_keys};
 
 use super::World;
 use crate::units::SimTime;
+use probes::Probes;
 use rest::Rest;
 
 /// The longest lifetime that a protection is assumed to have if it declares none: one hour.
@@ -25,6 +27,7 @@ pub(super) enum Aftermath {
     #[default]
     None,
     Rest(Box<Rest>),
+    Probes(Probes),
 }
 
 impl World {
@@ -33,6 +36,7 @@ impl World {
         match self.aftermath {
             Aftermath::None => self.ended = true,
             Aftermath::Rest(_) => self.begin_rest(),
+            Aftermath::Probes(_) => self.await_probes(),
         }
     }
 
@@ -49,6 +53,7 @@ impl World {
     pub(crate) fn slowed_period_ns(&self, period_ns: u64) -> u64 {
         let divisor = match self.aftermath {
             Aftermath::Rest(_) if self.is_resting() => rest::PERIOD_DIVISOR,
+            Aftermath::Probes(_) => probes::PERIOD_DIVISOR,
             _ => return period_ns,
         };
         let elapsed_ns = self.now().0.saturating_sub(SimTime::from_us(self.plan.end_us).0);

@@ -15,6 +15,7 @@ use crate::support::Result;
 use crate::support::catalogue::CATALOGUE;
 use crate::support::scenario_file::{Setting, profile};
 use crate::support::sizing::axis::Axis;
+use crate::support::sizing::column::Selector;
 use crate::support::sizing::requirement::Requirement;
 use crate::support::sizing::search::{Options, PRECISION_PERCENT, Phase};
 use crate::support::target::Target;
@@ -127,7 +128,10 @@ impl<'a> Experiment<'a> {
         if self.lifts_refusal_bound {
             settings.push(Setting { key: REFUSAL_BOUND.to_owned(), value: "100".to_owned() });
         }
-        target_with(self.name, self.plan_options, &settings, self.first_seed)
+        let names_recovery = self.requirements.iter().any(Requirement::names_recovery)
+            || self.show.iter().any(|metric| Selector::parse(metric).is_recovery());
+        let target = target_with(self.name, self.plan_options, &settings, self.first_seed)?;
+        Ok(Target { probes_recovery: Some(names_recovery), ..target })
     }
 
     /// The settings that the first seed of `target` does not apply as requested.

@@ -9,8 +9,8 @@ use groundhog_reports::Totals;
 use groundhog_sim::figures::{Cell, LimitUse, Shape, add_row};
 use groundhog_sim::latency::Latency;
 use groundhog_sim::metrics::{
-    BACKLOG, BACKLOG_TROUGHS, ENDED_EARLY, MET_TRAFFIC, QUARTERS, RECOVERY, REFUSED_MESSAGES, RISING_GAUGES,
-    SETTING, STEADY_LATENCY, THROUGHPUT, WARMUP, WARMUP_REFUSALS,
+    BACKLOG, BACKLOG_TROUGHS, ENDED_EARLY, LOWER_BOUNDS, MET_TRAFFIC, QUARTERS, RECOVERY, REFUSED_MESSAGES,
+    RISING_GAUGES, SETTING, STEADY_LATENCY, THROUGHPUT, WARMUP, WARMUP_REFUSALS,
 };
 use std::collections::BTreeMap;
 
@@ -121,6 +121,9 @@ impl Metrics {
         if let Some(Shape::Counts(counts)) = shape_of(totals, RISING_GAUGES) {
             let in_every_run = counts.iter().filter(|(_, runs)| **runs == totals.seeds);
             metrics.rising = in_every_run.map(|(gauge, _)| *gauge).collect();
+        }
+        if let Some(Shape::Counts(counts)) = shape_of(totals, LOWER_BOUNDS) {
+            metrics.lower_bounds = counts.keys().copied().collect();
         }
         metrics.add_figures(totals, traffic.period, whole_run);
         let deviations = totals.deviations.iter().map(|(id, used)| (*id, used.times)).collect();

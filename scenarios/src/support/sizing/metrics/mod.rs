@@ -50,6 +50,8 @@ pub struct Metrics {
     pub met_traffic: BTreeMap<&'static str, bool>,
     /// How large the faults and bursts really were.
     pub fault_sizes: Vec<FaultSize>,
+    /// The names of the durations that some run did not see to their end.
+    pub lower_bounds: Vec<&'static str>,
     /// The samples of each percentile, by metric name.
     percentiles: BTreeMap<String, PercentileSamples>,
     /// The heading of each figure.

@@ -54,7 +54,7 @@ impl Device {
             self.state().hanging_handlers += 1;
             self.peer.hang().await;
         }
-        self.peer.host().sleep(Duration::from_millis(handler_ms)).await;
+        self.peer.due(handler_ms, self.peer.host().sleep(Duration::from_millis(handler_ms))).await;
         let succeeded = !self.sample_chance(Chance::HandlerFails, failing_per_mille, id);
         if is_introduction {
             // One success is enough. A later introduction that fails does not undo it.

@@ -10,6 +10,7 @@ use crate::protections::receipts::invariants::note;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
 use groundhog_engine::receipts::{self as engine, Cause, Jitter, Kind, Sender};
+use std::pin::pin;
 use std::sync::Arc;
 
 impl Device {
@@ -38,7 +39,8 @@ impl Device {
             self.faults.cancellation(self.config.timing.longest_window_ms()).await;
         };
         self.peer.observe(&SendBegan(message.id));
-        let result = receipts.send(to, outgoing.clone(), jitter, application_faults).await;
+        let send = pin!(receipts.send(to, outgoing.clone(), jitter, application_faults));
+        let result = self.peer.due(self.config.timing.longest_send_ms(), send).await;
         self.state().sending.remove(&id);
         self.record_send_result(message, result);
     }

@@ -1,8 +1,9 @@
 //! Finds the fault behind each refusal or loss that is specific to streams.
 
+use super::custody_causes::{CustodyCauses, loss_of_mail};
 use crate::ledger::causes::{Causes, Queue, Route, Stamp};
-use crate::ledger::spans::{Attack, Lifetime, PeriodId, Site};
-use crate::metrics::{CUSTODY_STALL, Metrics};
+use crate::ledger::spans::{Lifetime, PeriodId, Site};
+use crate::metrics::Metrics;
 use crate::plan::Plan;
 use crate::protections::streams::event::Observed;
 use crate::protections::streams::event::link::LinkEvent;
@@ -21,8 +22,6 @@ use groundhog_engine::streams::window::VerdictKind;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::cell::OnceCell;
 
-const LOST_MAIL: Attack = Attack::new("lost-mail", Lifetime::Instant);
-const FULL_CUSTODY: Attack = Attack::new(CUSTODY_STALL, Lifetime::UntilRecovery);
 const NS_PER_MS: u64 = 1_000_000;
 
 /// The streams that attackers hold in one node's table.
@@ -63,6 +62,7 @@ impl HostileEntries {
 
 pub(super) struct Tracer {
     config: Config,
+    custody: CustodyCauses,
     hostile_entries: SortedMap<NodeId, HostileEntries>,
     /// When each node issues its delegations.
     rotations: OnceCell<SortedMap<NodeId, Vec<SimTime>>>,
@@ -70,14 +70,17 @@ pub(super) struct Tracer {
 
 impl Tracer {
     pub fn new(config: Config) -> Self {
-        Self { config, hostile_entries: SortedMap::new(), rotations: OnceCell::new() }
+        Self {
+            config,
+            custody: CustodyCauses::default(),
+            hostile_entries: SortedMap::new(),
+            rotations: OnceCell::new(),
+        }
     }
 
     /// Reads an event before the failure in it, if any, is recorded.
     pub fn observe(&mut self, observed: &Observed, metrics: &mut Metrics) {
-        if let Some((node, is_full)) = super::mail::custody_change(observed) {
-            set_custody_full(metrics.causes(), node, is_full);
-        }
+        self.custody.observe(observed, metrics.causes());
         match *observed {
             Observed::Answered {
                 message: None,
@@ -120,11 +123,9 @@ impl Tracer {
                 if metrics.is_undelivered(message) =>
             {
                 let causes = metrics.causes();
-                let stall = causes.spans.open_at(Site::Inbox(node)).next();
+                let stall = causes.custody_stall(node);
                 let fault = match why {
-                    MailGone::LostEverywhere | MailGone::CarrierLost => {
-                        Some(causes.attack(LOST_MAIL, Site::Inbox(node)))
-                    }
+                    MailGone::LostEverywhere | MailGone::CarrierLost => Some(loss_of_mail(node, causes)),
                     _ => stall,
                 };
                 metrics.trace(message, |causes, route| {
@@ -169,7 +170,7 @@ impl Tracer {
         let mut stamps = std::iter::once(route.stamp())
             .chain(last_hop.map(|hop| Stamp { node: hop.from, at: hop.sent_at }));
         match reason {
-            CUSTODY_FULL => causes.spans.open_at(Site::Inbox(node)).next(),
+            CUSTODY_FULL => causes.custody_stall(node),
             "persistence" => causes.node(node).failed_batch,
             "unscheduled" => causes.absence(node),
             "overloaded" => causes.holder_of(Queue::Work(node)),
@@ -224,16 +225,4 @@ fn of_verdict(causes: &Causes, route: &Route, verdict: VerdictKind, stream: &Str
         return overtaken;
     }
     causes.damage(route.sender, record_name(&storage_key(Table::Sender, stream)))
-}
-
-fn set_custody_full(causes: &mut Causes, node: NodeId, is_full: bool) {
-    let stall = causes.spans.open_at(Site::Inbox(node)).next();
-    match stall {
-        None if is_full => _ = causes.attack(FULL_CUSTODY, Site::Inbox(node)),
-        Some(stall) if !is_full => {
-            causes.hold(Queue::Inbox(node), causes.spans.get(stall).from..causes.now, stall);
-            causes.spans.close(causes.now, stall);
-        }
-        _ => {}
-    }
 }

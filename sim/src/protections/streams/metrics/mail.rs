@@ -1,11 +1,12 @@
 //! Counts the outcomes of mail, and measures custody stalls.
 //!
-//! A stall lasts from the first refusal due to full custody until the node next admits a mail, or until the
-//! end of the run.
+//! A stall lasts from the admission that fills custody until the node next admits a mail, or until the end of the
+//! run. It counts only if it refuses a mail.
 
 use super::missed_stalls::MissedStalls;
 use super::*;
 use crate::figures::Span;
+use crate::metrics::{LOWER_BOUNDS, lower_bounds};
 use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 use crate::sorted::SortedMap;
 use crate::words::counted;
@@ -30,6 +31,8 @@ pub(super) fn custody_change(observed: &Observed) -> Option<(NodeId, bool)> {
 pub struct Mail {
     counts: BTreeMap<&'static str, u64>,
     stalled: SortedMap<NodeId, OngoingStall>,
+    /// When each node last admitted a mail.
+    admitted_at: SortedMap<NodeId, SimTime>,
     stalls: Vec<Span>,
     missed: MissedStalls,
 }
@@ -74,10 +77,13 @@ impl Monitor for Mail {
             Event::Seen(observed) => match custody_change(&observed) {
                 Some((node, true)) => {
                     self.missed.record_stall(node);
-                    self.stalled.entry(node).or_insert(OngoingStall { from: now.at, refused: 0 }).refused +=
-                        1;
+                    let from = self.admitted_at.get(&node).copied().unwrap_or(now.at);
+                    self.stalled.entry(node).or_insert(OngoingStall { from, refused: 0 }).refused += 1;
                 }
-                Some((node, false)) => self.end_stall(now.at, node, ""),
+                Some((node, false)) => {
+                    self.admitted_at.insert(node, now.at);
+                    self.end_stall(now.at, node, "");
+                }
                 None => {}
             },
             _ => {}
@@ -85,6 +91,10 @@ impl Monitor for Mail {
     }
 
     fn figures(&mut self, now: &Now<'_>) -> Figures {
+        let mut figures = Vec::new();
+        if !self.stalled.is_empty() {
+            figures.push((LOWER_BOUNDS, lower_bounds::figure(&["custody-stalls.longest"])));
+        }
         while let Some((node, _)) = self.stalled.first_key_value() {
             self.end_stall(now.at, *node, ", and still did at the end");
         }
@@ -98,6 +108,7 @@ impl Monitor for Mail {
         let mail = Figure::new("Mail, by outcome", "mails", Shape::Counts(counts));
         let stalls = Figure::new("Custody refuses mail", "stalls", Shape::Spans(stalls));
         let stalls = Figure { note: self.missed.explain(&now.plan), ..stalls };
-        vec![("mail", Figure { note, ..mail }), ("custody-stalls", stalls)]
+        figures.extend([("mail", Figure { note, ..mail }), ("custody-stalls", stalls)]);
+        figures
     }
 }

@@ -4,6 +4,7 @@ mod answers;
 pub(crate) mod buffer_gauges;
 mod causes;
 mod commits;
+mod custody_causes;
 mod floods;
 pub(super) mod instrument;
 pub mod lanes;

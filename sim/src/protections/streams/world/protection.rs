@@ -152,6 +152,11 @@ impl Protection for Streams {
         StreamsWorld(world).run_action(index, ordinal);
     }
 
+    fn send_probe(&self, world: &mut World, message: MessageId, _to: NodeId) {
+        let index = world.plan.actions.partition_point(|action| action.id < message.action);
+        self.act(world, index as u32, message.ordinal);
+    }
+
     /// Runs the `ScheduledEvent` that streams has stored under `number`, now that its timer has fired.
     fn due(&self, world: &mut World, number: u32) {
         StreamsWorld(world).run_scheduled(number);

@@ -36,8 +36,11 @@ impl StreamsWorld<'_> {
             let tag = FrameTag { chunk_index: is_chunked.then_some(index), ..tag };
             QueuedFrame { message: Some(message), bytes: bytes.clone(), tag }
         });
-        let frames = frames.collect();
+        let frames: SmallVec<_> = frames.collect();
         match route {
+            _ if self.is_mail_probe(message) => {
+                self.handle_unroutable(Direction { from, to }, &frames[0], LossCause::NO_ROUTE)
+            }
             // A search is a lookup on the ring, whose final node is found by routing.
             Route::Ring | Route::Search => self.push_over_ring(from, frames),
             // Out-of-band signalling opens its own connection, and is lost if it cannot.
@@ -91,7 +94,7 @@ impl StreamsWorld<'_> {
         let QueuedFrame { message, tag: FrameTag { name, chunk_index, .. }, .. } = *queued;
         let may_be_held = chunk_index.is_none() && cause != LossCause::HOP_BUDGET;
         let mail = match message {
-            Some(message) if may_be_held && self.is_mail(message) => message,
+            Some(message) if may_be_held && (self.is_mail(message) || self.is_mail_probe(message)) => message,
             _ => return self.record_not_sent(message, name.copy, direction, cause),
         };
         if let Some(metrics) = self.metrics() {

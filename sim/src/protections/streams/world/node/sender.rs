@@ -138,6 +138,7 @@ async fn sign_and_send(process: &Process, job: &SendJob, sequence: Sequence) {
     }
     process.record(&Observed::ReserveAnswered { message, node, life, answer: Some(sequence), refusal: None });
     let destination = process.with_world(|world| world.account_of(job.signed_for));
+    let sequence = process.with_world(|world| world.number_to_sign(message, life, sequence));
     let data = message_data(process, message);
     let draft = Draft {
         destination,

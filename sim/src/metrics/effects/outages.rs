@@ -1,0 +1,179 @@
+//! Follows each sender from a failed message until it is served again. That time is an *outage*.
+//!
+//! The last failure is only a lower bound on the end of an outage, and the next served message an upper bound. If
+//! they are far apart, the end is *unseen*.
+
+use crate::ledger::causes::{Causes, Route};
+use crate::ledger::spans::{Lifetime, PeriodId};
+use crate::units::{Lane, MessageId, NodeId, SimTime};
+use rustc_hash::FxHashMap;
+
+/// The end of an outage is seen if its bounds differ by at most the recovery time, divided by this.
+pub(crate) const PRECISION_DIVISOR: u64 = 32;
+
+/// A [probe](crate::world::aftermath) repeats an action under an ordinal from this one on.
+pub(crate) const FIRST_PROBE: u32 = 1 << 31;
+
+pub(super) const fn is_probe(message: MessageId) -> bool {
+    message.ordinal >= FIRST_PROBE
+}
+
+/// The messages of one kind from one sender to one receiver.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct Flow {
+    pub sender: NodeId,
+    pub receiver: NodeId,
+    lane: Lane,
+    pub is_mail: bool,
+}
+
+impl Flow {
+    const fn of(route: &Route) -> Self {
+        Self { sender: route.sender, receiver: route.receiver, lane: route.lane, is_mail: route.is_mail }
+    }
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Outage {
+    pub flow: Flow,
+    /// `None` for refusals that are traced to no fault.
+    pub fault: Option<PeriodId>,
+    /// Whether the fault has changed the sender's store, so that it may be reusing numbers.
+    pub is_sender_damaged: bool,
+    first_failed_at: SimTime,
+    pub failed_at: SimTime,
+    /// The latest message that failed.
+    pub message: MessageId,
+    pub offered_at: SimTime,
+    /// When the next served message was offered.
+    served_at: Option<SimTime>,
+}
+
+impl Outage {
+    /// When its recovery began. `None` while the fault lasts.
+    pub fn recovering_since(&self, causes: &Causes) -> Option<SimTime> {
+        self.fault.map_or(Some(self.first_failed_at), |fault| causes.spans.get(fault).recovering_since())
+    }
+
+    /// Whether the sender was served within about `recovery_ns`.
+    pub(super) fn ends_within(&self, recovery_ns: u64, since: SimTime) -> bool {
+        self.served_at.is_some_and(|at| at <= since.plus_ns(recovery_ns + recovery_ns / PRECISION_DIVISOR))
+    }
+
+    /// Whether the sender was served again, and had failed only while a node was down or a fault was active.
+    pub(super) fn has_ended_with_fault(&self, causes: &Causes) -> bool {
+        let Some(period) = self.fault.map(|fault| causes.spans.get(fault)) else { return false };
+        matches!(period.lifetime, Lifetime::Timed | Lifetime::Downtime)
+            && Some(self.failed_at) <= period.closed_at
+            && self.served_at.is_some()
+    }
+
+    pub(super) const fn is_open(&self) -> bool {
+        self.served_at.is_none()
+    }
+}
+
+#[derive(Default)]
+struct FlowState {
+    /// When the newest of the delivered messages was offered.
+    newest_served: Option<SimTime>,
+    /// One for each fault, the latest last.
+    open: Vec<Outage>,
+}
+
+#[derive(Default)]
+pub(crate) struct Outages {
+    flows: FxHashMap<Flow, FlowState>,
+    /// The outages that are over, but whose ends were not seen.
+    unseen: Vec<Outage>,
+    /// The longest outage without a fault.
+    pub(super) longest_untraced_ns: u64,
+    /// Whether probes look for the ends that matter.
+    pub has_probes: bool,
+}
+
+impl Outages {
+    /// Records that a message fails now. Returns `false` if a newer one has been served, so that it is no outage.
+    pub(super) fn fail(
+        &mut self,
+        message: MessageId,
+        route: &Route,
+        fault: Option<PeriodId>,
+        causes: &Causes,
+    ) -> bool {
+        let flow = Flow::of(route);
+        let FlowState { newest_served, open } = self.flows.entry(flow).or_default();
+        if *newest_served > Some(route.offered_at) {
+            return false;
+        }
+        let mut outage = Outage {
+            flow,
+            fault,
+            is_sender_damaged: fault.is_some() && fault == causes.node(route.sender).latest_damage,
+            first_failed_at: causes.now,
+            failed_at: causes.now,
+            message,
+            offered_at: route.offered_at,
+            served_at: None,
+        };
+        if let Some(index) = open.iter().rposition(|earlier| earlier.fault == fault) {
+            let earlier = open.remove(index);
+            outage.first_failed_at = earlier.first_failed_at;
+            // A copy of an older message can fail after a newer message.
+            (outage.offered_at, outage.message) =
+                (earlier.offered_at, earlier.message).max((route.offered_at, message));
+        }
+        open.push(outage);
+        if fault.is_none() {
+            self.longest_untraced_ns = self.longest_untraced_ns.max(causes.now.0 - outage.first_failed_at.0);
+        }
+        true
+    }
+
+    /// Records a delivery. If probes have failed until now, it calls `recovered` with their fault and the upper bound.
+    pub(super) fn serve(
+        &mut self,
+        route: &Route,
+        causes: &Causes,
+        mut recovered: impl FnMut(PeriodId, SimTime),
+    ) {
+        let FlowState { newest_served, open } = self.flows.entry(Flow::of(route)).or_default();
+        *newest_served = Some(route.offered_at).max(*newest_served);
+        let last_failed_at = open.last().map(|outage| outage.failed_at);
+        for mut outage in open.extract_if(.., |outage| outage.offered_at <= route.offered_at) {
+            // Mail can be offered long before a pass accepts it.
+            let served_at = if route.is_mail { causes.now } else { route.offered_at.max(outage.failed_at) };
+            outage.served_at = Some(served_at);
+            let Some(since) = outage.recovering_since(causes) else { continue };
+            if is_probe(outage.message) && Some(outage.failed_at) == last_failed_at {
+                match outage.fault {
+                    Some(fault) => recovered(fault, served_at),
+                    None => self.longest_untraced_ns = self.longest_untraced_ns.max(served_at.0 - since.0),
+                }
+            } else if !outage.ends_within(outage.failed_at.0.saturating_sub(since.0), since) {
+                self.unseen.push(outage);
+            }
+        }
+    }
+
+    /// The latest outage of a flow, unless it is being served.
+    pub fn current(&self, flow: Flow) -> Option<&Outage> {
+        self.flows.get(&flow)?.open.last()
+    }
+
+    pub(super) fn current_fault(&self, route: &Route) -> Option<PeriodId> {
+        self.current(Flow::of(route))?.fault
+    }
+
+    /// Whether a message that was offered at `offered_at` or later has been served.
+    pub fn has_served(&self, flow: Flow, offered_at: SimTime) -> bool {
+        self.flows.get(&flow).is_some_and(|state| state.newest_served >= Some(offered_at))
+    }
+
+    /// The outages whose ends may be unseen, in a fixed order.
+    pub(super) fn into_unseen(mut self) -> Vec<Outage> {
+        self.unseen.extend(self.flows.into_values().flat_map(|state| state.open));
+        self.unseen.sort_by_key(|outage| (outage.flow, outage.failed_at, outage.fault));
+        self.unseen
+    }
+}

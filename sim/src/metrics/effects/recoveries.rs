@@ -1,0 +1,97 @@
+//! Decides which recovery times are only lower bounds, and replaces them with those of a run with probes.
+
+use super::outages::{Outage, Outages};
+use super::summary::{EFFECT_PREFIX, FaultEffect, metric_id};
+use crate::figures::{Cell, Figure, Shape};
+use crate::ledger::causes::Causes;
+use crate::metrics::lower_bounds;
+use crate::outcome::Outcome;
+use crate::sorted::SortedMap;
+use crate::units::{NodeId, SimTime};
+
+/// A table with one cell: the `longest` time for which a sender was refused for a reason that is traced to no fault.
+/// Only runs that probe their recoveries have it.
+pub const LOCKOUT: &str = "lockout";
+
+const LONGEST_LOCKOUT: &str = "lockout.longest";
+
+/// An outage that may have lasted longer than any other of its kind.
+pub(crate) struct UnseenRecovery {
+    pub outage: Outage,
+    pub since: SimTime,
+    /// The longest recovery that was seen from that kind.
+    pub seen_ns: u64,
+}
+
+fn recovery_metric(kind: &str) -> &'static str {
+    metric_id(EFFECT_PREFIX, &format!("{kind}.recovery"))
+}
+
+/// Marks the lower bounds among the times in `costs`, and returns the outages that probes could measure.
+pub(super) fn report(
+    outages: Outages,
+    causes: &Causes,
+    costs: &SortedMap<&'static str, FaultEffect>,
+    outcome: &mut Outcome,
+) -> Vec<UnseenRecovery> {
+    for (kind, effect) in costs {
+        lower_bounds::set(outcome, recovery_metric(kind), effect.unrecovered > 0);
+        lower_bounds::set(outcome, metric_id(EFFECT_PREFIX, &format!("{kind}.latency")), effect.waiting > 0);
+    }
+    let Outages { longest_untraced_ns: lockout_ns, has_probes, .. } = outages;
+    if causes.plan.ending().probes_recovery {
+        outcome.figures.entry(LOCKOUT).or_insert_with(|| lockout_figure(lockout_ns));
+    }
+    // A node that has left for good is no failure to recover.
+    let has_left = |node: NodeId| causes.node(node).has_left;
+    let mut unseen = Vec::new();
+    for outage in outages.into_unseen() {
+        let Some(since) = outage.recovering_since(causes) else { continue };
+        let kind = outage.fault.map(|fault| causes.spans.get(fault).kind);
+        let seen_ns = kind.map_or(lockout_ns, |kind| costs[&kind].recovery_ns);
+        if outage.ends_within(seen_ns, since)
+            || has_left(outage.flow.sender)
+            || has_left(outage.flow.receiver)
+        {
+            continue;
+        }
+        if outage.is_open() || !(has_probes || outage.has_ended_with_fault(causes)) {
+            lower_bounds::set(outcome, kind.map_or(LONGEST_LOCKOUT, recovery_metric), true);
+        }
+        unseen.push(UnseenRecovery { outage, since, seen_ns });
+    }
+    unseen
+}
+
+fn lockout_figure(ns: u64) -> Figure {
+    let rows = [(0, vec![Cell::Longest { ns }])].into();
+    Figure::new("Refused for no fault", "", Shape::Table { columns: &["longest"], rows })
+}
+
+/// The time in a metric with the id [`LOCKOUT`], unless a third-party protection has used that id.
+pub fn lockout_ns(figure: &Figure) -> Option<u64> {
+    let Shape::Table { columns: ["longest"], rows } = &figure.shape else { return None };
+    Some(rows.get(&0)?.first()?.number())
+}
+
+/// Takes the recovery times from a run of the same plan with probes. Nothing else of that run is counted.
+pub(crate) fn adopt_recoveries(outcome: &mut Outcome, probed: &Outcome) {
+    for (id, probed_figure) in &probed.figures {
+        let Some(figure) = outcome.figures.get_mut(id) else { continue };
+        let metric = if let Some((kind, mut effect)) = FaultEffect::read(id, figure)
+            && let Some((_, probed_effect)) = FaultEffect::read(id, probed_figure)
+        {
+            effect.recovery_ns = effect.recovery_ns.max(probed_effect.recovery_ns);
+            *figure = effect.figure();
+            recovery_metric(kind)
+        } else if *id == LOCKOUT
+            && let Some(ns) = lockout_ns(figure).max(lockout_ns(probed_figure))
+        {
+            *figure = lockout_figure(ns);
+            LONGEST_LOCKOUT
+        } else {
+            continue;
+        };
+        lower_bounds::set(outcome, metric, lower_bounds::contains(probed, metric));
+    }
+}

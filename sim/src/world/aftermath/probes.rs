@@ -1,0 +1,128 @@
+//! Measures the recoveries that the workload of a run did not show.
+//!
+//! A *probe* repeats the message that failed last. Probes follow at growing intervals until one is served. They
+//! must begin while the plan is still running, where they would change it, so they get a second run of their own.
+
+use super::Aftermath;
+use crate::metrics::UnseenRecovery;
+use crate::metrics::outages::{FIRST_PROBE, Outage, PRECISION_DIVISOR};
+use crate::units::{Life, MessageId, SimTime};
+use crate::world::World;
+use crate::world::timeline::QueueEntry;
+use groundhog_engine::units::Sequence;
+
+/// Together with the interval of the probes, a period that has slowed down this far stays within an error of 5 %.
+pub(super) const PERIOD_DIVISOR: u64 = 64;
+
+const MIN_INTERVAL_NS: u64 = 1_000_000;
+
+/// A probe waits this long for the result of the previous one, so that probes cannot overload a node.
+const PATIENCE_NS: u64 = 1_000_000_000;
+
+/// The probes for one outage of the first run.
+struct Series {
+    outage: Outage,
+    since: SimTime,
+    /// The longest recovery so far, with which the interval grows.
+    longest_ns: u64,
+    latest: Option<MessageId>,
+    /// The number that its probes share, and the boot of the sender that issued it.
+    number: Option<(Life, Sequence)>,
+}
+
+impl Series {
+    fn interval_ns(&self) -> u64 {
+        (self.longest_ns / PRECISION_DIVISOR).max(MIN_INTERVAL_NS)
+    }
+}
+
+pub(in crate::world) struct Probes {
+    series: Vec<Series>,
+    /// The index of the series of each probe, in the order of their ordinals.
+    sent: Vec<usize>,
+    unfinished: usize,
+    /// When the remaining series are given up. `None` until the work is done.
+    deadline: Option<SimTime>,
+}
+
+impl World {
+    /// Makes this the second run of its plan.
+    pub(crate) fn probe_recoveries(&mut self, unseen: Vec<UnseenRecovery>) {
+        let mut all = Vec::new();
+        for (UnseenRecovery { outage, since, seen_ns }, index) in unseen.into_iter().zip(0..) {
+            let series = Series { outage, since, longest_ns: seen_ns, latest: None, number: None };
+            // An earlier recovery would not be the longest of its kind.
+            let first_at = since.plus_ns(seen_ns).max(outage.failed_at).plus_ns(series.interval_ns());
+            self.timeline.schedule(first_at, QueueEntry::Probe(index));
+            all.push(series);
+        }
+        let (outages, _) = self.meter.as_mut().expect("the first run had outages").outages();
+        outages.has_probes = true;
+        let probes = Probes { unfinished: all.len(), series: all, sent: Vec::new(), deadline: None };
+        self.aftermath = Aftermath::Probes(probes);
+    }
+
+    fn probes(&mut self) -> &mut Probes {
+        let Aftermath::Probes(probes) = &mut self.aftermath else { unreachable!("this is the second run") };
+        probes
+    }
+
+    pub(super) fn await_probes(&mut self) {
+        self.probes().deadline = Some(self.now().plus_ns(self.aftermath_ns()));
+        self.ended = self.probes().unfinished == 0;
+    }
+
+    /// Ends a series, or sends its next probe.
+    pub(in crate::world) fn continue_probes(&mut self, index: u32) {
+        let now = self.now();
+        let (Aftermath::Probes(probes), Some(meter)) = (&mut self.aftermath, &mut self.meter) else {
+            unreachable!("this is the second run")
+        };
+        let series = &mut probes.series[index as usize];
+        let Outage { flow, message, offered_at, .. } = series.outage;
+        let (outages, causes) = meter.outages();
+        let current = outages.current(flow);
+        let has_failed_probe = current.is_some_and(|outage| outage.message.ordinal >= FIRST_PROBE);
+        let is_served = outages.has_served(flow, offered_at) && !has_failed_probe;
+        if is_served || probes.deadline.is_some_and(|deadline| now > deadline) {
+            probes.unfinished -= 1;
+            self.ended = probes.unfinished == 0 && probes.deadline.is_some();
+            return;
+        }
+        // A later fault can take an outage over.
+        let since = current.and_then(|outage| outage.recovering_since(causes)).unwrap_or(series.since);
+        series.longest_ns = series.longest_ns.max(now.0 - since.0);
+        self.timeline.schedule(now.plus_ns(series.interval_ns()), QueueEntry::Probe(index));
+        let in_flight_since = series.latest.and_then(|latest| meter.in_flight_since(latest));
+        let is_paused = self.nodes[flow.sender.index()].clock.is_paused();
+        if is_paused || in_flight_since.is_some_and(|since| now < since.plus_ns(PATIENCE_NS)) {
+            return;
+        }
+        let probe = MessageId { ordinal: FIRST_PROBE + probes.sent.len() as u32, ..message };
+        probes.sent.push(index as usize);
+        series.latest = Some(probe);
+        self.protection().send_probe(self, probe, flow.receiver);
+    }
+
+    fn series_of(&mut self, message: MessageId) -> Option<&mut Series> {
+        let Aftermath::Probes(probes) = &mut self.aftermath else { return None };
+        Some(&mut probes.series[probes.sent[message.ordinal.checked_sub(FIRST_PROBE)? as usize]])
+    }
+
+    /// Whether a message is a probe that must travel as mail, although its receiver may be present.
+    pub(crate) fn is_mail_probe(&mut self, message: MessageId) -> bool {
+        self.series_of(message).is_some_and(|series| series.outage.flow.is_mail)
+    }
+
+    /// The number with which to sign a message for which its sender has `issued` one.
+    ///
+    /// A sender that reuses numbers recovers by using them up. Its probes therefore share one number, or they would
+    /// cause the recovery that they measure.
+    pub(crate) fn number_to_sign(&mut self, message: MessageId, life: Life, issued: Sequence) -> Sequence {
+        let Some(series) = self.series_of(message).filter(|series| series.outage.is_sender_damaged) else {
+            return issued;
+        };
+        series.number.take_if(|(issued_in, _)| *issued_in != life);
+        series.number.get_or_insert((life, issued)).1
+    }
+}
