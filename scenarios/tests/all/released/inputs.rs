@@ -2,16 +2,21 @@
 //! regression and minimal cases, `exec` programs and request files.
 
 use super::{
-    EIGHTH_RELEASE, FIFTH_RELEASE, Fixtures, LATER_RELEASES, RELEASES_WITH_CASES, SECOND_RELEASE,
-    SEVENTH_RELEASE, SIXTH_RELEASE, THIRD_RELEASE, assert_keeps,
+    EIGHTH_RELEASE, FIFTH_RELEASE, Fixtures, LATER_RELEASES, NINTH_RELEASE, RELEASES_WITH_CASES,
+    SECOND_RELEASE, SEVENTH_RELEASE, SIXTH_RELEASE, THIRD_RELEASE, assert_keeps,
 };
 use crate::common::{exit, groundhog_in, stderr, stdout, stdout_json};
 use groundhog_sim::plan::Plan;
 
 #[test]
 fn plans_of_every_protection_keep_their_values_and_pass() {
-    let releases =
-        LATER_RELEASES.into_iter().chain([FIFTH_RELEASE, SIXTH_RELEASE, SEVENTH_RELEASE, EIGHTH_RELEASE]);
+    let releases = LATER_RELEASES.into_iter().chain([
+        FIFTH_RELEASE,
+        SIXTH_RELEASE,
+        SEVENTH_RELEASE,
+        EIGHTH_RELEASE,
+        NINTH_RELEASE,
+    ]);
     for fixtures in releases.map(Fixtures::copy_of) {
         let mut files = fixtures.files("plans");
         if fixtures.path("run").exists() {
@@ -54,7 +59,7 @@ fn a_regression_case_and_a_minimal_case_still_show_their_bugs() {
 fn minimal_cases_of_every_protection_still_show_their_bugs() {
     for fixtures in RELEASES_WITH_CASES
         .into_iter()
-        .chain([SIXTH_RELEASE, SEVENTH_RELEASE, EIGHTH_RELEASE])
+        .chain([SIXTH_RELEASE, SEVENTH_RELEASE, EIGHTH_RELEASE, NINTH_RELEASE])
         .map(Fixtures::copy_of)
     {
         for file in fixtures.files("cases") {

@@ -4,7 +4,7 @@
 //! Among each release's files, `run/` is the output of one run, `shard-1/` and `shard-2/` are the shards of a
 //! nightly run, `merged/` is their merge, and `baselines/` was made from that.
 
-use super::{FOURTH_RELEASE, Fixtures, LATER_RELEASES, assert_keeps};
+use super::{FOURTH_RELEASE, Fixtures, LATER_RELEASES, NINTH_RELEASE, assert_keeps};
 use crate::common::{exit, stdout, stdout_json};
 use groundhog_reports::measured;
 use serde_json::{Value, json};
@@ -38,6 +38,12 @@ fn current_runs_can_be_compared_with_released_results() {
             assert!(current.get(field).is_some(), "summaries no longer have `{field}`");
         }
     }
+}
+
+#[test]
+fn a_script_still_meets_its_baseline_with_noise() {
+    let check = "baseline check scenarios/script.toml --baselines baselines";
+    Fixtures::copy_of(NINTH_RELEASE).run(check, exit::SUCCESS);
 }
 
 #[test]

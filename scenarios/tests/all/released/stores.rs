@@ -5,8 +5,8 @@
 //! and remove a third peer.
 
 use super::{
-    EIGHTH_RELEASE, FIFTH_RELEASE, FIRST_RELEASE, FOURTH_RELEASE, Fixtures, LATER_RELEASES, SECOND_RELEASE,
-    SEVENTH_RELEASE, assert_keeps,
+    EIGHTH_RELEASE, FIFTH_RELEASE, FIRST_RELEASE, FOURTH_RELEASE, Fixtures, LATER_RELEASES, NINTH_RELEASE,
+    SECOND_RELEASE, SEVENTH_RELEASE, assert_keeps,
 };
 use crate::common::{exit, stdout_json};
 use crate::store::{CRYPTO, NETWORK, signer};
@@ -119,6 +119,8 @@ fn streams_keep_their_windows_custody_and_leases() {
     LATER_RELEASES.into_iter().for_each(assert_streams_are_restored);
     assert_streams_are_restored(SEVENTH_RELEASE);
     assert_streams_are_restored(EIGHTH_RELEASE);
+    // Its last open was killed while the note listed a range.
+    assert_streams_are_restored(NINTH_RELEASE);
 }
 
 #[test]
