@@ -21,6 +21,7 @@ use crate::support::simulate::RunSettings;
 use crate::support::target::Target;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
+use groundhog_reports::input::has_extension;
 use groundhog_reports::{Exit, Failure, Measured, compare, counted, exit, file_stem, measured, write_files};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -150,9 +151,10 @@ fn update(arguments: &Update) -> Result<Exit> {
         return changes.write(&folder, &arguments.reason);
     }
     let targets = seed_list::select(&arguments.scenario)?;
-    // The folder may be new or empty. Then only the built-in baselines are loaded.
-    let has_files = folder.read_dir().is_ok_and(|mut files| files.next().is_some());
-    let baselines = Baselines::load(has_files.then_some(&*folder))
+    // The folder may have no baseline yet. Then only the built-in baselines are loaded.
+    let mut files = folder.read_dir().into_iter().flatten().flatten();
+    let has_baselines = files.any(|file| has_extension(&file.path(), "json"));
+    let baselines = Baselines::load(has_baselines.then_some(&*folder))
         .map_err(|error| format!("{error}; restore or delete that baseline first"))?;
     let seeds_of = |target: &Target| seeds_to_save(target, &baselines);
     let seeds_by_target: Vec<FixedSeeds> = targets.iter().map(seeds_of).enumerate().collect();

@@ -49,6 +49,8 @@ fn a_slowdown_fails_until_the_printed_command_accepts_it() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     write_scenario(folder, "a", FAST_FLUSH_US);
+    std::fs::create_dir(folder.join("kept")).unwrap();
+    std::fs::write(folder.join("kept/.gitkeep"), "").unwrap();
     assert_exit(
         &run_line(folder, "baseline update --scenario mine --baselines kept --reason first"),
         exit::SUCCESS,
