@@ -7,6 +7,7 @@ use crate::format::{count, counted};
 use crate::overview::{counts_by_frequency, format_period};
 use crate::sections::Section;
 use crate::totals::{ATTACKERS, CUSTODY_STALLS, Totals};
+use groundhog_sim::cases::CHECKED;
 use groundhog_sim::figures::{Cell, LimitUse, Shape};
 use groundhog_sim::metrics::{
     CUSTODY_STALL, EFFECT_PREFIX, FLOOD, FaultEffect, LARGEST_FLOOD, LOCKOUT, LOWER_BOUNDS, OTHER_CAUSES,
@@ -167,6 +168,7 @@ pub(crate) fn lines(totals: &Totals, effects: &[Effect]) -> Vec<(String, String)
         }
         lines.push((label(kind), remarks.join("; ")));
     }
+    lines.extend(rest_remark(totals).map(|remark| ("rest".to_owned(), remark)));
     lines.retain(|(_, text)| !text.is_empty());
     lines
 }
@@ -219,6 +221,12 @@ fn flood_remark(totals: &Totals) -> Option<String> {
     };
     let streams = format!("{} of {}", count(used.most), counted(used.limit, "stream"));
     Some(format!("reached no limit: one connection had up to {streams} ({advice})"))
+}
+
+fn rest_remark(totals: &Totals) -> Option<String> {
+    let Shape::Counts(cases) = &totals.figures.get(CHECKED)?.figure.shape else { return None };
+    let nodes = counted(*cases.get("recovery/rest")?, "node");
+    Some(format!("{nodes} checked after every lifetime had passed"))
 }
 
 fn lockout_remark(totals: &Totals) -> Option<String> {

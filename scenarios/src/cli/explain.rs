@@ -76,7 +76,11 @@ impl<'t> Index<'t> {
     fn definitions(&self, query: &str) -> Vec<&'t Term> {
         // The key `deviations.NAME` bounds the tolerated deviation NAME, and shares its definition.
         let name = query.strip_prefix("deviations.").unwrap_or(query);
-        // Likewise for the metric of a kind of fault.
+        // The metric of a kind of fault shares the definitions of that kind and of its column.
+        if let Some((kind, column)) = name.strip_prefix(EFFECT_PREFIX).and_then(|name| name.split_once('.')) {
+            let parts = self.look_up(kind).zip(self.look_up(column));
+            return parts.map_or_else(Vec::new, |(kind, column)| [&kind[..], column].concat());
+        }
         let name = name.strip_prefix(EFFECT_PREFIX).unwrap_or(name);
         // The fields of a script are described with its kinds.
         let is_field = name.split('.').next() == Some(script::SECTION) && self.look_up(name).is_none();

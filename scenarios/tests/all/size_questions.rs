@@ -177,7 +177,8 @@ fn custody_needs_an_entry_for_each_mail_lost_in_seven_days() {
 fn custody_stalls_from_9_13_lost_mails_a_day_after_64_of_them() {
     let search = &run_size("custody-loss-rate --vary mail.lost_per_day=9.13,9.14,16 --seeds 1")[0];
     assert_within(0.1, last_good(search), 64.0 / CUSTODY_DAYS);
-    assert_within(1.0, trial_metrics(search, "custody-stalls.start")[2], 64.0 / 16.0 * SECONDS_PER_DAY * 1e9);
+    // The 64th mail fills custody, 63 intervals after the first.
+    assert_within(1.0, trial_metrics(search, "custody-stalls.start")[2], 63.0 / 16.0 * SECONDS_PER_DAY * 1e9);
 }
 
 #[test]

@@ -151,7 +151,10 @@ fn a_trial_that_ended_in_its_warm_up_has_metrics_and_is_marked_in_csv() {
     let question = "--vary registry.max_entries=100..400 --long-run 0 --show offered,p50";
     let csv = stdout(&run_with_scenario(&format!("size small.toml {load} {question} --csv"), exit::SUCCESS));
     let rows = Vec::from_iter(csv.lines().map(|line| Vec::from_iter(line.split(','))));
-    assert_eq!(rows[0][4..], ["refused", "offered_per_s", "p50_ns", "verdict", "long_run", "ended_early"]);
+    assert_eq!(
+        rows[0][4..],
+        ["refused", "offered_per_s", "p50_ns", "verdict", "long_run", "ended_early", "lower_bounds"]
+    );
     let ended = rows.iter().find(|row| row[9] == "true").unwrap_or_else(|| panic!("{csv}"));
     let [refused, offered, p50_ns] = [4, 5, 6].map(|column| ended[column].parse::<f64>().expect("a number"));
     assert!(refused >= 1.0 && (99.0..101.0).contains(&offered) && (1.0..1e8).contains(&p50_ns), "{csv}");

@@ -107,7 +107,7 @@ fn every_built_in_invariant_counts_its_cases() {
     for (protection, scenario) in groundhog_sim::protection::all().iter().zip(scenarios) {
         let summary = stdout_json(&run_expecting(
             folder.path(),
-            &format!("run {scenario} --seed 0 --json"),
+            &format!("run {scenario} --seed 0 --set time.rest=1 --json"),
             exit::SUCCESS,
         ));
         let checked = &summary["figures"]["cases-checked"]["counts"];

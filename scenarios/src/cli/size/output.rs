@@ -6,7 +6,7 @@
 use super::answer::{Answer, Status};
 use super::experiment::{Experiment, assignments};
 use super::summary;
-use super::trials::{Measurements, SearchTrials, Verdict};
+use super::trials::{Measurements, SearchTrials, Trial, Verdict};
 use crate::support::invocation::current_command_line;
 use crate::support::print::text;
 use crate::support::sizing::column::{Column, Unit};
@@ -143,6 +143,9 @@ impl<'a> Results<'a> {
             }
             for column in &self.columns {
                 let mut cell = column.unit.format(trial.reported(column));
+                if column.is_lower_bound(&trial.metrics) {
+                    cell.insert_str(0, "over ");
+                }
                 if column.is_sparse(&trial.metrics) {
                     cell.insert(0, '~');
                     footnotes.insert("  ~ fewer than ten samples are above it\n");
@@ -165,7 +168,7 @@ impl<'a> Results<'a> {
         };
         let metrics: Vec<String> = self.columns.iter().map(heading).collect();
         let head = self.keys().chain(["phase", "seeds", "result"]).chain(metrics.iter().map(String::as_str));
-        let head = head.chain(["verdict", "long_run", "ended_early"]);
+        let head = head.chain(["verdict", "long_run", "ended_early", "lower_bounds"]);
         let mut rows = Vec::new();
         for (search, _) in &self.searches {
             for trial in search.trials.iter().filter(|trial| trial.phase != Phase::Long) {
@@ -181,10 +184,17 @@ impl<'a> Results<'a> {
                     search.long_run(trial.value).map_or("", |long| verdict_word(long.verdict())).to_owned(),
                 );
                 row.push(trial.metrics.has_ended_early.to_string());
+                row.push(self.lower_bounds(trial).join(" "));
                 rows.push(row);
             }
         }
         csv(&Vec::from_iter(head), &rows)
+    }
+
+    /// The labels of the columns in which a trial has only a lower bound.
+    pub fn lower_bounds(&self, trial: &Trial) -> Vec<&str> {
+        let bounds = self.columns.iter().filter(|column| column.is_lower_bound(&trial.metrics));
+        bounds.map(|column| column.label.as_str()).collect()
     }
 
     /// Writes every file of `--out`.

@@ -75,6 +75,7 @@ fn trial_json(results: &Results<'_>, trial: &Trial) -> Value {
         "seeds": trial.seeds,
         "messages": trial.metrics.messages.round() as u64,
         "ended_early": trial.metrics.has_ended_early,
+        "lower_bounds": results.lower_bounds(trial),
         "passed": trial.passed(),
         "verdict": trial.verdict(),
         "metrics": Map::from_iter(metrics),

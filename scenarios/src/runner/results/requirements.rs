@@ -3,13 +3,14 @@
 
 use super::Results;
 use crate::support::print::text;
-use crate::support::sizing::column::Unit;
-use crate::support::sizing::metrics::Metrics;
+use crate::support::sizing::column::{Column, Unit};
+use crate::support::sizing::metrics::{Metric, Metrics};
 use crate::support::sizing::requirement::{Check, Requirement};
 use crate::support::sizing::steady_state;
 use crate::support::target::Target;
 use groundhog_reports::requirement::{Charted, RequirementResult};
 use groundhog_reports::{Exit, Failure, LADDER, Part, exit, one_line};
+use groundhog_sim::metrics::{EFFECT_PREFIX, RECOVERY};
 
 impl Results<'_> {
     /// Whether a requirement does not fit the metrics so far, and no later seed can change that. Returns `None`
@@ -54,13 +55,7 @@ impl Results<'_> {
                 }
             };
             for (scenario, metrics, target) in &measured {
-                let remark = if check.column.is_sparse(metrics) {
-                    " (fewer than ten samples are above it)"
-                } else if metrics.get(&check.column.name).is_none() {
-                    " (never counted)"
-                } else {
-                    ""
-                };
+                let remark = remark(&check.column, metrics);
                 let mut value = check.describe_observed(metrics);
                 if let Some(doubt) = check.untraced_doubt(metrics) {
                     value += " or more";
@@ -95,6 +90,25 @@ impl Results<'_> {
             failures,
         );
         met
+    }
+}
+
+/// What a reader must know to interpret the value of a metric.
+fn remark(column: &Column, metrics: &Metrics) -> &'static str {
+    let has_cost = |effect: &str| {
+        let costs =
+            ["refused", "lost", "unsent", "waiting", "delayed"].map(|cost| format!("{effect}.{cost}"));
+        costs.iter().any(|cost| matches!(metrics.get(cost), Some(Metric::Count { count, .. }) if count > 0.0))
+    };
+    match column.name.split_once('.') {
+        _ if column.is_sparse(metrics) => " (fewer than ten samples are above it)",
+        _ if metrics.get(&column.name).is_none() => " (never counted)",
+        _ if column.is_lower_bound(metrics) => " (its end was not seen)",
+        _ if column.name == RECOVERY => " (restarts only; effect-of-KIND.recovery covers senders)",
+        Some((effect, RECOVERY)) if effect.starts_with(EFFECT_PREFIX) && !has_cost(effect) => {
+            " (no message is traced to that fault, so no sender was probed for it)"
+        }
+        _ => "",
     }
 }
 

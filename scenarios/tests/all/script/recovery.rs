@@ -153,6 +153,14 @@ fn a_much_later_message_does_not_hide_a_recovery() {
 }
 
 #[test]
+fn the_time_of_a_later_fault_is_no_recovery() {
+    let first = "do = 'partition', at_us = '2s', from = 3, to = 0, lasts_us = '2s'";
+    let second = "do = 'partition', at_us = '3.9s', from = 3, to = 0, lasts_us = '50s'";
+    let line = "run test.toml --require effect-of-partition.recovery<5ms";
+    Scripted::new("", &[UNHARMED, first, second, SEND]).assert(line, exit::SUCCESS, "PASSED");
+}
+
+#[test]
 fn without_probes_a_recovery_is_a_lower_bound_and_nothing_else_differs() {
     let scenario = Scripted::new(SMALL_SHARES, &[FLOOD, RELAYED_SEND, UNHARMED]);
     let mut plan = scenario.plan("");

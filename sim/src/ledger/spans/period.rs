@@ -163,6 +163,15 @@ impl Period {
         if self.lifetime == Lifetime::UntilRecovery { Some(self.from) } else { self.ended_at }
     }
 
+    /// When the plan ends it, if it still lasts.
+    pub fn planned_end(&self) -> Option<SimTime> {
+        match self.effect() {
+            _ if self.ended_at.is_some() => None,
+            Some(CommonFault::Crash { down_us }) => Some(self.from.plus_ns(down_us.saturating_mul(1_000))),
+            _ => Some(self.deadline()),
+        }
+    }
+
     /// The latest time at which a planned fault ends.
     pub fn deadline(&self) -> SimTime {
         self.planned.as_ref().map_or(self.from, |planned| planned.deadline)

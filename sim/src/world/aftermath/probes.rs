@@ -89,7 +89,12 @@ impl World {
             self.ended = probes.unfinished == 0 && probes.deadline.is_some();
             return;
         }
-        // A later fault can take an outage over.
+        // A later fault can take an outage over. The time that it lasts is no recovery.
+        let fault_end = current.and_then(|outage| causes.spans.get(outage.fault?).planned_end());
+        let faults_end = SimTime::from_us(self.plan.quiesce_us);
+        if let Some(end) = fault_end.map(|end| end.min(faults_end)).filter(|end| *end > now) {
+            return self.timeline.schedule(end.plus_ns(MIN_INTERVAL_NS), QueueEntry::Probe(index));
+        }
         let since = current.and_then(|outage| outage.recovering_since(causes)).unwrap_or(series.since);
         series.longest_ns = series.longest_ns.max(now.0 - since.0);
         self.timeline.schedule(now.plus_ns(series.interval_ns()), QueueEntry::Probe(index));
