@@ -20,7 +20,7 @@ use groundhog_engine::store::name::record_name;
 use groundhog_engine::units::Sequence;
 use std::sync::Arc;
 
-/// The records that an unsupported peer can keep under the other spellings of its name.
+/// The records that a peer can have under the other spellings of its name.
 const ALIASES: usize = 2;
 
 pub(super) async fn run(observed: Arc<ObservedGuard>) -> Visit {
@@ -44,7 +44,9 @@ pub(super) async fn run(observed: Arc<ObservedGuard>) -> Visit {
         Err(reason) if lacks_room(&reason, unsupported) => Answer::NoRoom(reason.id()),
         Err(reason) => Answer::Refused(reason.id()),
     };
-    let expired_records = count(RecordKind::Active).saturating_sub(ALIASES * unsupported);
+    // A peer whose inherited records have different regimes is restored as dormant, and they are its only state.
+    let unproven = count(RecordKind::Unproven).saturating_sub(ALIASES * guard.counters().dormant_peers);
+    let expired_records = (unproven + count(RecordKind::Durable)).saturating_sub(ALIASES * unsupported);
     Visit { answer, expired: vec![(idle_peers, "idle peer"), (expired_records, "expired record")] }
 }
 
@@ -64,8 +66,10 @@ fn stored_records(view: &dyn View, node: NodeId, except: &[RecordName]) -> Vec<R
 enum RecordKind {
     /// It stays until an operator clears it.
     Unsupported,
-    /// It has a sequence that the node would restore.
-    Active,
+    /// It has a sequence of a counter in memory.
+    Unproven,
+    /// It has a sequence of a durable counter.
+    Durable,
     /// A dormant peer may have any other record.
     Other,
 }
@@ -77,7 +81,9 @@ impl RecordKind {
             [version, ..] if version > own_version => Self::Unsupported,
             [version, ..] if version < own_version => Self::Other,
             [_, regime, _] if regime > format::regime_tag(Regime::Migrates) => Self::Unsupported,
-            [_, _, highest] if highest > 0 => Self::Active,
+            [_, _, 0] => Self::Other,
+            [_, regime, _] if regime == format::regime_tag(Regime::Unproven) => Self::Unproven,
+            [_, _, _] => Self::Durable,
             _ => Self::Other,
         }
     }
