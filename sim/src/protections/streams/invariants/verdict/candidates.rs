@@ -4,7 +4,7 @@
 //! verdict rules one out:
 //!
 //! - An abandoned admission's result is never observed. It still takes effect, unless a disk error has failed
-//!   its batch.
+//!   its batch or it is mail that found no room.
 //! - Any admission can retire a spent stream, and a wall clock can be set back. If an earlier admission read
 //!   a time at which the stream was spent, and the current one does not, the stream may or may not have been
 //!   retired.

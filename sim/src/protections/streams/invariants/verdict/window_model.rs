@@ -124,7 +124,8 @@ impl WindowModel {
                     if !self.has_front_batch_ended() {
                         return None;
                     }
-                    let may_have_failed = error_count != front.error_count;
+                    // Mail also needs room in custody and in the inbox's share, and a refusal is not observed either.
+                    let may_have_failed = error_count != front.error_count || front.passage.is_from_inbox();
                     self.candidates.apply_abandoned(front, may_have_failed);
                 }
                 Answer::Verdict(actual) => {
