@@ -3,8 +3,6 @@
 use super::check::ensure;
 use super::keys::TIME;
 use super::{Draft, Plan, PlanError, is_default};
-use crate::protection::Protected;
-use crate::recovery::REST;
 use serde::{Deserialize, Serialize};
 
 /// Each rule is off by default, so a plan of an earlier release ends as it did there.
@@ -32,14 +30,6 @@ impl Ending {
             probes_recovery: !draft.script.source.is_empty() && !draft.scenario.protection.is_external(),
             checks_rest: draft.roll::<u8>(&TIME.rest, &mut draft.dice(TIME.rest.path, 0)) == 1,
         }
-    }
-}
-
-impl Protected {
-    /// Whether its scenarios can set `time.rest`.
-    #[doc(hidden)]
-    pub fn can_check_rest(&self) -> bool {
-        self.vocabulary().invariants.contains(&REST)
     }
 }
 

@@ -22,7 +22,7 @@ use crate::metrics::Instrument;
 use crate::plan::cycles::{Cycle, Load};
 use crate::plan::script::EntryKind;
 use crate::plan::{Draft, Entry, Fault, FaultDescription, LinkPlan, Plan, PlanError, Scenario};
-use crate::recovery::FullDisk;
+use crate::recovery::{FullDisk, REST};
 use crate::units::{MessageId, NodeId, SimTime};
 use crate::world::network::{Connection, Frame, Outgoing};
 use crate::world::{Node, World};
@@ -267,6 +267,14 @@ pub trait Protection: Send + Sync + 'static {
 /// A copyable handle to a protection. It is compared and serialized by id, and the protection is never freed.
 #[derive(Clone, Copy)]
 pub struct Protected(&'static dyn Protection);
+
+impl Protected {
+    /// Whether its scenarios can set `time.rest`.
+    #[doc(hidden)]
+    pub fn can_check_rest(&self) -> bool {
+        self.vocabulary().invariants.contains(&REST)
+    }
+}
 
 impl<P: Protection> From<P> for Protected {
     fn from(protection: P) -> Self {

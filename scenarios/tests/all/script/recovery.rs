@@ -15,11 +15,13 @@ const SEND: &str = "do = 'send', at_us = '3s', node = 3, to = 0";
 /// A run that delivers nothing has no verdict.
 const UNHARMED: &str = "do = 'send', at_us = '100ms', node = 1, to = 2";
 
-const LOST_MAIL: [&str; 4] = [
+const LOST_MAIL: [&str; 6] = [
     "do = 'mail-taking', at_us = '100ms', node = 0",
     "do = 'process-crash', at_us = '100ms', node = 0, down_us = '100ms'",
     "do = 'send', at_us = '150ms', node = 1, to = 0, count = 2",
     "do = 'lost-mail', at_us = '2s', node = 0",
+    "do = 'process-crash', at_us = '2.1s', node = 0",
+    "do = 'mail-taking', at_us = '2.5s', node = 0, after_us = '1ms'",
 ];
 
 /// From the events of a run: when the first message arrived that node 3 sent at 3 s or later.
