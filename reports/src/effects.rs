@@ -206,6 +206,15 @@ fn flood_remark(totals: &Totals) -> Option<String> {
             count(refused)
         ));
     }
+    // The store may have been over its budget, and then a larger flood would get no further.
+    if let Some(Shape::Counts(reasons)) = totals.figures.get(OTHER_CAUSES).map(|total| &total.figure.shape)
+        && reasons.contains_key("failed-batch")
+    {
+        return Some(format!(
+            "attackers opened {}, and batches failed (check config.store_budget_bytes)",
+            counted(opened, "stream")
+        ));
+    }
     let Shape::Limit { used, .. } = totals.figures.get("busiest-connection")?.figure.shape else {
         return None;
     };

@@ -99,6 +99,23 @@ fn a_cleared_or_restored_sender() {
 }
 
 #[test]
+fn a_store_that_is_over_its_budget() {
+    let keys = "config = { store_budget_bytes = 2000, transaction_lifetime_ms = '20s' }";
+    let flood = "do = 'flood', at_us = '1s', node = 1, to = 0, count = 10, every_us = '20ms'";
+    let line = "run test.toml --require lockout.longest>15s";
+    Scripted::new(keys, &[UNHARMED, flood, SEND]).assert(line, exit::SUCCESS, "and batches failed");
+}
+
+#[test]
+fn a_later_fault_does_not_end_a_lockout() {
+    let keys = "protection = 'registry'\nregistry = { max_entries = 2, valid_for_s = 20 }";
+    let filling = "do = 'send', at_us = '1s', node = 1, to = 0, count = 2";
+    let partition = "do = 'partition', at_us = '4s', from = 3, to = 0, lasts_us = '2s'";
+    let line = "run test.toml --require lockout.longest>15s";
+    Scripted::new(keys, &[filling, partition, SEND]).assert(line, exit::SUCCESS, "PASSED");
+}
+
+#[test]
 fn a_full_registry() {
     let keys = "protection = 'registry'\nregistry = { max_entries = 2, valid_for_s = 20 }";
     assert_agrees(

@@ -156,7 +156,9 @@ impl FaultEffects {
         failure: Failure,
         fault: Option<PeriodId>,
     ) {
-        let is_lockout = matches!(failure, Failure::Refused(reason) if !self.routine_reasons.contains(&reason))
+        let is_refusal =
+            matches!(failure, Failure::Refused(reason) if !self.routine_reasons.contains(&reason));
+        let is_lockout = (is_refusal || failure == Failure::of_loss(LossCause::FAILED_BATCH))
             && self.causes.plan.ending().probes_recovery;
         if (fault.is_some() || is_lockout)
             && self.outages.fail(message, route, fault, &self.causes)

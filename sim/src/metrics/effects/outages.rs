@@ -161,8 +161,11 @@ impl Outages {
         self.flows.get(&flow)?.open.last()
     }
 
+    /// The fault under which a probe counts if it fails for no recorded cause. An outage without a fault comes
+    /// first, because a fault that interrupts it does not explain it.
     pub(super) fn current_fault(&self, route: &Route) -> Option<PeriodId> {
-        self.current(Flow::of(route))?.fault
+        let open = &self.flows.get(&Flow::of(route))?.open;
+        open.iter().min_by_key(|outage| (outage.fault.is_some(), outage.first_failed_at))?.fault
     }
 
     /// Whether a message that was offered at `offered_at` or later has been served.
