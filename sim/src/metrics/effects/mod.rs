@@ -158,8 +158,8 @@ impl FaultEffects {
     ) {
         let is_refusal =
             matches!(failure, Failure::Refused(reason) if !self.routine_reasons.contains(&reason));
-        let is_lockout = (is_refusal || failure == Failure::of_loss(LossCause::FAILED_BATCH))
-            && self.causes.plan.ending().probes_recovery;
+        let is_lockout =
+            (is_refusal || failure.reason() == "failed-batch") && self.causes.plan.ending().probes_recovery;
         if (fault.is_some() || is_lockout)
             && self.outages.fail(message, route, fault, &self.causes)
             && let Some(fault) = fault
