@@ -91,7 +91,12 @@ impl FileStore {
         let mut group_size = 1;
         while !names.is_empty() {
             let (group, later) = names.split_at(names.len().min(group_size));
-            self.make_durable(group).await?;
+            match self.make_durable(group).await {
+                // After a failed flush, an earlier copy and the file that it replaced both take space. This attempt
+                // has reused and flushed the copy's name, which frees the replaced file.
+                Err(error) if error.kind == DiskErrorKind::NoSpace => self.make_durable(group).await?,
+                result => result?,
+            }
             for &name in group {
                 self.create_marker(&marker_path(&self.root, name)).await?;
             }
