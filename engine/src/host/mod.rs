@@ -138,6 +138,9 @@ pub trait Machine: Send + Sync + 'static {
     }
     /// Reports a protection-specific event to an observer. The default ignores it.
     fn report(&self, _: &dyn Reported) {}
+    /// Shows a reference model which of several allowed choices the engine has made. The default ignores it.
+    #[doc(hidden)]
+    fn report_choice(&self, _: &dyn std::any::Any) {}
 }
 
 impl DiskAnswer {

@@ -360,6 +360,9 @@ impl Streams {
         let transition = staging.transition();
         let stream = *stream;
         let TransitionOutcome { record, decision, staged, charge, .. } = *outcome;
+        if let Some(eviction) = tables.unreported_eviction.take() {
+            self.host.report_choice(&eviction);
+        }
         if let Some(charge) = charge {
             // An origin has one quota per class at this node, whichever destination it signs for.
             let payer = StreamKey { destination: self.config.account, ..stream };

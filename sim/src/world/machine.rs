@@ -167,6 +167,10 @@ impl Machine for SimMachine {
     fn report(&self, event: &dyn Reported) {
         self.if_alive(|world| world.record(&Event::Engine { node: self.node, life: self.life, event }));
     }
+
+    fn report_choice(&self, choice: &dyn std::any::Any) {
+        self.if_alive(|world| world.observe(self.node, choice));
+    }
 }
 
 /// A future that waits for a slot in the world to be filled. It opens the slot when it is first polled.

@@ -107,6 +107,20 @@ pub struct QuotaUndo {
     evicted: Option<Box<(StreamKey, Buckets)>>,
 }
 
+impl QuotaUndo {
+    pub(in crate::streams) fn eviction(&self) -> Option<QuotaEviction> {
+        self.evicted.as_deref().map(|&(stream, _)| QuotaEviction { stream })
+    }
+}
+
+/// The record that a full table has chosen to evict.
+#[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
+#[non_exhaustive]
+pub struct QuotaEviction {
+    pub stream: StreamKey,
+}
+
 /// The buckets of recently admitted streams, in one table per lane.
 #[derive(Debug)]
 pub struct OriginQuota {

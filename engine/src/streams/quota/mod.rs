@@ -13,7 +13,7 @@ mod lane;
 #[cfg(test)]
 mod tests;
 
-pub use lane::{OriginQuota, QuotaUndo};
+pub use lane::{OriginQuota, QuotaEviction, QuotaUndo};
 
 use super::key::{Class, StreamKey};
 use super::wire::put_number;

@@ -241,6 +241,7 @@ impl Tables {
         // An origin has one quota per class at this node, whichever destination it signs for.
         let payer = StreamKey { destination: self.config.account, ..*stream };
         let (result, undo) = quota.reserve(&payer, data_bytes, limit, monotonic_now);
+        self.unreported_eviction = undo.as_ref().and_then(|undo| undo.eviction());
         if let Err(error) = result {
             self.increment_counter(move |counters| counters.quota.of(payer.class, &error), staging);
         }

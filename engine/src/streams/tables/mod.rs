@@ -26,7 +26,7 @@ pub use sweep::SWEPT_AT_A_TIME;
 use super::custody::{CustodyIndex, HeldDelivery};
 use super::error::Refusal;
 use super::key::{StreamKey, Table};
-use super::quota::{OriginQuota, QuotaCharge};
+use super::quota::{OriginQuota, QuotaCharge, QuotaEviction};
 use super::record::{self, CustodyEntry, Introducer};
 use super::slots::{Charges, SpentIndex, SpentTimes};
 use super::window::Window;
@@ -127,6 +127,7 @@ pub(super) struct Tables {
     custody: CustodyIndex,
     /// `None` if there is no quota.
     quota: Option<OriginQuota>,
+    pub(super) unreported_eviction: Option<QuotaEviction>,
     /// The bad records, each with its defect.
     unrestorable: BTreeMap<RecordName, Unrestorable>,
     /// The newest stream of each table, indexed by [`Table`]. Once its record is durable, so are those of all
@@ -152,6 +153,7 @@ impl Tables {
             spent_times: SpentTimes::default(),
             custody: CustodyIndex::default(),
             quota: config.quota.as_ref().map(OriginQuota::new),
+            unreported_eviction: None,
             unrestorable: BTreeMap::new(),
             newest_streams: [None; 2],
             counters: Counters::default(),

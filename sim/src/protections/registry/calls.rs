@@ -48,7 +48,7 @@ pub(super) enum Step {
     Decided(Admission, Verdict),
     /// The submission ended after its handler had started. `handler` is the handler's result, and `returned`
     /// is what the registry returned to its caller. Both are `None` if the submission was cancelled.
-    Ended { handler: Option<Verdict>, returned: Option<Verdict> },
+    Ended { handler: Option<Verdict>, returned: Option<Verdict>, ended_s: u64 },
 }
 
 /// The inputs of a decision. Times are seconds on the node's wall clock.
@@ -129,7 +129,11 @@ pub(super) async fn submit(
     let returned =
         Abortable::new(registry.submit(message, authenticate, handle), abort_registration).await.ok();
     match handler_result.get() {
-        Some(handler) => observe(Step::Ended { handler: handler.clone(), returned: returned.clone() }),
+        Some(handler) => observe(Step::Ended {
+            handler: handler.clone(),
+            returned: returned.clone(),
+            ended_s: wall_s(peer),
+        }),
         // The handler never ran, so the registry has refused the message.
         None => observe_decision(returned.clone().expect("only a running handler is cancelled")),
     }

@@ -28,6 +28,7 @@ use crate::ledger::totals::CRASHES;
 use crate::outcome::{Outcome, Violation};
 use crate::units::{NodeId, SimTime};
 use adapter::MonitorChecker;
+use groundhog_engine::streams::quota::QuotaEviction;
 use std::any::Any;
 use std::sync::Arc;
 
@@ -107,6 +108,8 @@ impl ledger::Monitor for StreamsMonitor {
             self.model.budget.opened(node, budget);
         } else if let Some(charge) = value.downcast_ref::<DueCharge>() {
             *self.model.due_charges.at(node) = Some(*charge);
+        } else if let Some(eviction) = value.downcast_ref::<QuotaEviction>() {
+            self.model.quotas.at(node).chosen_victim = Some(eviction.stream);
         } else if let Some(LacksSlot(lacks_slot)) = value.downcast_ref() {
             *self.model.lacks_slot.at(node) = *lacks_slot;
         }

@@ -36,6 +36,7 @@ impl PartialEq for FileBytes {
         match (self, other) {
             (Self::Dense(left), Self::Dense(right)) => left == right,
             (Self::Sparse(left), Self::Sparse(right)) => left == right,
+            (Self::Padded(left), Self::Padded(right)) if left.hash != right.hash => false,
             _ => self.len() == other.len() && self.to_bytes() == other.to_bytes(),
         }
     }

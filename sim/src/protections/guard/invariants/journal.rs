@@ -27,7 +27,7 @@ const FENCE_KEY: &str = "groundhog:journal-import";
 /// What is wrong, as a phrase that follows the node's name.
 type Mistake = String;
 
-/// No image is `Absent`.
+/// `Absent` stands for an acknowledged value that could not be read from the journal yet.
 type Records = SortedMap<RecordName, RecordImage>;
 
 /// What a node's journal must hold.
@@ -61,6 +61,7 @@ fn difference(
 ) -> Option<Mistake> {
     let change = match (actual, expected) {
         _ if actual == expected => return None,
+        (Some(RecordImage::Whole { .. }), Some(RecordImage::Absent)) => return None,
         (None, _) => "lost the acknowledged",
         (_, None) => "kept the removed",
         _ => "has the wrong version of",
@@ -121,7 +122,6 @@ impl Acknowledged {
             match (length, image.entry(name)) {
                 (None, _) => self.records.remove(&name),
                 (Some(_), value @ RecordImage::Whole { .. }) => self.records.insert(name, value),
-                // No journal holds this image, so the record counts as a difference.
                 (Some(_), _) => self.records.insert(name, RecordImage::Absent),
             };
         }
@@ -143,6 +143,9 @@ impl Acknowledged {
             let stored = Some(image.entry(name)).filter(|entry| *entry != RecordImage::Absent);
             if let Some(mistake) = difference(name, stored.as_ref(), self.records.get(&name)) {
                 return Err(format!("{mistake} in its journal"));
+            }
+            if let Some(stored) = stored {
+                self.records.insert(name, stored);
             }
         }
         if image.is_incomplete() != self.quarantine_end_ns.is_some() {

@@ -14,6 +14,7 @@ use groundhog_engine::host::Work as CpuWork;
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::frame::Frame;
 use groundhog_engine::receipts::{self as engine, Cause, Kind, Received, Sender};
+use scopeguard::{ScopeGuard, guard};
 
 /// The length of the node id at the start of a packet.
 const SENDER_BYTES: usize = 2;
@@ -72,9 +73,11 @@ impl Device {
             self.peer.note(workload_id, copy, note::ANSWER_FAILED);
             return failure;
         }
-        let peer = self.peer.clone();
+        // The engine drops a write that takes too long.
+        let peer = guard(self.peer.clone(), move |peer| peer.note(workload_id, copy, note::ANSWER_FAILED));
         async move {
             peer.host().charge(CpuWork { signatures: 1, ..CpuWork::default() }).await;
+            let peer = ScopeGuard::into_inner(peer);
             peer.note(workload_id, copy, note::ANSWERED);
             peer.send_control_message(sender, frame);
             Ok(())

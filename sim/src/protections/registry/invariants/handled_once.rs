@@ -27,7 +27,7 @@ impl Judge for HandledOnce {
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        let Some(decision) = self.history.event(found.at, event) else { return };
+        let Some(decision) = self.history.event(event, found) else { return };
         count_coverage(&decision, found);
         found.checked();
         if decision.refusal.is_some() {

@@ -34,7 +34,7 @@ pub struct Decision {
     pub was_refused_as_full: bool,
     /// The number of other ids that the registry must hold, because they are neither released nor expired.
     pub other_held_ids: usize,
-    /// The highest wall clock reading at any decision of this incarnation, in seconds.
+    /// The highest wall clock reading at any decision or answer of this incarnation, in seconds.
     pub highest_clock_s: u64,
     /// The maximum number of ids in the registry.
     pub entry_limit: usize,
@@ -68,7 +68,7 @@ impl Decision {
         self.highest_clock_s > self.now_s
     }
 
-    /// Whether the node's clock has passed the message's expiry at any decision of this incarnation. The
+    /// Whether the node's clock has passed the message's expiry at any decision or answer of this incarnation. The
     /// registry may then have forgotten the id, even if the clock was set back afterwards.
     pub const fn may_be_forgotten(&self) -> bool {
         self.highest_clock_s > self.expires_at_s
@@ -104,14 +104,14 @@ impl SharedHistory {
     }
 
     /// Returns the decision in this event, if any. All handles must read an event before any reads the next.
-    pub fn event(&mut self, at: SimTime, event: &Event<'_>) -> Option<Decision> {
+    pub fn event(&mut self, event: &Event<'_>, found: &Found<'_>) -> Option<Decision> {
         let Event::Seen { .. } = event else { return None };
         self.events_read += 1;
         let mut history = self.lock();
         let is_first_reader = history.events_applied < self.events_read;
         if is_first_reader {
             history.events_applied = self.events_read;
-            history.latest_decision = history.apply(at, event);
+            history.latest_decision = history.apply(event, found);
         }
         history.latest_decision
     }
@@ -174,12 +174,13 @@ impl RegistryHistory {
 impl History {
     /// Applies an observed event, and returns a decision if the event is the handling or refusal of a
     /// message.
-    fn apply(&mut self, at: SimTime, event: &Event<'_>) -> Option<Decision> {
+    fn apply(&mut self, event: &Event<'_>, found: &Found<'_>) -> Option<Decision> {
         if let Some(observed) = event.seen::<Observed>() {
             match observed {
                 Checked { .. } => self.pending_facts = Some(observed),
                 Answered { message, node, releases, answer, .. } => {
-                    self.record_answer(RegistryKey { node, releases }, message, answer);
+                    let now_s = found.view.wall_clock(node, found.at).map_or(0, |now| now.0 / 1_000);
+                    self.record_answer(RegistryKey { node, releases }, message, answer, now_s);
                 }
             }
             return None;
@@ -190,7 +191,7 @@ impl History {
             _ => return None,
         };
         let checked = self.pending_facts.take().expect("a `Checked` event precedes each decision");
-        Some(self.record_decision(at, message, refusal, checked))
+        Some(self.record_decision(found.at, message, refusal, checked))
     }
 
     /// Builds the decision from the history so far, and then adds it to the history.
@@ -239,8 +240,9 @@ impl History {
     }
 
     /// Updates the state of an id when its handler ends. Answers that are refusals change nothing.
-    fn record_answer(&mut self, registry: RegistryKey, message: MessageId, answer: &str) {
+    fn record_answer(&mut self, registry: RegistryKey, message: MessageId, answer: &str, now_s: u64) {
         let Some(history) = self.registries.get_mut(&registry) else { return };
+        history.advance_to(history.life, now_s);
         let Some(handled) = history.handled.get_mut(message) else { return };
         match answer {
             // A cancelled handler may have had an effect, so its id stays reserved.

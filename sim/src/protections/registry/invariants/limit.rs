@@ -80,7 +80,7 @@ impl Judge for Limit {
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        let Some(decision) = self.history.event(found.at, event) else { return };
+        let Some(decision) = self.history.event(event, found) else { return };
         self.record_outcome(&decision);
         if decision.refusal.is_none() {
             found.checked();

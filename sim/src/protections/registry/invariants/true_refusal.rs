@@ -23,7 +23,7 @@ impl Judge for TrueRefusal {
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        let Some(decision) = self.history.event(found.at, event) else { return };
+        let Some(decision) = self.history.event(event, found) else { return };
         let Some(reason) = decision.refusal else { return };
         let Decision { node, message, expires_at_s, now_s, other_held_ids, entry_limit, .. } = decision;
         // If the message had expired before the clock went back, the registry may have forgotten the id,

@@ -22,7 +22,7 @@ impl Judge for Valid {
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        let Some(decision) = self.history.event(found.at, event) else { return };
+        let Some(decision) = self.history.event(event, found) else { return };
         let Decision { node, message, expires_at_s, now_s, lifetime_limit_s, .. } = decision;
         if decision.refusal.is_some() {
             return;

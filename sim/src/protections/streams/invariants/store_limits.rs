@@ -86,6 +86,12 @@ fn unmarked_bytes(node: NodeId, now: &Now<'_>) -> u64 {
     now.view.visible_records(node).into_iter().filter(|(_, has_marker)| !has_marker).map(most_bytes).sum()
 }
 
+fn records_of_table(node: NodeId, table: Table, now: &Now<'_>) -> u64 {
+    let names = now.view.visible_records(node).into_iter().map(|(name, _)| name);
+    let records = names.filter_map(|name| read_record(&now.view.visible_image(node, name)));
+    records.filter(|record| record.table() == table).count() as u64
+}
+
 fn bytes_beyond_budget(node: NodeId, now: &Now<'_>) -> u64 {
     now.view.store_use(node).bytes.saturating_sub(now.plan.config.store_budget_bytes)
 }
@@ -93,17 +99,27 @@ fn bytes_beyond_budget(node: NodeId, now: &Now<'_>) -> u64 {
 /// Checks the limits, allowing for files that await removal, that have no marker or that faults have added.
 fn check_size(node: NodeId, excess_bytes: u64, now: &Now<'_>, findings: &mut Found) {
     let config = &now.plan.config;
-    // The sender table and the receiver table can each hold `stream_capacity` records, but the production
-    // limit applies even if the plan sets a higher capacity.
-    let max_records = MOST_RECORDS.min(2 * u64::from(config.stream_capacity));
+    let capacity = u64::from(config.stream_capacity);
+    // The total also counts damaged records, whose table is unknown.
+    let max_records = MOST_RECORDS.min(2 * capacity);
     let budget_bytes = config.store_budget_bytes;
     let StoreUse { records, bytes } = now.view.store_use(node);
-    if records <= max_records && bytes <= budget_bytes {
+    if records <= capacity.min(max_records) && bytes <= budget_bytes {
         return;
     }
     let added = added_by_faults(node, now);
-    if records > max_records + files_awaiting_removal(node, now) + undone_removals(node, now) + added.records
-    {
+    let due_to_faults = undone_removals(node, now) + added.records;
+    let retired = files_awaiting_removal(node, now);
+    for (table, allowance) in [(Table::Sender, due_to_faults), (Table::Receiver, due_to_faults + retired)] {
+        let count = records_of_table(node, table, now);
+        if count > capacity + allowance {
+            let table = table.id();
+            let description =
+                format!("{node} has {count} {table} records in its store; the limit is {capacity}");
+            return findings.violation(node, description);
+        }
+    }
+    if records > max_records + retired + due_to_faults {
         findings.violation(
             node,
             format!("{node} has {records} records in its store; the limit is {max_records}"),
@@ -215,6 +231,20 @@ mod tests {
         assert_eq!(violations_at_size(budget_bytes, 32_768), Vec::<String>::new());
         assert!(violations_at_size(500, 32_769)[0].contains("32769 records"));
         assert!(violations_at_size(budget_bytes + 1, 5)[0].contains("bytes"));
+    }
+
+    #[test]
+    fn one_table_may_not_use_the_room_of_the_other() {
+        let mut plan = Ledger::plan();
+        plan.config.stream_capacity = 1;
+        let mut ledger = Ledger::checking(StoreLimits::ID, plan);
+        ledger.restarted(RECEIVER);
+        for peer in [1, 2] {
+            let lease = Image::Lease { generation: 1, ends: (RECEIVER, peer), lease_end: 63 };
+            ledger.view.set_durable(RECEIVER, sender_record(RECEIVER, peer), lease);
+        }
+        ledger.view.store_use = StoreUse { bytes: 500, records: 2 };
+        assert_eq!(ledger.finish(), ["node 3 has 2 sender records in its store; the limit is 1"]);
     }
 
     #[test]

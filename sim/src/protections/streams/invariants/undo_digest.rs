@@ -80,10 +80,7 @@ impl Node {
         }
         findings.checked();
         let detail = "but its tables do not match what was durable before it";
-        let pinned =
-            "; the model also requires a full quota table to evict the least recently refilled full record";
-        let hint = if now.plan.config.quota.is_some() { pinned } else { "" };
-        findings.violation(node, format!("{node} undid batch {}, {detail}{hint}", batch.0));
+        findings.violation(node, format!("{node} undid batch {}, {detail}", batch.0));
     }
 
     fn has_fault_changed_a_record(&self, node: NodeId, now: &Now<'_>) -> bool {

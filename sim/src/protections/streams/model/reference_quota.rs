@@ -76,6 +76,8 @@ pub struct ReferenceQuota {
     record_counts: [usize; 4],
     /// For each class that has needed an eviction.
     orders: SortedMap<Class, EvictionOrder>,
+    /// The record that the engine has evicted for the charge that it reports next.
+    pub(crate) chosen_victim: Option<StreamKey>,
     /// A charge whose transition has not been reported yet, so that its batch is not known.
     unattached: Option<(TransitionNumber, UndoLog)>,
     /// The undo logs of the charges that wait for the batch in flight, if there is one.
@@ -205,8 +207,8 @@ impl ReferenceQuota {
         old
     }
 
-    /// The record to evict: the least recently refilled among those whose buckets are full by now. A new
-    /// record starts full too, so the evicted stream gains no tokens.
+    /// The record to evict, which may be any whose buckets are full by now. A new record starts full too, so the
+    /// evicted stream gains no tokens. If the engine has chosen another record, the charge had to be refused.
     fn evictable_stream(&mut self, class: Class, now_ns: u64, limits: &Quota) -> Option<StreamKey> {
         let order = self.orders.entry(class).or_insert_with(|| {
             let mut order = EvictionOrder::default();
@@ -220,9 +222,13 @@ impl ReferenceQuota {
             return None;
         }
         let is_full = |stream: &StreamKey| {
-            refilled(self.records[stream], now_ns, limits) == Some(full_buckets(now_ns, limits))
+            let buckets = self.records.get(stream).and_then(|buckets| refilled(*buckets, now_ns, limits));
+            stream.class == class && buckets == Some(full_buckets(now_ns, limits))
         };
-        order.by_last_refill.iter().map(|(_, stream)| *stream).find(is_full)
+        match self.chosen_victim.take() {
+            Some(victim) => is_full(&victim).then_some(victim),
+            None => order.by_last_refill.iter().map(|(_, stream)| *stream).find(is_full),
+        }
     }
 }
 

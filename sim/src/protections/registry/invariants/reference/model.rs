@@ -62,9 +62,10 @@ impl RegistryModel {
                 "delayed message {id} by {delay_ns} ns outside its authentication and handler"
             ));
         }
+        self.follow_removals(step, &reported_expired);
         let coverage_point = match step {
             Step::Decided(admission, verdict) => self.check_decision(config, message, *admission, verdict)?,
-            Step::Ended { handler, returned } => {
+            Step::Ended { handler, returned, .. } => {
                 self.check_end(registry, message, handler.as_ref(), returned.as_ref())?
             }
         };
@@ -86,6 +87,16 @@ impl RegistryModel {
             ));
         }
         Ok(coverage_point)
+    }
+
+    /// A registry must remove expired ids before it reserves one, and may remove them at any other step.
+    fn follow_removals(&mut self, step: &Step, reported: &[MessageId]) {
+        let (Step::Decided(Admission { decided_s: now_s, .. }, _) | Step::Ended { ended_s: now_s, .. }) =
+            step;
+        if !reported.is_empty() {
+            let reported = FxHashSet::from_iter(reported);
+            self.remove_expired(*now_s, &|id| reported.contains(id));
+        }
     }
 
     /// Checks the end of a submission whose handler has started. The registry must have `returned` the result
@@ -165,7 +176,7 @@ impl RegistryModel {
         certificate: Option<Certificate>,
         now_s: u64,
     ) -> Result<(), NotReserved> {
-        self.remove_expired(now_s);
+        self.remove_expired(now_s, &|_| true);
         check_lifetime(config, message, now_s)?;
         let Message { id, expires_at_s } = message;
         if self.reserved.contains(&(expires_at_s, id)) || self.overdue.contains(&id) {
@@ -184,14 +195,13 @@ impl RegistryModel {
         Ok(())
     }
 
-    /// Removes the ids whose last valid second is before `now_s`. Those with a running handler become
+    /// Removes the selected ids whose last valid second is before `now_s`. Those with a running handler become
     /// overdue.
-    fn remove_expired(&mut self, now_s: u64) {
+    fn remove_expired(&mut self, now_s: u64, is_selected: &dyn Fn(&MessageId) -> bool) {
         let now_s = u32::try_from(now_s).unwrap_or(u32::MAX);
-        while let Some(&(expiry_s, id)) = self.reserved.first()
-            && expiry_s < now_s
-        {
-            self.reserved.pop_first();
+        let expired = self.reserved.iter().copied().take_while(|(expiry_s, _)| *expiry_s < now_s);
+        for (expiry_s, id) in Vec::from_iter(expired.filter(|(_, id)| is_selected(id))) {
+            self.reserved.remove(&(expiry_s, id));
             self.expired.push(id);
             if self.running.remove(&id) {
                 self.overdue.insert(id);

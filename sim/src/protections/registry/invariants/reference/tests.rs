@@ -42,7 +42,7 @@ fn admitted_at(now_s: u64) -> Step {
 
 /// The handler ends with `result`, or is cancelled if that is `None`.
 fn ended(result: Option<Verdict>) -> Step {
-    Step::Ended { handler: result.clone(), returned: result }
+    Step::Ended { handler: result.clone(), returned: result, ended_s: 0 }
 }
 
 /// Applies `history`, and then checks `last`, during which the engine reports the messages `expired`.
@@ -139,4 +139,13 @@ fn a_submission_waits_for_no_other() {
     let first = call(10, admitted_at(0), StoredIds(1));
     let second = || call(11, admitted_at(0), StoredIds(2));
     assert_expects(&[first], second(), Call { delay_ns: 1, ..second() });
+}
+
+#[test]
+fn the_end_of_a_handler_may_remove_only_expired_ids() {
+    let history = [call(10, admitted_at(0), StoredIds(1))];
+    for (ended_s, is_allowed) in [(10, false), (11, true)] {
+        let end = call(10, Step::Ended { handler: None, returned: None, ended_s }, StoredIds(0));
+        assert_eq!(check_after(&history, end, &[10]).is_ok(), is_allowed);
+    }
 }

@@ -4,7 +4,7 @@
 //! verdict rules one out:
 //!
 //! - An abandoned admission's result is never observed. It still takes effect, unless a disk error has failed
-//!   its batch or it is mail that found no room.
+//!   its batch or a limit has refused it.
 //! - Any admission can retire a spent stream, and a wall clock can be set back. If an earlier admission read
 //!   a time at which the stream was spent, and the current one does not, the stream may or may not have been
 //!   retired.
@@ -133,14 +133,19 @@ impl Candidates {
         self.states.is_empty().then_some(Mismatch { sequence: arrival.sequence, actual, expected })
     }
 
-    /// Applies an abandoned admission. If its batch may have failed, the previous candidates remain too.
+    /// Applies an abandoned admission. A candidate also remains as it was if the admission may have failed or been
+    /// refused.
     pub(super) fn apply_abandoned(&mut self, arrival: &Arrival, may_have_failed: bool) {
-        let candidates_if_failed = may_have_failed.then(|| self.states.clone());
+        let mut without_effect = if may_have_failed { self.states.clone() } else { SmallVec::new() };
         self.retire_spent(arrival);
         for candidate in &mut self.states {
+            // A new stream needs room in the table and in its introducer's share.
+            if arrival.is_limited || !candidate.has_window() {
+                without_effect.push(candidate.clone());
+            }
             candidate.observe(arrival);
         }
-        for candidate in candidates_if_failed.into_iter().flatten() {
+        for candidate in without_effect {
             if !self.states.contains(&candidate) {
                 self.states.push(candidate);
             }

@@ -10,8 +10,8 @@
 //! This file passes events to each stream's `WindowModel`. Answers can come in another order than arrivals,
 //! so a verdict waits there until all earlier arrivals have ended.
 //!
-//! An abandoned admission takes effect unless its batch fails. To know whether that is possible, this file
-//! counts the errors at each node. If the count has not risen since the arrival, the batch has succeeded.
+//! To know whether the batch of an abandoned admission may have failed, this file counts the errors at each node.
+//! If the count has not risen since the arrival, the batch has succeeded.
 
 mod candidates;
 mod window_model;
@@ -122,6 +122,7 @@ impl Monitor for Verdict {
                     // If the clock was set back, an admission at this time may have retired the stream.
                     highest_wall: now.lifespans.latest_since_boot(*node).max(*wall),
                     passage: *passage,
+                    is_limited: now.plan.config.quota.is_some() || passage.is_from_inbox(),
                     error_count: *self.error_count.at(*node),
                     answer: None,
                 };

@@ -153,10 +153,10 @@ fn an_abandoned_admission_counts_unless_the_disk_had_an_error() {
 }
 
 #[test]
-fn abandoned_mail_may_have_found_no_room() {
+fn an_abandoned_new_stream_may_have_found_no_room() {
     for (verdict, violations) in [(VerdictKind::Replay, 0), (VerdictKind::First, 0), (VerdictKind::Late, 1)] {
         let mut ledger = ledger();
-        ledger.arrived(RECEIVER, &sent(6), Passage::FROM_INBOX);
+        ledger.arrived(RECEIVER, &sent(6), HONEST);
         abandoned(&mut ledger, 6);
         judged(&mut ledger, 6, verdict);
         assert_eq!(ledger.finish().len(), violations, "{verdict:?}");

@@ -3,9 +3,8 @@
 //! The model must apply transactions in order of arrival, but answers can come in another order. The arrivals
 //! therefore wait in a queue, and are checked from the front as their answers become known.
 //!
-//! The window's state is not always certain. For example, an abandoned admission takes effect unless its
-//! batch fails. The model keeps every state that is still possible as a candidate. A verdict that no
-//! candidate gives is a mismatch.
+//! The window's state is not always certain, so the model keeps every possible one as a candidate. A verdict
+//! that no candidate gives is a mismatch.
 
 use super::candidates::{Candidates, Mismatch};
 use crate::protections::streams::invariants::prelude::*;
@@ -24,6 +23,8 @@ pub(super) struct Arrival {
     /// set back. That earlier admission may then have retired the stream, even if it is not spent at `wall`.
     pub(super) highest_wall: WallMs,
     pub(super) passage: Passage,
+    /// Whether a quota or the room in custody can refuse it, even if its stream exists.
+    pub(super) is_limited: bool,
     /// The node's count of events that may have failed a batch, at the time of this arrival. If the count has
     /// risen since, this arrival's batch may have failed.
     pub(super) error_count: u32,
@@ -73,6 +74,7 @@ impl WindowModel {
             wall: WallMs(0),
             highest_wall: WallMs(0),
             passage,
+            is_limited: false,
             error_count: 0,
             answer: None,
         });
@@ -124,9 +126,7 @@ impl WindowModel {
                     if !self.has_front_batch_ended() {
                         return None;
                     }
-                    // Mail also needs room in custody and in the inbox's share, and a refusal is not observed either.
-                    let may_have_failed = error_count != front.error_count || front.passage.is_from_inbox();
-                    self.candidates.apply_abandoned(front, may_have_failed);
+                    self.candidates.apply_abandoned(front, error_count != front.error_count);
                 }
                 Answer::Verdict(actual) => {
                     self.candidates.retire_spent(front);

@@ -33,7 +33,7 @@ impl CopyId {
 pub(super) struct PendingArrival {
     copy: CopyId,
     introducer: Introducer,
-    /// Other introducers that the stream was charged to at the arrival or since. If this arrival continues
+    /// Other introducers that the stream may have been charged to at the arrival or since. If this arrival continues
     /// the stream, it prolongs their charge instead of adding to its own introducer's.
     also_charged: SmallVec<[Introducer; 1]>,
     /// Introducers of identical copies that were already answered. Such an answer may have belonged to this
@@ -80,12 +80,10 @@ impl ReferenceSlots {
             self.streams[stream].charge.is_none_or(|(_, spent)| spent < self.highest_clock);
         let exhausted_share = if may_start_stream { self.over_claim(introducer, limits) } else { None };
         let state = &mut self.streams[stream];
-        let mut also_charged: SmallVec<[Introducer; 1]> = SmallVec::new();
-        if let Some((current_introducer, _)) = state.charge
-            && current_introducer != introducer
-        {
-            also_charged.push(current_introducer);
-        }
+        let known = state.charge.map(|(introducer, _)| introducer);
+        let possible = state.possible_introducers.iter().copied().filter(|other| Some(*other) != known);
+        let also_charged: SmallVec<[Introducer; 1]> =
+            possible.chain(known).filter(|other| *other != introducer).collect();
         for candidate in [introducer].iter().chain(&also_charged) {
             *self.pending_counts.entry(*candidate).or_default() += 1;
         }
@@ -256,7 +254,9 @@ impl ReferenceSlots {
 
     /// An unanswered or failed admission may have reached the disk, where the next incarnation will find it.
     fn note_possibly_durable(&mut self, stream: usize, arrival: &PendingArrival) {
-        for introducer in arrival.candidate_introducers() {
+        // An earlier admission of the same batch may have started the stream.
+        let possible = self.streams[stream].possible_introducers.clone();
+        for introducer in arrival.candidate_introducers().chain(possible.iter()) {
             self.add_possible_charge(stream, *introducer, arrival.spent);
         }
         for introducer in [arrival.introducer].iter().chain(&arrival.duplicates_from) {
