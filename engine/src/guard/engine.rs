@@ -29,6 +29,7 @@ use crate::identity::{Did, NetworkId};
 use crate::locked;
 use crate::store::name::{JOURNAL, record_name};
 use crate::units::{Sequence, WallMs, count};
+use futures_util::future::BoxFuture;
 use futures_util::future::OptionFuture;
 use std::num::NonZeroU64;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -158,67 +159,69 @@ impl Guard {
     }
 
     /// Opens a journal if there are options for one, and otherwise a store of files.
-    async fn open_store(
+    fn open_store(
         host: &Host,
         root: DiskPath,
         config: GuardConfig,
         max_dormant: usize,
         journal: Option<JournalOptions>,
-    ) -> Result<Self, OpenError> {
-        let bugs = config.bugs;
-        let mut limits = config.limits;
-        // This bug shortens quarantines. The freshness check still uses `config.limits`.
-        if bugs.has(Bug::OneSidedHorizon) {
-            limits.max_skew_ms = 0;
-        }
-        if !bugs.has(Bug::PeerAgeUnchecked) {
-            limits.check()?;
-        }
+    ) -> BoxFuture<'_, Result<Self, OpenError>> {
+        Box::pin(async move {
+            let bugs = config.bugs;
+            let mut limits = config.limits;
+            // This bug shortens quarantines. The freshness check still uses `config.limits`.
+            if bugs.has(Bug::OneSidedHorizon) {
+                limits.max_skew_ms = 0;
+            }
+            if !bugs.has(Bug::PeerAgeUnchecked) {
+                limits.check()?;
+            }
 
-        let opened = match journal {
-            Some(options) => OpenStore::journal(host, root.clone(), options, limits, bugs).await,
-            None => OpenStore::files(host, root.clone(), bugs).await,
-        };
-        let OpenStore { store, scan, is_incomplete } =
-            opened.inspect_err(|error| host.observe(CommitEvent::LoadFailed { reason: error.id() }))?;
+            let opened = match journal {
+                Some(options) => OpenStore::journal(host, root.clone(), options, limits, bugs).await,
+                None => OpenStore::files(host, root.clone(), bugs).await,
+            };
+            let OpenStore { store, scan, is_incomplete } =
+                opened.inspect_err(|error| host.observe(CommitEvent::LoadFailed { reason: error.id() }))?;
 
-        let mut peers = Peers::restore(host, GuardConfig { limits, ..config }, &scan, max_dormant);
-        if is_incomplete {
-            peers.quarantine_all();
-            tracing::error!(
-                topic = "bad-journal",
-                "{} has lost data, so every peer is quarantined until its earlier messages are stale",
-                root.join(JOURNAL)
-            );
-        }
-        let restored = count(scan.records.len());
-        // An incomplete journal has lost an unknown number of records, and at least one.
-        let unrestorable = count(scan.bad.len().max(is_incomplete.into()));
-        host.observe(CommitEvent::Opened { restored, unrestorable, next_batch: store.next_batch() });
-        if !peers.has_lease() {
-            let record = record_name(OWN_KEY);
-            tracing::error!(topic = "bad-lease", %record, "{}", IssueError::Unreadable);
-        }
-        let durable_lease_end = Arc::new(AtomicU64::new(peers.lease()));
+            let mut peers = Peers::restore(host, GuardConfig { limits, ..config }, &scan, max_dormant);
+            if is_incomplete {
+                peers.quarantine_all();
+                tracing::error!(
+                    topic = "bad-journal",
+                    "{} has lost data, so every peer is quarantined until its earlier messages are stale",
+                    root.join(JOURNAL)
+                );
+            }
+            let restored = count(scan.records.len());
+            // An incomplete journal has lost an unknown number of records, and at least one.
+            let unrestorable = count(scan.bad.len().max(is_incomplete.into()));
+            host.observe(CommitEvent::Opened { restored, unrestorable, next_batch: store.next_batch() });
+            if !peers.has_lease() {
+                let record = record_name(OWN_KEY);
+                tracing::error!(topic = "bad-lease", %record, "{}", IssueError::Unreadable);
+            }
+            let durable_lease_end = Arc::new(AtomicU64::new(peers.lease()));
 
-        // A record's generation is the number of the batch that wrote it.
-        let generations = scan.records.iter().map(|record| (record.name, record.generation));
-        let commit = GroupCommit::open_on(host, store, peers, generations, bugs)?;
-        if bugs.has(Bug::RestartGap) {
-            // The result is ignored; the bug shows in the verdicts of later messages.
-            let _ = commit.transact(|peers, staging| peers.raise_floors(staging))?.await;
-        }
-        let host = host.clone();
-        Ok(Self {
-            host,
-            config,
-            commit,
-            durable_lease_end,
-            lease_length: SEQUENCE_LEASE,
-            unread_lease_path: lease::unread_path(&root, &scan),
-            counters: Arc::default(),
-            conduct: Arc::default(),
-            serial_lock: Arc::default(),
+            // A record's generation is the number of the batch that wrote it.
+            let generations = scan.records.iter().map(|record| (record.name, record.generation));
+            let commit = GroupCommit::open_on(host, store, peers, generations, bugs)?;
+            if bugs.has(Bug::RestartGap) {
+                // The result is ignored; the bug shows in the verdicts of later messages.
+                let _ = commit.transact(|peers, staging| peers.raise_floors(staging))?.await;
+            }
+            let host = host.clone();
+            Ok(Self {
+                host,
+                config,
+                commit,
+                durable_lease_end,
+                lease_length: SEQUENCE_LEASE,
+                unread_lease_path: lease::unread_path(&root, &scan),
+                counters: Arc::default(),
+                conduct: Arc::default(),
+                serial_lock: Arc::default(),
+            })
         })
     }
 

@@ -12,6 +12,7 @@ use crate::bugs::Bugs;
 use crate::host::Host;
 use crate::host::disk::{DiskError, DiskPath};
 use crate::host::observe::RecordName;
+use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The contents of a store, as found by [`read_contents`].
@@ -31,16 +32,21 @@ pub struct StoreContents {
 ///
 /// # Errors
 /// [`OpenError`]; `RootMissing` if the directory does not exist, `Locked` if a node has it open.
-pub async fn read_contents(host: &Host, root: &DiskPath) -> Result<StoreContents, OpenError> {
-    let (lock, mut listing) = lock_files(host, root).await?;
-    let file_bytes: BTreeMap<RecordName, u64> =
-        listing.records.iter().map(|(name, entry)| (*name, entry.length)).collect();
-    let unmarked = listing.unmarked().collect();
-    let temporaries = listing.temporaries.len();
-    // Unlike `FileStore::open`, creating the store and scanning it repairs nothing.
-    let mut store = FileStore::new(host, root.clone(), StoreConfig::default(), lock);
-    let scan = store.scan(&mut listing).await?;
-    Ok(StoreContents { scan, file_bytes, unmarked, temporaries })
+pub fn read_contents<'a>(
+    host: &'a Host,
+    root: &'a DiskPath,
+) -> BoxFuture<'a, Result<StoreContents, OpenError>> {
+    Box::pin(async move {
+        let (lock, mut listing) = lock_files(host, root).await?;
+        let file_bytes: BTreeMap<RecordName, u64> =
+            listing.records.iter().map(|(name, entry)| (*name, entry.length)).collect();
+        let unmarked = listing.unmarked().collect();
+        let temporaries = listing.temporaries.len();
+        // Unlike `FileStore::open`, creating the store and scanning it repairs nothing.
+        let mut store = FileStore::new(host, root.clone(), StoreConfig::default(), lock);
+        let scan = store.scan(&mut listing).await?;
+        Ok(StoreContents { scan, file_bytes, unmarked, temporaries })
+    })
 }
 
 /// Locks and lists a store of files.
@@ -63,12 +69,18 @@ pub struct Cleared {
 ///
 /// # Errors
 /// [`OpenError`]. Calling it again removes whatever remains.
-pub async fn clear(host: &Host, root: &DiskPath, name: RecordName) -> Result<Cleared, OpenError> {
-    let (_lock, listing) = lock_files(host, root).await?;
-    let existing_files =
-        Cleared { record: listing.records.contains_key(&name), marker: listing.markers.contains(&name) };
-    remove_marker_and_record(host, root, name, existing_files).await?;
-    Ok(existing_files)
+pub fn clear<'a>(
+    host: &'a Host,
+    root: &'a DiskPath,
+    name: RecordName,
+) -> BoxFuture<'a, Result<Cleared, OpenError>> {
+    Box::pin(async move {
+        let (_lock, listing) = lock_files(host, root).await?;
+        let existing_files =
+            Cleared { record: listing.records.contains_key(&name), marker: listing.markers.contains(&name) };
+        remove_marker_and_record(host, root, name, existing_files).await?;
+        Ok(existing_files)
+    })
 }
 
 /// Durably removes a record's marker, and then the record. Either may already be missing.

@@ -16,6 +16,7 @@ use crate::host::disk::{DiskError, DiskErrorKind, DiskPath, EntryKind};
 use crate::host::observe::{BatchNumber, RecordName, Roles, Step};
 use crate::self_assert;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use indexmap::IndexMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -41,14 +42,16 @@ impl FileStore {
     /// # Errors
     /// [`OpenError`]. After an error or a cancellation, the lock is released, and the next open continues
     /// steps 5 and 6 where this one stopped.
-    pub async fn open(
+    pub fn open(
         host: &Host,
         root: DiskPath,
         config: StoreConfig,
-    ) -> Result<(FileStore, Scan), OpenError> {
-        let (mut store, scan) = Self::open_even_if_full(host, root, config).await?;
-        store.finish_open(&Vec::new).await?;
-        Ok((store, scan))
+    ) -> BoxFuture<'_, Result<(FileStore, Scan), OpenError>> {
+        Box::pin(async move {
+            let (mut store, scan) = Self::open_even_if_full(host, root, config).await?;
+            store.finish_open(&Vec::new).await?;
+            Ok((store, scan))
+        })
     }
 
     /// Like [`Self::open`], but a full disk only postpones steps 5 and 6. The scan may then not be durable until

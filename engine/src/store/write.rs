@@ -22,7 +22,7 @@ use crate::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use crate::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step};
 use crate::self_assert;
 use bytes::Bytes;
-use futures_util::future::join;
+use futures_util::future::{BoxFuture, join};
 use std::collections::BTreeSet;
 
 /// How far a batch got. After a failure, this determines what must be cleaned up.
@@ -44,13 +44,15 @@ impl FileStore {
     /// # Errors
     /// [`BatchError`]. If [`BatchError::landed`] is set, part of the batch may be on disk. Otherwise the
     /// store is unchanged.
-    pub async fn write_batch(
-        &mut self,
+    pub fn write_batch<'a>(
+        &'a mut self,
         batch: BatchNumber,
-        puts: &[Put],
-        removals: &[Removal],
-    ) -> Result<(), BatchError> {
-        self.write_batch_for_owner(batch, puts, removals, usize::MAX, &Vec::new).await
+        puts: &'a [Put],
+        removals: &'a [Removal],
+    ) -> BoxFuture<'a, Result<(), BatchError>> {
+        Box::pin(
+            async move { self.write_batch_for_owner(batch, puts, removals, usize::MAX, &Vec::new).await },
+        )
     }
 
     /// Like [`Self::write_batch`], for an owner with this much [room](crate::commit::State::room). If the disk is
@@ -134,13 +136,15 @@ impl FileStore {
     /// Completes a durable batch: creates the markers of new records and unlinks the files of removed ones.
     /// The flush of the next batch or open makes this durable. Errors are not reported, because the next
     /// batch retries and an open repairs them.
-    pub async fn finish_batch(&mut self) {
-        if !self.try_start_work() {
-            return;
-        }
-        self.create_markers().await;
-        self.unlink_pending().await;
-        self.is_busy = false;
+    pub fn finish_batch(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if !self.try_start_work() {
+                return;
+            }
+            self.create_markers().await;
+            self.unlink_pending().await;
+            self.is_busy = false;
+        })
     }
 
     /// Unlinks the files of removed records. Those that fail stay pending.

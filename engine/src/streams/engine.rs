@@ -30,6 +30,7 @@ use crate::identity::delegation::Signer;
 use crate::identity::signing::Crypto;
 use crate::store::{self, FileStore, StoreConfig};
 use crate::units::{MonotonicNs, Sequence, count};
+use futures_util::future::BoxFuture;
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
@@ -127,36 +128,42 @@ impl Streams {
     ///
     /// # Errors
     /// [`OpenError`].
-    pub async fn open_tuned(
+    pub fn open_tuned(
         host: &Host,
         root: DiskPath,
         config: StreamsConfig,
         tuning: Tuning,
-    ) -> Result<Self, OpenError> {
-        let occupancy = Occupancy::new(config.slots.slots);
-        let namespaces = Arc::default();
-        let mut streams = Self { host: host.clone(), config, namespaces, occupancy, commit: None };
-        let Storage::Authoritative { capacity_bytes } = config.storage else { return Ok(streams) };
-        let bugs = config.bugs;
-        let opened = FileStore::open_even_if_full(host, root, StoreConfig { capacity_bytes, bugs }).await;
-        let report_failure =
-            |error: &store::OpenError| host.observe(CommitEvent::LoadFailed { reason: error.id() });
-        let (mut store, scan) = opened.inspect_err(report_failure)?;
-        let mut tables = Tables::new(config, tuning);
-        // Separate the usable records from those that are missing or damaged.
-        let (restored, bad) = tables.restore(scan);
-        store.finish_open(&|| tables.spent_records(host.wall_now())).await.inspect_err(report_failure)?;
-        for BadStream { record, why, spells } in &bad {
-            host.report(&EngineEvent::Unrestorable { record: *record, reason: why.id(), spells: *spells });
-        }
-        let unrestorable = count(tables.unrestorable().len());
-        let next_batch = store.next_batch();
-        host.observe(CommitEvent::Opened { restored: count(restored.len()), unrestorable, next_batch });
-        if let Some(used) = tables.table_use_if_changed() {
-            host.report(&EngineEvent::TableUse { used });
-        }
-        streams.commit = Some(GroupCommit::open(host, store, tables, restored, bugs)?);
-        Ok(streams)
+    ) -> BoxFuture<'_, Result<Self, OpenError>> {
+        Box::pin(async move {
+            let occupancy = Occupancy::new(config.slots.slots);
+            let namespaces = Arc::default();
+            let mut streams = Self { host: host.clone(), config, namespaces, occupancy, commit: None };
+            let Storage::Authoritative { capacity_bytes } = config.storage else { return Ok(streams) };
+            let bugs = config.bugs;
+            let opened = FileStore::open_even_if_full(host, root, StoreConfig { capacity_bytes, bugs }).await;
+            let report_failure =
+                |error: &store::OpenError| host.observe(CommitEvent::LoadFailed { reason: error.id() });
+            let (mut store, scan) = opened.inspect_err(report_failure)?;
+            let mut tables = Tables::new(config, tuning);
+            // Separate the usable records from those that are missing or damaged.
+            let (restored, bad) = tables.restore(scan);
+            store.finish_open(&|| tables.spent_records(host.wall_now())).await.inspect_err(report_failure)?;
+            for BadStream { record, why, spells } in &bad {
+                host.report(&EngineEvent::Unrestorable {
+                    record: *record,
+                    reason: why.id(),
+                    spells: *spells,
+                });
+            }
+            let unrestorable = count(tables.unrestorable().len());
+            let next_batch = store.next_batch();
+            host.observe(CommitEvent::Opened { restored: count(restored.len()), unrestorable, next_batch });
+            if let Some(used) = tables.table_use_if_changed() {
+                host.report(&EngineEvent::TableUse { used });
+            }
+            streams.commit = Some(GroupCommit::open(host, store, tables, restored, bugs)?);
+            Ok(streams)
+        })
     }
 
     /// Declares application namespaces that have their own replay protection. Call it before receiving

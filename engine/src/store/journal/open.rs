@@ -17,6 +17,7 @@ use crate::store::space::warn_of_full_disk;
 use crate::store::write::{ignore_directory, remove_entry};
 use crate::store::{BadReason, BadRecord, OpenError, Scan, StoredRecord};
 use crate::units::MonotonicNs;
+use futures_util::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -208,26 +209,28 @@ pub struct JournalContents {
 ///
 /// # Errors
 /// [`OpenError`]; `RootMissing` if the directory does not exist, `Locked` if a node has it open.
-pub async fn read_contents(
-    host: &Host,
-    root: &DiskPath,
+pub fn read_contents<'a>(
+    host: &'a Host,
+    root: &'a DiskPath,
     schema: Schema,
-) -> Result<Option<JournalContents>, OpenError> {
-    let (journal, mut listing) = Journal::lock(host, root, schema).await?;
-    if !listing.is_journal() {
-        return Ok(None);
-    }
-    let (recovered, file_bytes) = journal.read(&mut listing).await?;
-    let Recovered { records, is_incomplete, has_torn_tail, .. } = recovered;
-    let leftovers =
-        if listing.has_journal_marker { listing.records.len() + listing.markers.len() } else { 0 };
-    let contents = StoreContents {
-        scan: to_scan(&records),
-        file_bytes: records.iter().map(|(name, entry)| (*name, entry.encoded_length() as u64)).collect(),
-        temporaries: listing.temporaries.len() + leftovers,
-        ..StoreContents::default()
-    };
-    Ok(Some(JournalContents { contents, file_bytes, is_incomplete, has_torn_tail }))
+) -> BoxFuture<'a, Result<Option<JournalContents>, OpenError>> {
+    Box::pin(async move {
+        let (journal, mut listing) = Journal::lock(host, root, schema).await?;
+        if !listing.is_journal() {
+            return Ok(None);
+        }
+        let (recovered, file_bytes) = journal.read(&mut listing).await?;
+        let Recovered { records, is_incomplete, has_torn_tail, .. } = recovered;
+        let leftovers =
+            if listing.has_journal_marker { listing.records.len() + listing.markers.len() } else { 0 };
+        let contents = StoreContents {
+            scan: to_scan(&records),
+            file_bytes: records.iter().map(|(name, entry)| (*name, entry.encoded_length() as u64)).collect(),
+            temporaries: listing.temporaries.len() + leftovers,
+            ..StoreContents::default()
+        };
+        Ok(Some(JournalContents { contents, file_bytes, is_incomplete, has_torn_tail }))
+    })
 }
 
 /// Durably removes one record from the journal in `root`, while holding its lock. An incomplete journal stays
@@ -235,7 +238,14 @@ pub async fn read_contents(
 ///
 /// # Errors
 /// [`OpenError`]. The record is then either unchanged or removed.
-pub async fn clear(host: &Host, root: &DiskPath, schema: Schema, name: RecordName) -> Result<(), OpenError> {
-    let (mut journal, listing) = Journal::lock(host, root, schema).await?;
-    journal.rewrite_without(listing, name).await
+pub fn clear<'a>(
+    host: &'a Host,
+    root: &'a DiskPath,
+    schema: Schema,
+    name: RecordName,
+) -> BoxFuture<'a, Result<(), OpenError>> {
+    Box::pin(async move {
+        let (mut journal, listing) = Journal::lock(host, root, schema).await?;
+        journal.rewrite_without(listing, name).await
+    })
 }

@@ -10,6 +10,7 @@ use crate::bugs::{Bug, Bugs};
 use crate::host::Host;
 use crate::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 
 /// The checksum also covers this, so that neither zeros nor another file's content can pass.
 const CHECKSUM_DOMAIN: &[u8] = b"groundhog:boot-counter";
@@ -22,24 +23,30 @@ const CHECKSUM_DOMAIN: &[u8] = b"groundhog:boot-counter";
 /// # Errors
 /// The [`DiskError`] of the first operation that fails. A damaged counter is an error of kind `Io`, and its
 /// file is left unchanged: replace it with a value above any that was used, as eight big-endian bytes.
-pub async fn next_incarnation(host: &Host, directory: &DiskPath, bugs: Bugs) -> Result<u64, DiskError> {
-    if bugs.has(Bug::NamespaceForgetsAtRestart) {
-        return Ok(1);
-    }
-    ignore_error_kind(DiskErrorKind::AlreadyExists, host.create_directory(directory).await)?;
-    // Flush the parent even if the directory existed. An earlier boot may have created it and crashed before
-    // making it durable.
-    if let Some(parent) = directory.parent() {
-        host.flush_directory(&parent).await?;
-    }
-    let path = directory.join("epoch");
-    let incarnation =
-        read_counter(host, &path).await?.checked_add(1).ok_or_else(|| damaged_counter_error(&path))?;
-    let temporary = directory.join("epoch.new");
-    write_counter(host, &temporary, incarnation).await?;
-    host.rename(&temporary, &path).await?;
-    host.flush_directory(directory).await?;
-    Ok(incarnation)
+pub fn next_incarnation<'a>(
+    host: &'a Host,
+    directory: &'a DiskPath,
+    bugs: Bugs,
+) -> BoxFuture<'a, Result<u64, DiskError>> {
+    Box::pin(async move {
+        if bugs.has(Bug::NamespaceForgetsAtRestart) {
+            return Ok(1);
+        }
+        ignore_error_kind(DiskErrorKind::AlreadyExists, host.create_directory(directory).await)?;
+        // Flush the parent even if the directory existed. An earlier boot may have created it and crashed before
+        // making it durable.
+        if let Some(parent) = directory.parent() {
+            host.flush_directory(&parent).await?;
+        }
+        let path = directory.join("epoch");
+        let incarnation =
+            read_counter(host, &path).await?.checked_add(1).ok_or_else(|| damaged_counter_error(&path))?;
+        let temporary = directory.join("epoch.new");
+        write_counter(host, &temporary, incarnation).await?;
+        host.rename(&temporary, &path).await?;
+        host.flush_directory(directory).await?;
+        Ok(incarnation)
+    })
 }
 
 /// Returns 0 if the file does not exist yet.
