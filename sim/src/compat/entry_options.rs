@@ -5,7 +5,7 @@
 //! type that rejects unknown fields cannot read such an entry, so the options are left out for reading and
 //! put back after an edit.
 
-use crate::plan::Entry;
+use crate::plan::{Entry, fragment};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -30,11 +30,7 @@ impl Entry {
         if !self.text.contains(OPTIONS) {
             return Ok(None);
         }
-        if let Ok(OptionsOnly { options }) = serde_json::from_str(&self.text) {
-            return Ok(options);
-        }
-        // This is slower, but its error has no position, which would not match the plan file.
-        serde_json::from_value(self.fields().remove(OPTIONS).unwrap_or_default())
+        fragment::from_text(&self.text).map(|OptionsOnly { options }| options)
     }
 
     /// Returns `edited`, the result of editing this entry as a `T`, with this entry's options if the edit has
@@ -50,6 +46,6 @@ impl Entry {
     pub(crate) fn read_without_options<T: DeserializeOwned>(&self) -> Option<T> {
         let mut fields = self.fields();
         fields.remove(OPTIONS)?;
-        serde_json::from_value(fields.into()).ok()
+        fragment::from_value(&fields.into()).ok()
     }
 }

@@ -2,6 +2,7 @@
 //! content of an action. The entry stores JSON text, and the protection reads and edits it as its own type.
 
 use super::Extensions;
+use super::fragment;
 use super::json_text::{Cacheable, JsonText};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -33,12 +34,7 @@ impl Entry {
     /// # Errors
     /// If it is not a valid `T`. The error names the field or value.
     pub fn read<T: DeserializeOwned>(&self) -> Result<T, serde_json::Error> {
-        if let Ok(value) = serde_json::from_str(&self.text) {
-            return Ok(value);
-        }
-        // Retry from a `Value`, whose errors have no line and column. A position within this entry would not
-        // match the plan file.
-        match serde_json::from_value(self.fields().into()) {
+        match fragment::from_text(&self.text) {
             Ok(value) => Ok(value),
             // `T` may have rejected only the `options` field, which holds settings that were added after its
             // release.

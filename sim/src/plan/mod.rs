@@ -16,6 +16,7 @@ mod entry;
 pub(crate) mod exact_seeds;
 pub(crate) mod fault;
 #[doc(hidden)]
+pub(crate) mod fragment;
 pub mod generator;
 mod hardware;
 mod json_text;

@@ -10,6 +10,7 @@ use super::{
     outline,
 };
 use crate::compat::plan_format_1;
+use crate::plan::fragment;
 use crate::protection::Protected;
 use serde::Deserialize;
 use serde_json::Value;
@@ -64,9 +65,9 @@ fn parse(text: &str) -> Result<Plan, PlanError> {
     check_format(&json)?;
     let had_rounded_seed = exact_seeds::restore(&mut json)?;
     if was_migrated {
-        return Ok(serde_json::from_value(json)?);
+        return Ok(fragment::from_value(&json)?);
     }
-    let plan = if had_rounded_seed { serde_json::from_value(json) } else { serde_json::from_str(text) };
+    let plan = if had_rounded_seed { fragment::from_value(&json) } else { serde_json::from_str(text) };
     plan.map_err(|error| locate(text).unwrap_or(error).into())
 }
 

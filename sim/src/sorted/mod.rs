@@ -12,9 +12,11 @@
 
 mod iter;
 mod map;
+mod order;
 mod set;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use map::SortedMap;
+pub(crate) use order::SharedSort;
 pub(crate) use set::SortedSet;

@@ -7,6 +7,7 @@ use crate::ledger::effects::{Effect, EffectCause};
 use crate::ledger::spans::{Attack, PeriodId, Site};
 use crate::metrics::Metrics;
 use crate::plan::{ClockFault, LinkFault};
+use crate::sorted::SharedSort;
 use crate::units::{FaultId, Lane, MessageId, NodeId, SimTime};
 use groundhog_engine::store::name::FileName;
 use std::ops::Range;
@@ -69,7 +70,7 @@ impl World {
         let mut start = extra.start;
         let mut faults = Vec::from_iter(causes.spans.link_faults(from, to, Some(channel)));
         // Each delay adds its own time, and a low bandwidth accounts for the rest.
-        faults.sort_by_key(|(_, fault)| matches!(fault, LinkFault::Bandwidth { .. }));
+        faults.order_by_key(|(_, fault)| matches!(fault, LinkFault::Bandwidth { .. }));
         for (by, fault) in faults {
             let end = match fault {
                 LinkFault::Delay { us } => start.plus_ns(SimTime::from_us(us).0),

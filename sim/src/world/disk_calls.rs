@@ -22,6 +22,7 @@ use crate::ledger::event::Event;
 use crate::ledger::narrator::Annotation;
 use crate::plan::{DiskFault, DiskOperation, Phase};
 use crate::random::{Identity, RandomSource};
+use crate::sorted::SharedSort;
 use crate::units::{FaultId, Life, NodeId, SimTime};
 use groundhog_engine::host::disk::{DiskAnswer, DiskErrorKind, DiskRequest};
 use std::task::Waker;
@@ -262,7 +263,7 @@ impl World {
         let calls = self.disk_calls.open_slots();
         let calls = calls.filter(|(_, call)| call.node == node && call.life == life);
         let mut outstanding: Vec<_> = calls.map(|(key, call)| (call.number, key)).collect();
-        outstanding.sort_unstable();
+        outstanding.order();
         outstanding
     }
 
@@ -271,7 +272,7 @@ impl World {
         let held =
             self.disk_calls.open_slots().filter(|(_, call)| call.effect.held_by_fault == Some(fault_index));
         let mut held: Vec<_> = held.map(|(key, call)| (call.node, call.number, key)).collect();
-        held.sort_unstable();
+        held.order();
         for (node, _, key) in held {
             // An earlier completion may have crashed the node, which frees its other operations.
             let Some(call) = self.disk_calls.meta(key) else { continue };

@@ -6,6 +6,7 @@ use super::{World, footprint};
 use crate::ledger::effects::Explanation;
 use crate::ledger::totals::cryptography_figure;
 use crate::outcome::{Cut, Outcome, Violation};
+use crate::sorted::SharedSort;
 use crate::units::NodeId;
 use groundhog_engine::identity::tally::TALLY;
 
@@ -55,7 +56,7 @@ impl World {
         self.report_metrics(&mut outcome);
         outcome.figures.extend(cryptography);
         outcome.fault_spans.append(&mut self.faults.second_errors);
-        outcome.fault_spans.sort_by_key(|span| span.from);
+        outcome.fault_spans.order_by_key(|span| span.from);
         outcome
     }
 

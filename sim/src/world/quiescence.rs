@@ -10,7 +10,7 @@ use super::lifecycle::Status;
 use super::timeline::QueueEntry;
 use crate::ledger::event::Event;
 use crate::plan::{Death, DiskFault, FaultKind};
-use crate::sorted::SortedSet;
+use crate::sorted::{SharedSort, SortedSet};
 use crate::units::NodeId;
 use std::sync::Arc;
 
@@ -77,7 +77,7 @@ impl World {
     fn heal_processor(&mut self, node: NodeId) {
         // Work on a slowed processor now finishes sooner, so its timers are scheduled again.
         let mut earlier_completions = self.nodes[node.index()].processor.heal_all(self.timeline.now());
-        earlier_completions.sort_unstable();
+        earlier_completions.order();
         for (at, timer) in earlier_completions {
             if self.timers.is_waiting(timer) {
                 self.timeline.schedule(at, QueueEntry::Timer(timer));

@@ -12,6 +12,7 @@ use crate::ledger::effects::journal_reader::JournalReader;
 use crate::ledger::view::{load_visible_record, load_visible_records};
 use crate::outcome::Violation;
 use crate::plan::Death;
+use crate::sorted::SharedSort;
 use crate::units::{Life, NodeId, SimTime};
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskPath, EntryKind};
@@ -220,7 +221,7 @@ impl View for DiskView<'_> {
     fn effects(&self, node: NodeId, since: Life) -> Vec<Effect> {
         let mut effects: Vec<Effect> =
             self.fault_record(node).into_iter().flat_map(|faults| faults.effects(since)).cloned().collect();
-        effects.sort_by_key(|effect| effect.number);
+        effects.order_by_key(|effect| effect.number);
         effects
     }
 
@@ -235,13 +236,13 @@ impl View for DiskView<'_> {
         // boot.
         let mut effects = self.disk(node).lasting_effects(&path);
         effects.extend(faults.effects_on(&path, since).cloned());
-        effects.sort_by_key(|effect| effect.number);
+        effects.order_by_key(|effect| effect.number);
         effects.dedup_by_key(|effect| effect.number);
         // One flush can affect both the journal and the file of an imported record, under the same number.
         if let FileId::Record(name) = file {
             let on_journal = self.effects_on(node, FileId::Path(&self.root.join(JOURNAL)), since);
             effects.extend(on_journal.iter().filter_map(|effect| effect.on_journal_record(name)));
-            effects.sort_by_key(|effect| effect.number);
+            effects.order_by_key(|effect| effect.number);
         }
         effects
     }

@@ -7,7 +7,7 @@
 use super::CandidateResult;
 use super::node_ids::{nodes_of_action, nodes_of_fault};
 use crate::plan::{Fault, FaultKind, Plan, When};
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::{SharedSort, SortedMap, SortedSet};
 use crate::units::{ActionId, FaultId, Life, NodeId, SimTime};
 
 /// How long a run continues past the time of the violation after a removal.
@@ -50,7 +50,7 @@ pub(super) fn actions_by_kind(plan: &Plan) -> Vec<SortedSet<Item>> {
         kinds.entry(kind).or_default().insert(Item::Action(action.id));
     }
     let mut kinds: Vec<SortedSet<Item>> = kinds.into_values().collect();
-    kinds.sort_by_key(SortedSet::len);
+    kinds.order_by_key(SortedSet::len);
     kinds
 }
 

@@ -2,8 +2,8 @@
 //!
 //! Each protection defines its own actions and faults, so ids are found in their JSON, by field name.
 
-use crate::plan::{Action, Fault, FaultKind, NodePlan, Plan};
-use crate::sorted::{SortedMap, SortedSet};
+use crate::plan::{Action, Fault, FaultKind, NodePlan, Plan, fragment};
+use crate::sorted::{SharedSort, SortedMap, SortedSet};
 use crate::units::NodeId;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -46,7 +46,7 @@ fn rename_in_fields<T: Serialize + DeserializeOwned>(
 ) {
     let mut json = serde_json::to_value(&*item).expect("the item serializes to JSON");
     rename_in_json("", &mut json, node_fields, rename);
-    *item = serde_json::from_value(json).expect("renaming nodes keeps the JSON valid");
+    *item = fragment::from_value(&json).expect("renaming nodes keeps the JSON valid");
 }
 
 /// The recursion of [`rename_in_fields`]. `field` is the name under which `value` is stored.
@@ -109,7 +109,7 @@ pub(super) fn renumbered(plan: &Plan, order: &[NodeId]) -> Plan {
     for link in &mut renumbered.links {
         (link.a, link.b) = lower_first(new_ids[&link.a], new_ids[&link.b]);
     }
-    renumbered.links.sort_by_key(|link| (link.a, link.b, link.number));
+    renumbered.links.order_by_key(|link| (link.a, link.b, link.number));
     let mut rename = |node: NodeId| new_ids.get(&node).copied();
     rename_in_actions_and_faults(&mut renumbered, &mut rename);
     renumbered.own.change(|own: &mut Value| rename_in_fields(own, node_fields_of(plan), &mut rename));

@@ -1,6 +1,8 @@
 //! Ranks numbers by how easy they are to read, and proposes simpler ones. A field's default is simplest, and
 //! after it come small and round numbers.
 
+use crate::sorted::SharedSort;
+
 /// Whether a field with this default, such as `count`, holds a number of repetitions. The shrinker knows
 /// fields only by name and default, and assumes this of every field whose default is 1.
 pub(super) const fn is_repetition_field(default: i128) -> bool {
@@ -45,7 +47,7 @@ pub(super) fn simpler_than(value: i128, default: i128) -> Vec<i128> {
         let other_cost = cost(*other, default);
         other_cost < value_cost || (other_cost == value_cost && other.unsigned_abs() < value.unsigned_abs())
     });
-    candidates.sort_unstable_by_key(|other| (cost(*other, default), *other));
+    candidates.order_by_key(|other| (cost(*other, default), *other));
     candidates.dedup();
     candidates
 }

@@ -5,7 +5,7 @@
 //! which is an unremarkable value for a field of that name, so that only the values that matter stand out in
 //! a minimal case.
 
-use crate::plan::Plan;
+use crate::plan::{Plan, fragment};
 use crate::protection::Vocabulary;
 use serde_json::{Map, Value};
 
@@ -150,7 +150,7 @@ pub(super) fn with_value_replaced(plan: &Plan, index: usize, replacement: &Value
 }
 
 pub(super) fn parse_tree(plan: &Plan, tree: Value) -> Option<Plan> {
-    let parsed: Plan = serde_json::from_value(tree).ok()?;
+    let parsed: Plan = fragment::from_value(&tree).ok()?;
     // JSON holds only the protection's id, which resolves only to a registered protection. Keep the original.
     Some(Plan { protection: plan.protection, ..parsed })
 }

@@ -11,7 +11,7 @@ use super::plan_json::{
 };
 use super::search::Search;
 use crate::plan::{ClockPlan, Plan};
-use crate::sorted::SortedSet;
+use crate::sorted::{SharedSort, SortedSet};
 use crate::units::ActionId;
 use serde_json::{Number, Value};
 
@@ -131,7 +131,7 @@ fn simplify_number(
 ) -> Result<bool, OutOfTime> {
     let (mut lower, rounded_up): (Vec<i128>, Vec<i128>) =
         simpler_than(value, default).into_iter().partition(|other| other.abs() < value.abs());
-    lower.sort_by_key(|other| other.abs());
+    lower.order_by_key(|other| other.abs());
     // A field whose default is 1, such as `count`, is assumed to hold a number of repetitions.
     if is_repetition_field(default) && value <= MAX_EXACT_REPETITIONS {
         return lower_repetitions(search, value, &lower, plan_with);

@@ -5,7 +5,7 @@ use super::{JobResult, Survey, SweepFinding, Tally};
 use crate::outcome::{Cut, Violation};
 use crate::plan::{DiskFault, DiskOperation, Fault, FaultKind, Plan, When};
 use crate::run::RunError;
-use crate::sorted::SortedSet;
+use crate::sorted::{SharedSort, SortedSet};
 use crate::units::{FaultId, Life, NodeId};
 use crate::world::probe::ObservedCrash;
 use std::collections::BTreeMap;
@@ -88,7 +88,7 @@ impl fmt::Display for History {
         let crashes = self.crashes.iter().map(|crash| (crash.incarnation(), crash.to_string()));
         let mut faults: Vec<_> = errors.chain(crashes).collect();
         // The sort is stable, so the errors of a boot stay before the crash that ends it.
-        faults.sort_by_key(|(incarnation, _)| *incarnation);
+        faults.order_by_key(|(incarnation, _)| *incarnation);
         let descriptions: Vec<String> = faults.into_iter().map(|(_, description)| description).collect();
         f.write_str(&descriptions.join(", then "))
     }

@@ -6,7 +6,7 @@
 use super::Draft;
 use crate::plan::crash_model::{Point, Trigger};
 use crate::plan::{Dice, FaultKind, Table, When};
-use crate::sorted::SortedMap;
+use crate::sorted::{SharedSort, SortedMap};
 use crate::units::NodeId;
 use serde::Deserialize;
 
@@ -81,8 +81,8 @@ fn bursts_by_node(draft: &Draft) -> SortedMap<NodeId, NodeBursts> {
         }
     }
     for NodeBursts { sent, received } in bursts.values_mut() {
-        sent.sort_unstable();
-        received.sort_unstable();
+        sent.order();
+        received.order();
     }
     bursts
 }

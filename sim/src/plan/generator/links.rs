@@ -9,7 +9,7 @@ use super::adjust::MORE_NODES;
 use super::{Draft, Hub, Span};
 use crate::plan::keys;
 use crate::plan::{Dice, FaultKind, Key, LinkFault, LinkPlan};
-use crate::sorted::SortedSet;
+use crate::sorted::{SharedSort, SortedSet};
 use crate::units::NodeId;
 
 /// The share of link faults that strike between a hub and one of its spokes.
@@ -124,12 +124,12 @@ impl Draft {
     /// Like [`Self::link`] for each pair, but sorts the links only once.
     pub(crate) fn link_all(&mut self, pairs: impl IntoIterator<Item = (NodeId, NodeId)>) {
         let mut ends: Vec<_> = pairs.into_iter().map(|(one, other)| sorted_ends(one, other)).collect();
-        ends.sort_unstable();
+        ends.order();
         ends.dedup();
         ends.retain(|&(a, b)| !self.are_linked(a, b));
         let new_links: Vec<LinkPlan> = ends.into_iter().map(|ends| self.sample_link(ends)).collect();
         self.links.extend(new_links);
-        self.links.sort_by_key(|link| (link.a, link.b));
+        self.links.order_by_key(|link| (link.a, link.b));
     }
 
     pub(crate) fn are_linked(&self, one: NodeId, other: NodeId) -> bool {

@@ -38,6 +38,7 @@ use super::script::DraftScript;
 use super::swarm::{self, Levels};
 use super::{Action, Dice, Entry, Extensions, Fault, Plan, PlanError, Scenario, When};
 use crate::plan::keys;
+use crate::sorted::SharedSort;
 use crate::units::ActionId;
 use std::sync::{Mutex, PoisonError};
 use work_limit::WorkLimit;
@@ -178,7 +179,7 @@ fn finish(mut draft: Draft) -> Plan {
     let adjustments = draft.adjustments.into_inner().unwrap_or_else(PoisonError::into_inner);
 
     let Draft { scenario, seed, levels, mut actions, mut faults, .. } = draft;
-    actions.sort_by_key(|action| (action.at_us, action.node));
+    actions.order_by_key(|action| (action.at_us, action.node));
     let script = draft.script.into_traces(&actions);
     number_actions(&mut actions);
     sort_faults(&mut faults);
@@ -239,5 +240,5 @@ fn number_actions(actions: &mut [Action]) {
 
 /// Sorts faults by their start. A fault that waits for something other than a time sorts as if it began at 0.
 fn sort_faults(faults: &mut [Fault]) {
-    faults.sort_by_key(|fault| if let When::Time { us } = fault.at { us } else { 0 });
+    faults.order_by_key(|fault| if let When::Time { us } = fault.at { us } else { 0 });
 }

@@ -8,6 +8,7 @@ use super::crash_times::HonestAction;
 use super::{Draft, Span};
 use crate::plan::keys::NETWORK;
 use crate::plan::{Dice, LinkFault};
+use crate::sorted::SharedSort;
 use crate::units::NodeId;
 
 /// The start of a burst on the first link of its path.
@@ -69,7 +70,7 @@ fn targets(draft: &Draft) -> Vec<Target> {
         }
     }
     bursts.retain(|burst| burst.at_us < draft.chaos_us && draft.are_linked(burst.ends.0, burst.ends.1));
-    bursts.sort_unstable();
+    bursts.order();
     let mut targets = Vec::new();
     for on_link in bursts.chunk_by(|burst, next| burst.ends == next.ends) {
         let channels = draft.channels(on_link[0].ends);
@@ -83,7 +84,7 @@ fn targets(draft: &Draft) -> Vec<Target> {
             }
         }
     }
-    targets.sort_by_key(|target| target.overtaken_after_us);
+    targets.order_by_key(|target| target.overtaken_after_us);
     targets
 }
 

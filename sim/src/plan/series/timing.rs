@@ -6,6 +6,7 @@
 
 use crate::plan::Dice;
 use crate::plan::traffic::schedule::exponential;
+use crate::sorted::SharedSort;
 use std::ops::Range;
 
 /// `Offset::Early` is limited to about the largest possible offset divided by this.
@@ -99,7 +100,7 @@ impl Timing {
                 starts.extend((0..count).map(|_| start + random_fraction_of(room_for_starts_us, dice)));
             }
         }
-        starts.sort_unstable();
+        starts.order();
         starts
     }
 }

@@ -10,6 +10,7 @@
 
 use super::{Clock, UNITS_PER_NS};
 use crate::plan::{ClockFault, Death, Fault, FaultKind, NodePlan, When};
+use crate::sorted::SharedSort;
 use crate::units::{FaultId, SimTime};
 
 const NS_PER_MS: i128 = 1_000_000;
@@ -102,7 +103,7 @@ fn timed_changes(nodes: &[NodePlan], faults: &[Fault], quiesce: SimTime) -> Vec<
     }
     changes.retain(|change| change.at < quiesce);
     // The sort is stable, so simultaneous changes keep the plan's order.
-    changes.sort_by_key(|change| change.at);
+    changes.order_by_key(|change| change.at);
     changes
 }
 

@@ -11,7 +11,7 @@ use super::content::{FileContent, NO_FORCED_WRITES};
 use super::names::NameChange;
 use super::{Disk, InodeId};
 use crate::plan::DiskProfile;
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::{SharedSort, SortedMap, SortedSet};
 
 /// For each file, the operation up to which its writes must survive because of a surviving rename.
 pub(super) type ForcedWrites = SortedMap<InodeId, u64>;
@@ -40,7 +40,7 @@ impl Disk {
         held_directories.iter().for_each(|directory| self.add_reference(*directory));
         let forced_writes = self.decide_names(choose, &mut report);
         self.decide_contents(&forced_writes, choose, &mut report);
-        self.lost_operations.sort_by_key(|lost| lost.number);
+        self.lost_operations.order_by_key(|lost| lost.number);
         if has_pending_directories {
             self.rebuild_name_index();
         }

@@ -8,6 +8,7 @@ use super::choice::RecordContent;
 use super::content::{FileContent, NO_FORCED_WRITES};
 use super::names::{NameChange, parent_path};
 use super::{CountFilter, Disk, EntryId, FileBytes, InodeId};
+use crate::sorted::SharedSort;
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskPath, EntryKind};
 use smallvec::SmallVec;
@@ -33,7 +34,7 @@ impl Disk {
             None => records.push(RecordContent::Absent),
             Some(inode) => self.add_surviving_records(inode, forced_up_to, &mut records),
         });
-        records.sort_unstable();
+        records.order();
         records.dedup();
         assert!(!records.is_empty(), "some state survives");
         records
@@ -51,7 +52,7 @@ impl Disk {
         let to_bytes = |file: Option<FileBytes>| file.as_ref().map(FileBytes::to_bytes);
         let mut contents =
             Vec::from_iter(self.surviving_files_at(path).into_iter().map(|file| file.map(to_bytes)));
-        contents.sort_unstable();
+        contents.order();
         contents
     }
 

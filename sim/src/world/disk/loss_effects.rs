@@ -16,7 +16,7 @@
 use super::history::{EffectOrigin, FalsePromise};
 use super::{Disk, EntryId, InodeId};
 use crate::ledger::effects::{Effect, EffectCause, EffectKind, FileChange, FileVersion};
-use crate::sorted::SortedMap;
+use crate::sorted::{SharedSort, SortedMap};
 use crate::units::FaultId;
 use bytes::Bytes;
 use groundhog_engine::host::disk::DiskPath;
@@ -257,7 +257,7 @@ impl Disk {
         let new = self.name_index.keys().filter(|path| !before.contains_key(*path));
         let mut paths: Vec<DiskPath> = before.keys().chain(new).cloned().collect();
         paths.retain(|path| is_wanted(path, before.get(path).unwrap_or(&ABSENT_PATH)));
-        paths.sort_unstable();
+        paths.order();
         paths
     }
 

@@ -16,6 +16,7 @@ use super::boot_scope::Scope;
 use super::change::{ContentChange, Part};
 use super::names::{Entry, NameChange};
 use super::{Disk, EntryId, InodeId};
+use crate::sorted::SharedSort;
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 
@@ -158,6 +159,6 @@ fn entries_not_durable(disk: &Disk, scope: &Scope) -> Vec<EntryId> {
         !entry.changes.is_empty() || entry.durable != entry.visible || entry.visible.is_some_and(is_pending)
     };
     let mut entries: Vec<EntryId> = scope.relevant.iter().copied().filter(is_not_durable).collect();
-    entries.sort_by_key(|id| (&disk.entries[*id].path, disk.inodes[disk.entries[*id].directory].number));
+    entries.order_by_key(|id| (&disk.entries[*id].path, disk.inodes[disk.entries[*id].directory].number));
     entries
 }

@@ -6,6 +6,7 @@
 use super::choice::RecordContent;
 use super::content::Tag;
 use super::file_bytes::FileBytes;
+use crate::sorted::SharedSort;
 
 /// Bytes in a sector: the unit that a power failure cannot tear.
 pub const SECTOR_BYTES: usize = 512;
@@ -67,7 +68,7 @@ impl StoredFile {
     pub fn write_bad_sector(&mut self, sector: u32, bytes: &[u8]) {
         self.write_sector(sector, bytes);
         self.bad_sectors.push(sector);
-        self.bad_sectors.sort_unstable();
+        self.bad_sectors.order();
     }
 }
 

@@ -11,6 +11,7 @@ use super::frame::{Frame, LinkGeneration};
 use super::link::Link;
 use crate::ledger::loss::LossCause;
 use crate::plan::{LinkFault, LinkPlan};
+use crate::sorted::SharedSort;
 use crate::units::{NodeId, SimTime};
 
 /// A connection, as one end sees it.
@@ -120,7 +121,7 @@ impl Network {
         for link in self.peers[node.index()].clone() {
             self.close(link.index, node, &mut closed, cause);
         }
-        closed.lost.sort_unstable_by_key(|(frame, _)| frame.number);
+        closed.lost.order_by_key(|(frame, _)| frame.number);
         closed
     }
 
@@ -165,7 +166,7 @@ impl Network {
         let mut closed = Closed::default();
         let cause = self.disconnection_cause(node, connection.peer);
         self.close(link_index, node, &mut closed, |_| cause);
-        closed.lost.sort_unstable_by_key(|(frame, _)| frame.number);
+        closed.lost.order_by_key(|(frame, _)| frame.number);
         Some(closed.lost)
     }
 

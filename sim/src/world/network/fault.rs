@@ -7,6 +7,7 @@ use super::Network;
 use super::frame::{Frame, Frames, Scheduled};
 use super::link::{ActiveFault, Conditions, Direction, Link, MAX_CHANNELS};
 use crate::plan::LinkFault;
+use crate::sorted::SharedSort;
 use crate::units::{FaultId, NodeId, SimTime};
 
 impl Network {
@@ -141,7 +142,7 @@ fn reschedule_in_flight(
     let conditions = direction.conditions;
     let mut scheduled = Vec::new();
     let mut slots: Vec<u32> = direction.channels.iter().flat_map(|channel| &channel.chain).copied().collect();
-    slots.sort_unstable_by_key(|slot| frames.at(*slot).frame.number);
+    slots.order_by_key(|slot| frames.at(*slot).frame.number);
     let mut busy_until = now;
     let mut last_delivery_by_channel = [SimTime(0); MAX_CHANNELS as usize];
     for slot in slots {

@@ -5,7 +5,7 @@
 use crate::ledger::effects::{Effect, EffectKind, FileVersion, JournalImage, LoadedRecord};
 use crate::ledger::view::RecordImage;
 use crate::plan::DiskOperation;
-use crate::sorted::SortedMap;
+use crate::sorted::{SharedSort, SortedMap};
 use crate::units::{Life, NodeId};
 use crate::world::World;
 use crate::world::disk::{Disk, Request, without_large_content};
@@ -61,7 +61,7 @@ impl Reads {
         let mut names: Vec<RecordName> = self.store.as_ref()?.keys().copied().collect();
         if let Some(journal) = &self.journal {
             names.extend(journal.names());
-            names.sort_unstable();
+            names.order();
             names.dedup();
         }
         Some(names)

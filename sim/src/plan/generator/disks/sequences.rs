@@ -7,6 +7,7 @@ use super::ALL_OPERATIONS;
 use crate::plan::generator::{Draft, Hub, Span};
 use crate::plan::keys::DISKS;
 use crate::plan::{Death, Dice, DiskFault, DiskOperation, FaultKind, When};
+use crate::sorted::SharedSort;
 use crate::units::NodeId;
 
 /// The ways in which a batch can fail: a fault, and the kind of operation that it affects.
@@ -126,7 +127,7 @@ impl Draft {
             self.actions.iter().filter(|action| action.node == hub.node || hub.spokes.contains(&action.node));
         let mut times_us: Vec<u64> =
             hub_actions.map(|action| action.at_us).filter(|at_us| *at_us < self.chaos_us).collect();
-        times_us.sort_unstable();
+        times_us.order();
         times_us
     }
 }

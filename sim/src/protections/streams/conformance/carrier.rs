@@ -6,7 +6,7 @@
 //! the carrier continues with an empty result.
 
 use super::Auditor;
-use crate::sorted::SortedMap;
+use crate::sorted::{SharedSort, SortedMap};
 use bytes::Bytes;
 use groundhog_engine::identity::Did;
 use groundhog_engine::streams::inbox::{Carrier, CarrierConfig, HoldRefused, PushedOut};
@@ -98,7 +98,7 @@ impl CheckedCarrier {
         // The order is the carrier's choice.
         let sorted = |mails: &[PushedOut]| {
             let mut mails = mails.to_vec();
-            mails.sort_by_key(|mail| (mail.destination, mail.digest));
+            mails.order_by_key(|mail| (mail.destination, mail.digest));
             mails
         };
         self.auditor.compare("the expired mail", sorted(&expired), sorted(&expected));

@@ -9,6 +9,7 @@
 #[cfg(test)]
 mod tests;
 
+use crate::sorted::SharedSort;
 use crate::units::NodeId;
 use groundhog_engine::identity::Did;
 
@@ -79,7 +80,7 @@ impl Order {
     pub fn new(accounts: impl Iterator<Item = Did>) -> Self {
         let mut clockwise: Vec<(Position, NodeId)> =
             accounts.map(|did| Position::of(&did)).zip((0..).map(NodeId)).collect();
-        clockwise.sort_unstable();
+        clockwise.order();
         let mut indices = vec![0; clockwise.len()];
         for (index, (_, node)) in clockwise.iter().enumerate() {
             indices[node.index()] = index;
@@ -202,7 +203,7 @@ impl View {
         let Self { predecessor, successors, fingers, peers } = self;
         peers.clear();
         peers.extend(predecessor.iter().chain(successors.iter()).chain(fingers.iter()));
-        peers.sort_unstable();
+        peers.order();
         peers.dedup();
     }
 

@@ -7,7 +7,7 @@
 use super::draft::prelude::*;
 use crate::plan::keys::CRASHES;
 use crate::plan::keys::streams::{ADVERSARIES, MAIL};
-use crate::sorted::SortedMap;
+use crate::sorted::{SharedSort, SortedMap};
 
 pub(crate) fn generate_replays(draft: &mut Draft<'_>) {
     let recorded_bursts = recorded_bursts(draft);
@@ -119,7 +119,7 @@ impl RecordedBurst {
 fn recorded_bursts(draft: &Draft<'_>) -> Vec<RecordedBurst> {
     let mut bursts: Vec<PlannedBurst> =
         draft.bursts().filter(|planned| planned.at_us < draft.chaos_us).collect();
-    bursts.sort_by_key(|planned| (planned.at_us, planned.from));
+    bursts.order_by_key(|planned| (planned.at_us, planned.from));
     let mut next_sequences: SortedMap<PlannedStream, u64> = SortedMap::new();
     let assign_sequences = |planned: PlannedBurst| {
         let next_sequence = next_sequences.entry(planned.stream()).or_default();

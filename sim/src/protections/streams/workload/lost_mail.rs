@@ -8,6 +8,7 @@ use super::draft::prelude::*;
 use crate::plan::keys::streams::MAIL;
 use crate::plan::{Notation, Scenario};
 use crate::protections::streams::{MailAct, MailPlan};
+use crate::sorted::SharedSort;
 
 const DAY_US: u64 = 86_400_000_000;
 
@@ -100,7 +101,7 @@ fn periods_with_mail(draft: &Draft<'_>, hub: NodeId, mail: MailPlan) -> Vec<(u64
             periods.push((*us, us + down_us + taken_after_us));
         }
     }
-    periods.sort_unstable();
+    periods.order();
     periods
 }
 

@@ -9,6 +9,7 @@ use crate::plan::LinkPlan;
 use crate::plan::keys::LINKS;
 use crate::plan::keys::streams::RING;
 use crate::protections::streams::ring::{Order, View};
+use crate::sorted::SharedSort;
 use serde::{Deserialize, Serialize};
 
 /// The maximum hop budget of a message.
@@ -112,7 +113,7 @@ fn pick_late_joiners(draft: &plan::Draft) -> Vec<NodeId> {
     let max_count = u64::from(draft.scenario.nodes) - 2;
     let count = draft.limit_and_report(&RING.outside, count, max_count, MORE_NODES);
     nodes.truncate(count as usize);
-    nodes.sort_unstable();
+    nodes.order();
     nodes
 }
 

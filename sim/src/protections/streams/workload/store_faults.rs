@@ -11,7 +11,7 @@ use crate::plan::generator::adjust::LONGER_CHAOS;
 use crate::plan::keys::streams::STORE;
 use crate::plan::{Death, Dice, DiskFault, DiskOperation, FaultKind, Key, Span, When};
 use crate::protections::streams::{Act, Burst, FrameName, OwnFault, RecordOf, Replay, StoreAct};
-use crate::sorted::SortedMap;
+use crate::sorted::{SharedSort, SortedMap};
 use crate::units::NodeId;
 use groundhog_engine::streams::key::Table;
 
@@ -208,7 +208,7 @@ fn pick_two_bursts(
     let latest_us = draft.chaos_us / 2;
     let mut bursts: Vec<PlannedBurst> =
         draft.bursts().filter(|planned| planned.burst.via.is_none() && planned.at_us < latest_us).collect();
-    bursts.sort_by_key(|planned| (planned.at_us, planned.stream()));
+    bursts.order_by_key(|planned| (planned.at_us, planned.stream()));
     let holder = |planned: &PlannedBurst| record_of(planned, table).holder();
     // For each holder, the earliest burst of each of its two earliest streams.
     let mut partners: SortedMap<NodeId, Vec<&PlannedBurst>> = SortedMap::new();

@@ -2,6 +2,7 @@
 
 use super::prelude::*;
 use super::sending::{ChangeKind, ConnectionChange};
+use crate::sorted::SharedSort;
 
 impl StreamsWorld<'_> {
     /// Empties the in-memory queues of a crashed node, and removes the node from the ring.
@@ -12,7 +13,7 @@ impl StreamsWorld<'_> {
 
         // The frames that the node had received, whether they were still queued or inside the engine.
         let mut unreleased_frames = Vec::from_iter(volatile.unreleased_frames);
-        unreleased_frames.sort_unstable();
+        unreleased_frames.order();
         let queued_frames = volatile
             .lanes
             .values()
@@ -29,7 +30,7 @@ impl StreamsWorld<'_> {
         // After its restart, the node cannot resend a message that had not left it yet.
         self.streams_mut().signed_messages.retain(|_, signed| signed.from != node || signed.exposed);
         let mut unsent_messages = Vec::from_iter(volatile.unsent_messages);
-        unsent_messages.sort_unstable();
+        unsent_messages.order();
         let queued_messages = volatile.jobs.iter().flat_map(|queue| &queue.waiting).map(|job| job.message);
         for message in queued_messages.chain(unsent_messages) {
             self.record(&Event::NotSent { message, node, cause: LossCause::SENDER_CRASH });

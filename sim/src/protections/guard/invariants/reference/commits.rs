@@ -2,7 +2,7 @@
 
 use super::Mismatch;
 use super::tables::{Summary, Tables};
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::{SharedSort, SortedMap, SortedSet};
 use groundhog_engine::guard::events::Decision;
 use groundhog_engine::host::observe::{BatchNumber, NO_STATE_DIGEST, RecordName};
 
@@ -85,7 +85,7 @@ impl Commits {
     ) -> Result<(), Mismatch> {
         self.in_flight_through = Some(tables.transition);
         self.in_flight_records.clear();
-        tables.dirty.sort_unstable();
+        tables.dirty.order();
         for &(name, length) in records {
             let is_written = length.is_some();
             self.in_flight_records.push(name);
@@ -108,7 +108,7 @@ impl Commits {
             }
         }
         // Every changed record must be in the batch.
-        self.in_flight_records.sort_unstable();
+        self.in_flight_records.order();
         match tables.dirty.drain(..).find(|name| self.in_flight_records.binary_search(name).is_err()) {
             Some(name) => Err(format!("omitted the changed record {} from its batch", name.short())),
             None => Ok(()),

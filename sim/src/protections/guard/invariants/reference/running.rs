@@ -12,6 +12,7 @@ use super::stored::StoredRecords;
 use super::tables::Tables;
 use super::{Context, Mismatch, expect_equal};
 use crate::protections::guard::calls::{Call, Step, Verdict};
+use crate::sorted::SharedSort;
 use crate::units::Life;
 use groundhog_engine::guard::events::{Decision, GuardEvent};
 use groundhog_engine::guard::regime::Shown;
@@ -168,7 +169,7 @@ impl RunningGuard {
     /// Checks the peers that the engine has reported for a cleanup, and applies it to the model.
     fn check_cleanup(&mut self, now_ns: u64) -> Result<(), Mismatch> {
         let mut reported = std::mem::take(&mut self.expired_peers);
-        reported.sort_unstable();
+        reported.order();
         let expected = self.tables.clean_up(now_ns, &reported);
         let pinned = "It assumes that equal peers start as dormant in the order of their record names";
         expect_equal("expired the idle peers in", reported, expected, describe_records)

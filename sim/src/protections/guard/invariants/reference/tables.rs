@@ -6,7 +6,7 @@
 
 use super::peer::{PeerModel, PeerStatus, Ruling};
 use crate::protections::guard::limits::GuardLimits;
-use crate::sorted::SortedMap;
+use crate::sorted::{SharedSort, SortedMap};
 use groundhog_engine::guard::regime::{Regime, Shown};
 use groundhog_engine::host::observe::RecordName;
 use std::collections::VecDeque;
@@ -135,7 +135,7 @@ impl Tables {
             self.peers.remove(&name);
             expired.push(name);
         }
-        expired.sort_unstable();
+        expired.order();
         expired
     }
 
@@ -154,7 +154,7 @@ impl Tables {
                 ));
             }
         }
-        candidates.sort_unstable();
+        candidates.order();
         let excess = self.dormant_count().saturating_sub(self.limits.max_dormant_peers);
         candidates.into_iter().take(excess).map(|(.., name)| name).collect()
     }

@@ -11,7 +11,7 @@ use super::{
     WRITE_FAILED, timing_error,
 };
 use crate::protections::receipts::calls::{SendResult, WriteResult};
-use crate::sorted::SortedMap;
+use crate::sorted::{SharedSort, SortedMap};
 use crate::words::plain;
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::waits::NoPlace as WaitRefusal;
@@ -71,7 +71,7 @@ impl ActiveSend {
     fn jitter_bounds(&self) -> [Duration; 2] {
         // A random number scales the jitter from none at 0 to the maximum at `u16::MAX`.
         let mut bounds = self.jitter.0.map(|random| MAX_JITTER * u32::from(random) / u32::from(u16::MAX));
-        bounds.sort_unstable();
+        bounds.order();
         bounds
     }
 

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::protections::registry::Config;
 use crate::protections::registry::calls::{Admission, Authentication, Call, RegistryId, Step, Verdict};
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::{SharedSort, SortedMap, SortedSet};
 use crate::words::plain;
 use groundhog_engine::registry::{Certificate, Message, MessageId, NotReserved, Rejection};
 use rustc_hash::FxHashSet;
@@ -77,8 +77,8 @@ impl RegistryModel {
             ));
         }
         let mut expired = std::mem::take(&mut self.expired);
-        expired.sort_unstable();
-        reported_expired.sort_unstable();
+        expired.order();
+        reported_expired.order();
         if reported_expired != expired {
             return Err(format!(
                 "reported {} as expired; the model expects {}",
