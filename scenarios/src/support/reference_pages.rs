@@ -59,6 +59,19 @@ fn code_list(names: &[&str]) -> String {
     names.join(", ")
 }
 
+/// Names the protections on which a key of this section has an effect, out of those that accept it.
+fn describe_scope(section: &str, mut protections: Vec<&str>) -> String {
+    const DISKLESS: [&str; 2] = ["registry", "receipts"];
+    if ["disks", "stores"].contains(&section) {
+        protections.retain(|protection| !DISKLESS.contains(protection));
+    }
+    if ["attacks", "guarantee"].contains(&section) {
+        protections.push("and a `Program` of your own");
+    }
+    let is_universal = protections.len() == documented_protections().len();
+    if is_universal { "all protections".to_owned() } else { protections.join(", ") }
+}
+
 fn keys_page() -> String {
     let mut page = format!("{KEYS_INTRODUCTION}\n## Top level\n");
     page += &header(&["Key", "Values", "Meaning"]);
@@ -78,8 +91,7 @@ fn keys_page() -> String {
             staging_keys.entry(section).or_default().push(name);
             continue;
         }
-        let is_universal = protections.len() == documented_protections().len();
-        let applies_to = if is_universal { "all protections".to_owned() } else { protections.join(", ") };
+        let applies_to = describe_scope(section, protections);
         let rows = sections.entry(section).or_default().entry(applies_to).or_default();
         *rows += &row(&[&format!("`{name}`"), &key.format(key.default), key.about]);
     }

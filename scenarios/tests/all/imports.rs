@@ -180,12 +180,28 @@ fn no_crate_has_an_import_cycle() {
     assert!(cycles.is_empty(), "import cycles:\n{}", cycles.join("\n"));
 }
 
+/// The modules in the first column of a table of the manual, in order. Only names with the prefix count.
+fn documented_modules(heading: &str, prefix: &str) -> Vec<&'static str> {
+    let page = include_str!("../../../docs/development/architecture.md");
+    let table =
+        page.lines().skip_while(|line| !line.starts_with(heading)).take_while(|line| !line.is_empty());
+    let cells = table.skip(2).filter_map(|row| row.split('|').nth(1));
+    let names = cells.flat_map(|cell| cell.split(',')).map(|name| name.trim_matches([' ', '`', '/']));
+    names.filter_map(|name| name.trim_end_matches(".rs").strip_prefix(prefix)).collect()
+}
+
 #[test]
-fn the_core_of_the_simulator_imports_no_built_in_protection() {
-    let graph = crate_graph("sim");
-    assert!(import_chain(&graph, "protections", "world").is_some());
-    for module in ["plan", "ledger", "world", "explore", "program"] {
-        assert_eq!(import_chain(&graph, module, "protections"), None);
+fn a_module_imports_only_those_that_the_manual_lists_before_it() {
+    for (name, heading, prefix) in [("sim", "| Module of", ""), ("scenarios", "| Folder of", "src/")] {
+        let graph = crate_graph(name);
+        let modules = documented_modules(heading, prefix);
+        assert!(import_chain(&graph, modules[modules.len() - 1], modules[0]).is_some());
+        let mut chains = Vec::new();
+        for (index, module) in modules.iter().enumerate() {
+            chains
+                .extend(modules[index + 1..].iter().filter_map(|later| import_chain(&graph, module, later)));
+        }
+        assert!(chains.is_empty(), "{chains:#?}");
     }
 }
 
