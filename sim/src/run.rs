@@ -16,6 +16,9 @@ use crate::ledger::LedgerOptions;
 use crate::metrics::{ENDED_EARLY, Tolerance, UnseenRecovery, adopt_recoveries};
 use crate::outcome::{Cut, Outcome};
 use crate::plan::{Plan, PlanError};
+use crate::units::{NodeId, SimTime};
+#[doc(hidden)]
+pub use crate::world::disk_copy::DiskCopy;
 use crate::world::history_probe::{HistoryProbe, Moments};
 use crate::world::nondeterminism::InjectedNondeterminism;
 #[doc(hidden)]
@@ -95,6 +98,7 @@ struct FinishedRun {
     outcome: Outcome,
     explanations: Vec<Explanation>,
     probed: Probed,
+    disk_copy: Option<DiskCopy>,
     moments: Moments,
     unseen_recoveries: Vec<UnseenRecovery>,
 }
@@ -104,6 +108,7 @@ enum Probing {
     Nothing,
     CrashPoints(Probe),
     History(HistoryProbe),
+    Disk { node: NodeId, before: SimTime },
     Losses(Tolerance),
     Recoveries(Vec<UnseenRecovery>),
 }
@@ -123,6 +128,21 @@ enum Logs {
 pub fn run_probed(plan: &Plan, options: RunOptions, probe: Probe) -> ProbedRun {
     let finished = run_with(plan, options, Probing::CrashPoints(probe), Logs::Ignored)?;
     Ok((finished.outcome, finished.probed))
+}
+
+/// Like [`run`], and also returns the disk of `node` as it was just before a time.
+///
+/// # Errors
+/// See [`RunError`].
+#[doc(hidden)]
+pub fn run_copying_disk(
+    plan: &Plan,
+    options: RunOptions,
+    node: NodeId,
+    before: SimTime,
+) -> Result<(Outcome, DiskCopy), RunError> {
+    let finished = run_with(plan, options, Probing::Disk { node, before }, Logs::Ignored)?;
+    Ok((finished.outcome, finished.disk_copy.expect("the copy was requested")))
 }
 
 /// Like [`run_probed`], for a sweep with disk errors.
@@ -211,6 +231,7 @@ fn simulate(
     world.with(|world| match probing {
         Probing::Nothing | Probing::CrashPoints(_) => {}
         Probing::History(probe) => world.probe_history(probe),
+        Probing::Disk { node, before } => world.request_disk_copy(node, before),
         Probing::Losses(tolerance) => world.limit_losses(tolerance),
         Probing::Recoveries(unseen) => world.probe_recoveries(unseen),
     });
@@ -243,6 +264,7 @@ async fn drive_to_outcome(
         FinishedRun {
             explanations: world.explain(&outcome),
             probed: world.probed(),
+            disk_copy: world.take_disk_copy(),
             moments,
             unseen_recoveries,
             outcome,

@@ -46,6 +46,7 @@ mod output_formats;
 mod recipes;
 mod released;
 mod replay;
+mod replay_disk;
 mod script;
 mod self_test;
 mod shrink;

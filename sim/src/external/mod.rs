@@ -44,6 +44,8 @@ mod system;
 mod work;
 
 pub use crate::compat::unmatched_answers::unmatched_answers;
+#[doc(hidden)]
+pub use boot::mirror::write_disk;
 pub use command::{ExternalProgram, SetupError};
 pub use diagnosis::invariants::NOT_TESTED_WITHOUT_TRACE;
 #[doc(hidden)]

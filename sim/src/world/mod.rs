@@ -20,6 +20,7 @@ pub(crate) mod completions;
 mod crash_triggers;
 pub mod disk;
 mod disk_calls;
+pub(crate) mod disk_copy;
 mod disk_faults;
 mod disk_timing;
 mod drain;
@@ -187,6 +188,7 @@ pub struct World {
     pub(crate) failure: Option<String>,
     /// Lists crash points, if the run is part of a crash sweep.
     prober: Option<Box<Prober>>,
+    disk_copier: Option<Box<disk_copy::DiskCopier>>,
     #[cfg(feature = "external")]
     parts: Weak<run_state::Parts>,
     results: Option<ExposedResults>,

@@ -4,6 +4,7 @@
 //! of its messages, and the violation at which the output ends. The second run feeds each event to a
 //! [`Printer`] or a [`Diagram`].
 
+mod disk;
 mod filter;
 mod pattern;
 mod printer;
@@ -75,6 +76,8 @@ pub struct Arguments {
     /// Print JSON lines: one per event, then one with the fingerprint and the violations.
     #[arg(long)]
     pub json: bool,
+    #[command(flatten)]
+    disk_options: disk::DiskOptions,
     #[command(flatten)]
     pub polls: Polls,
     /// Memory limit of the process, in MiB [default: 4096, and at most a quarter of `ulimit -v`]
@@ -162,6 +165,9 @@ fn invariant_in_verdict(plan: &Plan, outcome: &Outcome) -> Option<String> {
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let plan = target::read_plan(&arguments.plan)?;
     let run_settings = RunSettings { max_polls: arguments.polls.max_polls, ..RunSettings::default() };
+    if let Some(folder) = &arguments.disk_options.disk {
+        return disk::main(arguments, &plan, &run_settings, folder);
+    }
     let repeat = arguments.repeat_command(&arguments.stream);
     let replay_result = exit_on_interrupt_within(arguments.memory_bytes, &repeat, || {
         replay(arguments, &plan, &run_settings)

@@ -11,6 +11,7 @@ use crate::external::files::losses::{RequestWork, relative_path};
 use crate::external::files::operation::{Operation, UNNAMED, is_within};
 use crate::external::files::real_file;
 use crate::external::files::trace::Batch;
+use crate::external::system::file_name;
 use crate::plan::DiskFault;
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Peer, UnsavedWrite};
@@ -20,7 +21,9 @@ use crate::world::DATA_DIRECTORY;
 use crate::world::disk::Disk;
 use crate::world::run_state::Part;
 use groundhog_engine::host::disk::{DiskError, DiskPath, DiskRequest, FileHandle, OpenOptions};
+use std::io;
 use std::ops::Range;
+use std::path::{Component, Path};
 use std::sync::Arc;
 
 /// What a program finds on this disk.
@@ -40,6 +43,21 @@ fn visible_files(disk: &Disk) -> Directory {
         }
     }
     directory
+}
+
+/// Creates `folder` with the files that a node finds on this disk.
+///
+/// # Errors
+/// If `folder` exists or cannot be written, or a name on the disk would lead out of it.
+pub fn write_disk(disk: &Disk, folder: &Path) -> io::Result<()> {
+    let files = visible_files(disk);
+    // Only the names of an external program are known to be encoded real names.
+    let is_inside =
+        |path: &str| file_name::decode(path).components().all(|part| matches!(part, Component::Normal(_)));
+    match files.paths().iter().find(|path| !is_inside(path)) {
+        Some(path) => Err(io::Error::other(format!("`{path}` cannot be the name of a real file"))),
+        None => files.write_to(folder),
+    }
 }
 
 /// Identifies a handle. A file can have two, because `O_DSYNC` is chosen when it is opened.
