@@ -3,7 +3,10 @@
 //! Child processes and printed repeat commands need the same program, so its arguments are kept here. They
 //! come only from the command line, never from a plan or a scenario.
 
-use super::invocation::quote;
+use super::invocation::{quote, without_secrets};
+use super::print::text;
+use super::secrets;
+use groundhog_sim::external::hide_in_output;
 use std::ffi::OsString;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,9 +15,30 @@ static ARGUMENTS: OnceLock<Vec<OsString>> = OnceLock::new();
 
 static STOPS_AT_FIRST_VIOLATION: AtomicBool = AtomicBool::new(false);
 
-/// Stores the program's options, `--` and its command.
+/// Stores the program's options, `--` and its command, and keeps their secrets out of reports.
 pub fn record(arguments: Vec<OsString>) {
     ARGUMENTS.get_or_init(|| arguments);
+    hide_in_output(&Vec::from_iter(secrets::find(&words()).into_iter().map(|secret| secret.value)));
+}
+
+/// Names the variables that the user must set before pasting a printed command.
+pub fn note_missing_variables() {
+    let mut missing = Vec::new();
+    for secret in secrets::find(&words()) {
+        if std::env::var(&secret.variable) != Ok(secret.value) && !missing.contains(&secret.variable) {
+            missing.push(secret.variable);
+        }
+    }
+    if !missing.is_empty() {
+        text::err(format_args!(
+            "note: secrets are hidden; to run a printed or stored command, export {}\n",
+            missing.join(", ")
+        ));
+    }
+}
+
+fn words() -> Vec<String> {
+    arguments().iter().map(|word| word.to_string_lossy().into_owned()).collect()
 }
 
 /// The final arguments of any command that is to test the same program. Empty if there is none.
@@ -38,5 +62,11 @@ pub fn is_active() -> bool {
 
 /// Appends the program's quoted [`arguments`] to a command that is printed to be pasted into a shell.
 pub fn with_program(command: String) -> String {
-    arguments().iter().fold(command, |command, word| command + " " + &quote(&word.to_string_lossy()))
+    command + &without_secrets(&words())
+}
+
+/// Whether a command that an earlier release has stored ends with this program, including its secrets.
+pub fn reveals_secrets(command: &str) -> bool {
+    let in_clear = words().iter().fold(String::new(), |line, word| line + " " + &quote(word));
+    command.ends_with(&in_clear) && in_clear != with_program(String::new())
 }

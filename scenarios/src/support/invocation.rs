@@ -4,6 +4,7 @@
 //! this process was started.
 
 use crate::support::print::escape::starts_command;
+use crate::support::secrets;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Command};
 use std::sync::{LazyLock, OnceLock};
@@ -63,7 +64,31 @@ pub fn command<W: AsRef<str>>(words: impl IntoIterator<Item = W>) -> String {
 
 /// The command line of this process.
 pub fn current_command_line() -> String {
-    command(std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()))
+    program()
+        + &without_secrets(&Vec::from_iter(
+            std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()),
+        ))
+}
+
+/// Quotes each argument after a space. The shell reads their secrets from the environment, and fails if one is not set.
+pub fn without_secrets(arguments: &[String]) -> String {
+    let secrets = secrets::find(arguments);
+    let mut line = String::new();
+    for (index, word) in arguments.iter().enumerate() {
+        line.push(' ');
+        let mut position = 0;
+        for secret in secrets.iter().filter(|secret| secret.word_index == index) {
+            if position < secret.range.start {
+                line += &quote(&word[position..secret.range.start]);
+            }
+            line += &format!("\"${{{}:?}}\"", secret.variable);
+            position = secret.range.end;
+        }
+        if position < word.len() || word.is_empty() {
+            line += &quote(&word[position..]);
+        }
+    }
+    line
 }
 
 /// Repeats those of `options` that were passed to this process, as ` --name value`. Each is given by its long

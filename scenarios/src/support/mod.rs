@@ -16,6 +16,7 @@ pub mod print;
 mod reference_pages;
 pub mod registration;
 pub mod scenario_file;
+pub mod secrets;
 pub mod simulate;
 pub mod sizing;
 pub mod small_limits;

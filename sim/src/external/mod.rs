@@ -60,4 +60,6 @@ pub use process::stderr::split_abort_reason;
 pub use protection::protection;
 #[doc(hidden)]
 pub use protection::service::has_retrying_senders;
+#[doc(hidden)]
+pub use system::secrets::hide_in_output;
 pub use system::workspace::{shut_down, spawn_in_own_group};

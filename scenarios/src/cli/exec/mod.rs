@@ -165,6 +165,7 @@ pub fn install(mut matches: &ArgMatches) -> Result<()> {
     let options = ProgramOptions::from_arg_matches(matches)?;
     // Store the options for the printed commands that reproduce a failure, and for child processes.
     external::record(options.to_arguments());
+    external::note_missing_variables();
     if options.has_unused_listen_placeholder() {
         text::err("warning: {listen} is replaced only with --http\n");
     }

@@ -7,6 +7,7 @@ use crate::external::command::ExternalProgram;
 use crate::external::files::directory::Directory;
 use crate::external::files::losses::{Loss, RequestWork};
 use crate::external::files::operation::Operation;
+use crate::external::system::secrets::masked;
 use crate::ledger::event::{DiagramStep, Event, Observation};
 use crate::units::{Life, MessageId, NodeId};
 use groundhog_engine::host::observe::{self, Encode, NodeLookup, Reported};
@@ -116,7 +117,7 @@ pub struct Timeout {
 pub fn printable(bytes: &[u8]) -> String {
     const MAX_CHARACTERS: usize = 120;
     let mut text = String::new();
-    for word in bytes.split(|byte| !byte.is_ascii_graphic()).filter(|word| !word.is_empty()) {
+    for word in masked(bytes).split(|byte| !byte.is_ascii_graphic()).filter(|word| !word.is_empty()) {
         text.extend(word.iter().take(MAX_CHARACTERS + 1).copied().map(char::from));
         if text.len() > MAX_CHARACTERS {
             text.truncate(MAX_CHARACTERS);

@@ -2,6 +2,7 @@
 
 use crate::external::system::file_name::{escape, is_unprintable};
 use crate::external::system::pipe::Lines;
+use crate::external::system::secrets::masked;
 use std::collections::VecDeque;
 
 const FIRST_LINES: usize = 8;
@@ -13,7 +14,7 @@ const SEPARATOR: &str = "\nstderr: ";
 
 /// Makes output printable as one line.
 fn printable(bytes: &[u8]) -> String {
-    escape(bytes, |character| character != '\t' && is_unprintable(character))
+    escape(&masked(bytes), |character| character != '\t' && is_unprintable(character))
 }
 
 /// The first and the last lines so far. Blank lines are dropped, and long ones are cut.

@@ -6,6 +6,7 @@
 pub(super) mod numbering;
 pub(super) mod wire;
 
+use crate::external::system::secrets::masked;
 use crate::program::attacks::forgeries::SignatureDefect;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -250,7 +251,7 @@ pub fn extra_output(output: &[u8]) -> String {
 
 /// The start of some output, quoted for an error message.
 pub fn excerpt(output: &[u8]) -> String {
-    format!("`{:.80}`", String::from_utf8_lossy(output).trim_end())
+    format!("`{:.80}`", String::from_utf8_lossy(&masked(output)).trim_end())
 }
 
 #[cfg(test)]

@@ -1,0 +1,42 @@
+//! The secrets of a command reach no output, and a printed command reads them from the environment.
+
+use super::Project;
+use crate::common::{assert_exit, exit, repeat_command, run_in_shell_at};
+
+const PROGRAM: &str = "--no-trace -- env TOKEN=hunter2 URL=redis://:hunter3@db sh program.sh";
+
+#[test]
+fn no_output_has_a_secret_and_printed_commands_still_work() {
+    let script = format!(
+        "[ \"$TOKEN $URL\" = 'hunter2 redis://:hunter3@db' ] || exit 1\n\
+         [ $1 = exit ] && echo \"no $URL for $TOKEN\" >&2 && exit 1\n{}",
+        include_str!("markers.sh")
+    );
+    let scenario = "format = 1\nname = 'one'\nnodes = 2\ncrashes.power_per_mille = 0\n\
+         script = [{ at_us = '1s', do = 'send', node = 1, to = 0 }]";
+    let project = Project::new().with_file("program.sh", &script).with_file("one.toml", scenario);
+    let shell = |line: &str| run_in_shell_at(&project.path(""), line);
+
+    let update =
+        format!("baseline update --scenario one.toml --baselines out/kept --reason new {PROGRAM} nosync");
+    let updated = project.assert_run(&update, exit::SUCCESS, "export TOKEN, REDIS_PASSWORD");
+    let exited = project.assert_run(
+        &format!("exec --seed 0 --out out/a {PROGRAM} exit"),
+        exit::INCOMPLETE,
+        "no redis://:(hidden)@db for (hidden)",
+    );
+    let failed = project.assert_run(
+        &format!("exec --no-shrink --out out/b {PROGRAM} forget"),
+        exit::FAILED,
+        "acted-once",
+    );
+    assert!(!(updated + &exited + &failed).contains("hunter"));
+    assert_exit(&shell("grep -r hunter out"), 1, "");
+
+    let repeat = repeat_command(&failed);
+    assert_exit(
+        &shell(&format!("TOKEN=hunter2; REDIS_PASSWORD=hunter3; {repeat}")),
+        exit::FAILED,
+        "acted-once",
+    );
+}
