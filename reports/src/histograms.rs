@@ -81,8 +81,6 @@ fn interval_log(all_classes: &Histogram<u64>, series: &[NamedHistogram<'_>], sim
     let mut builder = IntervalLogWriterBuilder::new();
     builder.add_comment("[Histogram log format version 1.3]").with_max_value_divisor(NS_PER_MS);
     let mut log = builder.begin_log_with(&mut text, &mut serializer).expect("writing to memory cannot fail");
-    // A tag cannot contain commas or white space, but the name of a third party's class can.
-    let tag = |name: &str| name.replace(|letter: char| letter == ',' || letter.is_whitespace(), "-");
     let tagged = series.iter().map(|named| (Some(tag(&named.name)), named.histogram));
     for (tag, histogram) in tagged.chain([(None, all_classes)]) {
         let normalised = with_minimal_capacity(histogram);
@@ -92,13 +90,22 @@ fn interval_log(all_classes: &Histogram<u64>, series: &[NamedHistogram<'_>], sim
     String::from_utf8(text).expect("the log is UTF-8")
 }
 
-/// The histogram of all classes in a log that [`interval_log`] has written, or `None` if it is malformed.
-pub(crate) fn read_interval_log(text: &str) -> Option<Histogram<u64>> {
+/// A tag cannot contain commas or white space, but the name of a third party's class can.
+fn tag(name: &str) -> String {
+    name.replace(|letter: char| letter == ',' || letter.is_whitespace(), "-")
+}
+
+/// The histogram of one class, or else of all, in a log that [`interval_log`] has written. `None` if it is missing or
+/// malformed.
+pub(crate) fn read_interval_log(text: &str, class: Option<&str>) -> Option<Histogram<u64>> {
+    let wanted = class.map(tag);
     // The parser accepts neither blank lines nor a last line without its end.
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     let text: String = lines.flat_map(|line| [line, "\n"]).collect();
     let encoded = IntervalLogIterator::new(text.as_bytes()).find_map(|entry| match entry {
-        Ok(LogEntry::Interval(interval)) if interval.tag().is_none() => Some(interval.encoded_histogram()),
+        Ok(LogEntry::Interval(interval)) if interval.tag().as_deref() == wanted.as_deref() => {
+            Some(interval.encoded_histogram())
+        }
         _ => None,
     })?;
     let bytes = BASE64_STANDARD.decode(encoded).ok()?;

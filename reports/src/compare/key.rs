@@ -5,11 +5,29 @@
 
 use super::noise::NOISE;
 use crate::totals::ATTACKERS;
+use groundhog_sim::cases::{CHECKED, SKIPPED};
 use groundhog_sim::latency::LADDER;
-use groundhog_sim::metrics::{BYTES, CRYPTOGRAPHY, DISK_OPERATIONS, EFFECT_PREFIX, REFUSED_MESSAGES};
+use groundhog_sim::metrics::{
+    BYTES, CRYPTOGRAPHY, DISK_OPERATIONS, EFFECT_PREFIX, OTHER_CAUSES, REFUSED_MESSAGES, THROUGHPUT,
+};
 
 /// The path segment of latencies that are measured from the actual send time.
 pub(super) const UNCORRECTED: &str = "uncorrected";
+
+/// The keys of the numbers of messages that were delivered, and that the workload tried to send.
+pub(super) const DELIVERED_KEY: &str = "dispatched";
+pub(super) const OFFERED_KEY: &str = "intended";
+
+/// The first segment of the keys that hold a whole latency histogram.
+pub(super) const DISTRIBUTION: &str = "groundhog-distribution";
+
+/// What a metric divides harmed messages by, from the least to the most telling.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Breakdown {
+    Other,
+    Fault,
+    Reason,
+}
 
 /// A stored key, split at its spaces.
 pub(super) struct MetricKey<'a> {
@@ -50,13 +68,51 @@ impl<'a> MetricKey<'a> {
         matches!(self.segments[..], [NOISE, _, ..])
     }
 
-    /// Whether this metric counts refusals, or messages that a kind of fault cost.
-    pub fn counts_harm(&self) -> bool {
+    pub fn is_distribution(&self) -> bool {
+        self.id() == DISTRIBUTION
+    }
+
+    /// The id of the metric that this value belongs to.
+    pub fn id(&self) -> &'a str {
+        self.segments[0]
+    }
+
+    /// If this metric counts refusals or the cost to messages, how it divides them.
+    pub fn harm(&self) -> Option<Breakdown> {
         match self.segments[..] {
-            ["refusals" | REFUSED_MESSAGES, _] => true,
-            [ATTACKERS, _, ref column @ ..] => column.contains(&"refused") && !self.is_nanoseconds(),
-            [id, "delayed" | "refused" | "lost" | "duplicated"] => id.starts_with(EFFECT_PREFIX),
-            _ => false,
+            ["refusals" | REFUSED_MESSAGES | OTHER_CAUSES, _] => Some(Breakdown::Reason),
+            [id, "delayed" | "refused" | "lost" | "unsent" | "waiting" | "duplicated"]
+                if id.starts_with(EFFECT_PREFIX) =>
+            {
+                Some(Breakdown::Fault)
+            }
+            ["losses", _] => Some(Breakdown::Other),
+            [ATTACKERS, _, ref column @ ..] if column.contains(&"refused") && !self.is_nanoseconds() => {
+                Some(Breakdown::Other)
+            }
+            _ => None,
+        }
+    }
+
+    pub fn is_recovery(&self) -> bool {
+        matches!(self.segments[..], [id, "recovery", "ns"] if id.starts_with(EFFECT_PREFIX))
+    }
+
+    /// Whether this is the number of handlers that began in one minute.
+    pub fn counts_handlers(&self) -> bool {
+        matches!(self.segments[..], ["load", _, "handlers", "begun"])
+    }
+
+    /// Whether a brief comparison leaves this metric out.
+    pub fn is_detail(&self) -> bool {
+        match self.segments[..] {
+            // These restate the delivered messages, a latency or a setting.
+            [DELIVERED_KEY | OFFERED_KEY | "lost" | "arrived"] | [THROUGHPUT | "verdicts", _] => true,
+            [.., "samples" | "min_ns" | "limit"] | [.., UNCORRECTED | "production", _] => true,
+            // These describe the test, and not the protection.
+            ["events" | "simulated_ns"] | [CHECKED | SKIPPED | "coverage", ..] => true,
+            [id, "met" | "idle"] => id.starts_with(EFFECT_PREFIX),
+            _ => self.counts_handlers() || self.id().starts_with("groundhog-"),
         }
     }
 
@@ -96,7 +152,8 @@ impl<'a> MetricKey<'a> {
             let without_unit = segment.strip_suffix("_ns").unwrap_or(segment);
             label_of_latency_field(segment).unwrap_or(without_unit).replace('_', " ")
         };
-        self.segments.iter().map(readable).collect::<Vec<_>>().join(" ")
+        let named = self.segments.strip_suffix(&["ns"]).unwrap_or(&self.segments);
+        named.iter().map(readable).collect::<Vec<_>>().join(" ")
     }
 }
 

@@ -6,11 +6,14 @@
 //! subset.
 
 use super::key::{MetricKey, UNCORRECTED};
+use super::side::histogram_log;
 use crate::compat::summary_format_1;
 use crate::folder::{CHECKPOINTS, PLAN, SUMMARY};
+use crate::histograms::read_interval_log;
 use crate::input::{has_extension, locate, read_text};
 use crate::summary::FORMAT;
 use crate::totals::Totals;
+use groundhog_sim::figures::Shape;
 use groundhog_sim::metrics::EFFECT_PREFIX;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -121,7 +124,10 @@ fn load_output_folder(folder: &Path) -> Result<Vec<Measured>, CompareError> {
     // The summary of several seeds has a list of scenarios. That of a single run has its totals at the top
     // level.
     if let Some(scenarios) = summary["scenarios"].as_array() {
-        return Ok(scenarios.iter().map(|scenario| from_summary(scenario, &summary["command"])).collect());
+        return Ok(scenarios
+            .iter()
+            .map(|scenario| with_histograms(folder, scenario, &summary["command"]))
+            .collect());
     }
     // Folders of older versions have no checkpoints, and are compared without them.
     let checkpoint_lines = read_text(&locate(&folder.join(CHECKPOINTS))).unwrap_or_default();
@@ -130,7 +136,23 @@ fn load_output_folder(folder: &Path) -> Result<Vec<Measured>, CompareError> {
     let plan = read_text(&locate(&folder.join(PLAN))).ok();
     // A single run stores the command that reproduces it in `repeat`.
     let command = &summary["repeat"];
-    Ok(vec![Measured { checkpoints, plan, ..from_summary(&summary, command) }])
+    Ok(vec![Measured { checkpoints, plan, ..with_histograms(folder, &summary, command) }])
+}
+
+/// Like [`from_summary`], and adds the histograms that `folder` has. A summary alone can be compared too.
+fn with_histograms(folder: &Path, summary: &Value, command: &Value) -> Measured {
+    let mut measured = from_summary(summary, command);
+    for (id, metric) in fields_of(&summary["figures"]).filter(|(_, metric)| metric["latency"].is_object()) {
+        let Some(Ok(log)) = histogram_log(folder, &measured.scenario, id).map(|file| read_text(&file)) else {
+            continue;
+        };
+        for (class, _) in fields_of(&metric["latency"]) {
+            if let Some(histogram) = read_interval_log(&log, Some(class)) {
+                measured.add_distribution(&format!("{id} {class}"), &histogram);
+            }
+        }
+    }
+    measured
 }
 
 /// Extracts the metrics from the summary of one scenario or of a single run.
@@ -159,7 +181,15 @@ impl Measured {
     /// The metrics that [`measured`] would load from a summary of `totals`, which `command` produced.
     pub fn of_totals(totals: &Totals, command: &str) -> Self {
         let summary = serde_json::to_value(totals).expect("totals serialize to JSON");
-        from_summary(&summary, &command.into())
+        let mut measured = from_summary(&summary, &command.into());
+        for (id, total) in &totals.figures {
+            let Shape::Latency(latencies) = &total.figure.shape else { continue };
+            for (class, latency) in latencies.iter().filter(|(_, latency)| !latency.from_intended.is_empty())
+            {
+                measured.add_distribution(&format!("{id} {class}"), &latency.from_intended);
+            }
+        }
+        measured
     }
 
     /// Whether the results come from runs with an injected bug.

@@ -1,9 +1,11 @@
 //! Renders a comparison as text or JSON: a headline, and for each scenario the seed at which the two sides
 //! diverge and the metrics that differ.
 
+use super::brief::delivery_row;
 use super::key::MetricKey;
 use super::noise::describe_noise;
 use super::scenario::LatencyPair;
+use super::settings::changed_settings;
 use super::thresholds::Limited;
 use super::{Comparison, Pair, ScenarioPair};
 use crate::failure::Exit;
@@ -16,15 +18,21 @@ use std::collections::BTreeSet;
 const MAX_NAMED_SCENARIOS: usize = 5;
 
 /// The indent of the continuation lines of a scenario's heading.
-pub(super) const HEADING_INDENT: usize = 2;
+const HEADING_INDENT: usize = 2;
+
+const COLUMNS: [&str; 4] = ["", "before", "after", "change"];
 
 impl Comparison<'_> {
     /// The headline: new violations, whether latency rose, how many scenarios differ, and what was not
     /// compared.
     pub(crate) fn headline(&self) -> String {
+        self.remarks_around(Some(self.slowdown_sentence()))
+    }
+
+    fn remarks_around(&self, verdict: Option<String>) -> String {
         let sentences = [
             self.new_violations_sentence(),
-            Some(self.slowdown_sentence()),
+            verdict,
             self.differing_scenarios_sentence(),
             self.unmatched_scenarios_sentence(),
             self.new_metrics_sentence(),
@@ -98,7 +106,7 @@ impl Comparison<'_> {
         let slowdowns = self.slowdowns_by_severity();
         if slowdowns.is_empty() {
             return Vec::from_iter(
-                self.largest_latency_rise().map(|(scenario, rise)| (scenario, rise.metric.row())),
+                self.largest_latency_rise().map(|(scenario, rise)| (scenario, rise.row())),
             );
         }
         slowdowns.into_iter().map(|(scenario, slowdown)| (scenario, slowdown.row.clone())).collect()
@@ -136,40 +144,78 @@ impl Comparison<'_> {
     }
 
     /// The scenarios that ran the same seeds on both sides, and differ.
-    pub(super) fn differing(&self) -> impl Iterator<Item = &ScenarioPair<'_>> {
+    fn differing(&self) -> impl Iterator<Item = &ScenarioPair<'_>> {
         self.scenarios.iter().filter(|scenario| scenario.has_same_seeds && !scenario.is_unchanged())
     }
 
-    /// The headline, and the scenarios that are not comparable. Their metrics are never listed, because
-    /// other seeds would show as changes.
-    pub(super) fn opening(&self, width: usize) -> String {
-        let incomparable: Vec<_> =
-            self.scenarios.iter().filter(|scenario| !scenario.has_same_seeds).collect();
-        let mut lines = Vec::new();
-        if incomparable.is_empty() || incomparable.len() < self.scenarios.len() {
-            lines.push(wrapped(&self.headline(), width, 0));
-        } else {
-            lines.extend(self.new_violations_sentence().map(|sentence| wrapped(&sentence, width, 0)));
-        }
-        if let Some((first, others)) = incomparable.split_first() {
-            lines.push(wrapped(&first.heading(), width, HEADING_INDENT));
-            let others: Vec<&str> = others.iter().map(|pair| pair.scenario).collect();
-            if !others.is_empty() {
-                let sentence = format!("Also not comparable: {}.", first_of(&others, MAX_NAMED_SCENARIOS));
-                lines.push(wrapped(&sentence, width, 0));
-            }
-        }
-        lines.join("\n") + "\n"
-    }
-
-    /// Renders the headline and every difference in `width` columns.
-    pub fn text(&self, width: usize) -> String {
-        let mut text = self.opening(width);
-        for scenario in self.differing() {
-            text.push('\n');
-            text += &scenario.text(width);
+    /// Names the scenarios that ran different seeds. Their metrics are never listed, because the seeds would show as
+    /// changes.
+    fn incomparable_scenarios(&self, width: usize) -> String {
+        let mut incomparable = self.scenarios.iter().filter(|scenario| !scenario.has_same_seeds);
+        let Some(first) = incomparable.next() else { return String::new() };
+        let mut text = paragraph(&first.heading(), width);
+        let others = Vec::from_iter(incomparable.map(|pair| pair.scenario));
+        if !others.is_empty() {
+            text += &paragraph(
+                &format!("Also not comparable: {}.", first_of(&others, MAX_NAMED_SCENARIOS)),
+                width,
+            );
         }
         text
+    }
+
+    /// The changed settings, and the tables of changes.
+    fn changes(&self, width: usize, is_verbose: bool) -> String {
+        let differing = Vec::from_iter(self.differing());
+        // The settings, and the heading of the brief table, are those of the first scenario that differs.
+        let Some(first) = differing.first() else { return String::new() };
+        let settings = changed_settings(&first.before.command, &first.after.command);
+        let mut text: String = settings.iter().map(|line| paragraph(line, width)).collect();
+        if is_verbose {
+            return text + &Vec::from_iter(differing.iter().map(|scenario| scenario.text(width))).join("\n");
+        }
+        let differences = differing.iter().flat_map(|scenario| scenario.differences()).count() as u64;
+        if differences == 0 {
+            text += "All metrics are identical.\n";
+        } else {
+            text += &table(&COLUMNS, &self.largest_changes(&differing), width);
+            text += &format!("  -v lists {}.\n", counted(differences, "difference"));
+        }
+        text + &paragraph(&first.heading(), width)
+    }
+
+    /// Renders the comparison in `width` columns. Without `has_verdict`, the caller states whether it is a slowdown.
+    #[doc(hidden)]
+    pub fn render(&self, width: usize, is_verbose: bool, has_verdict: bool) -> String {
+        let is_comparable =
+            self.scenarios.is_empty() || self.scenarios.iter().any(|scenario| scenario.has_same_seeds);
+        let conclusion = if is_comparable {
+            self.remarks_around(has_verdict.then(|| self.slowdown_sentence()))
+        } else {
+            self.new_violations_sentence().unwrap_or_default()
+        };
+        let mut blocks = vec![
+            self.changes(width, is_verbose),
+            self.incomparable_scenarios(width),
+            if is_verbose {
+                self.noise_table(width)
+            } else {
+                paragraph(&self.noise_sentence().unwrap_or_default(), width)
+            },
+            paragraph(&conclusion, width),
+        ];
+        blocks.retain(|block| !block.trim().is_empty());
+        blocks.join("\n")
+    }
+
+    /// Renders every difference and then the verdict, in `width` columns.
+    pub fn text(&self, width: usize) -> String {
+        self.render(width, /* is_verbose */ true, /* has_verdict */ true)
+    }
+
+    /// Like [`text`](Self::text), but with only the ten most important rows.
+    pub fn brief(&self, width: usize) -> String {
+        self.render(width, /* is_verbose */ false, /* has_verdict */ true)
     }
 
     /// Renders the comparison as JSON, with `exit` as its verdict.
@@ -182,6 +228,7 @@ impl Comparison<'_> {
             "scenarios": scenarios,
             "only_one_side": self.unmatched_scenarios,
             "slowdowns": self.slowdowns(),
+            "too_noisy": self.noisy_metrics(),
         })
     }
 }
@@ -211,29 +258,33 @@ impl ScenarioPair<'_> {
         if self.has_same_seeds {
             return divergence;
         }
-        let command = self.before_command;
+        let command = &self.before.command;
         format!(
             "{divergence}. Metrics are not comparable, because the first side ran different seeds: those of \
              `{command}`. Give both sides the same --seeds and --from"
         )
     }
 
-    pub(super) fn heading(&self) -> String {
+    fn heading(&self) -> String {
         format!("{}: {}", self.scenario, self.divergence())
     }
 
     fn text(&self, width: usize) -> String {
         let differences: Vec<Vec<String>> = self.differences().map(Pair::row).collect();
+        let mut rows = Vec::from_iter(delivery_row(&[self]));
         // A slowdown can rest on a ratio of two metrics, which has no row among them.
-        let ratios =
-            self.slowdowns.iter().map(|slowdown| &slowdown.row).filter(|row| !differences.contains(row));
-        let rows: Vec<Vec<String>> = ratios.chain(&differences).cloned().collect();
-        let body = if rows.is_empty() {
+        for slowdown in &self.slowdowns {
+            if !rows.contains(&slowdown.row) && !differences.contains(&slowdown.row) {
+                rows.push(slowdown.row.clone());
+            }
+        }
+        let body = if differences.is_empty() {
             "  All metrics are identical.\n".to_owned()
         } else {
-            table(&["", "before", "after", "change"], &rows, width)
+            rows.extend(differences);
+            table(&COLUMNS, &rows, width)
         };
-        format!("{}\n{body}", wrapped(&self.heading(), width, HEADING_INDENT))
+        paragraph(&self.heading(), width) + &body
     }
 
     fn json(&self) -> Value {
@@ -250,11 +301,29 @@ impl ScenarioPair<'_> {
     }
 }
 
+fn paragraph(text: &str, width: usize) -> String {
+    wrapped(text, width, HEADING_INDENT) + "\n"
+}
+
+impl LatencyPair<'_> {
+    pub(super) fn row(&self) -> Vec<String> {
+        let mut label = self.metric.key().label();
+        if let Some(samples) = self.among_fastest {
+            label += &format!(", fastest {}", count(samples));
+        }
+        vec![
+            label,
+            duration(self.before_ns),
+            duration(self.after_ns),
+            relative_change(self.before_ns, self.after_ns),
+        ]
+    }
+}
+
 impl Pair<'_> {
     /// The metric's label, both values and the relative change.
     pub(super) fn row(&self) -> Vec<String> {
-        let change =
-            self.as_integers().map(|(before, after)| relative_change(before, after)).unwrap_or_default();
+        let change = self.counts().map(|(before, after)| relative_change(before, after)).unwrap_or_default();
         let value = |value| with_unit(&self.key(), value);
         vec![self.key().label(), value(self.before), value(self.after), change]
     }
@@ -269,6 +338,7 @@ pub(super) fn relative_change(before: u64, after: u64) -> String {
 /// Formats a value with its unit.
 fn with_unit(key: &MetricKey<'_>, value: &Value) -> String {
     match value {
+        Value::Null if key.harm().is_some() => count(0),
         Value::Null => "none".to_owned(),
         Value::String(text) => text.clone(),
         value => match value.as_u64() {

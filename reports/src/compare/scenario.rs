@@ -7,6 +7,7 @@
 
 use super::Measured;
 use super::key::MetricKey;
+use super::rescued::comparable_samples;
 use super::thresholds::Slowdown;
 use crate::compat::summary_format_1::UNKNOWN_FINGERPRINT;
 use groundhog_sim::latency::LADDER;
@@ -33,6 +34,8 @@ pub(super) struct LatencyPair<'a> {
     pub(super) metric: &'a Pair<'a>,
     pub(super) before_ns: u64,
     pub(super) after_ns: u64,
+    /// If the second side delivered more, the number of its fastest messages that `after_ns` describes.
+    pub(super) among_fastest: Option<u64>,
 }
 
 impl LatencyPair<'_> {
@@ -59,7 +62,8 @@ pub struct ScenarioPair<'a> {
     pub(crate) has_same_seeds: bool,
     /// Whether there is a seed that both ran.
     pub(super) has_common_seed: bool,
-    before: &'a Measured,
+    pub(super) before: &'a Measured,
+    pub(super) after: &'a Measured,
     /// Whether both sides recorded fingerprints.
     pub(super) has_fingerprints: bool,
     /// Whether the plans of two single runs differ, because the scenario or the generator changed.
@@ -74,10 +78,6 @@ pub struct ScenarioPair<'a> {
     pub(super) metrics: Vec<Pair<'a>>,
     /// Metrics that only the second side reports, although both sides recorded the same events.
     pub(super) new_metrics: Vec<&'a str>,
-    /// The command that produced the first side.
-    pub(super) before_command: &'a str,
-    /// The command that produced the second side.
-    pub(super) after_command: &'a str,
     pub(super) slowdowns: Vec<Slowdown>,
 }
 
@@ -114,6 +114,7 @@ impl<'a> ScenarioPair<'a> {
             has_same_seeds,
             has_common_seed: after.fingerprints.keys().any(|seed| before.fingerprints.contains_key(seed)),
             before,
+            after,
             has_fingerprints,
             has_different_plans: has_same_seeds && plans_differ(before, after),
             first_seed: if has_fingerprints { first_differing_seed(before, after) } else { None },
@@ -121,8 +122,6 @@ impl<'a> ScenarioPair<'a> {
             divergent_events: if has_same_seeds { find_divergent_events(before, after) } else { None },
             metrics,
             new_metrics: new_metrics.iter().map(|pair| pair.figure).collect(),
-            before_command: &before.command,
-            after_command: &after.command,
             slowdowns: Vec::new(),
         };
         pair.slowdowns = pair.find_slowdowns(before, after);
@@ -177,27 +176,34 @@ impl<'a> ScenarioPair<'a> {
 
     /// Both values of one percentile for each message class. Empty if the sides ran different seeds.
     pub(super) fn latencies<'s>(&'s self, label: &'s str) -> impl Iterator<Item = LatencyPair<'s>> {
-        self.metrics.iter().filter_map(move |metric| {
-            if !self.has_same_seeds || self.percentile_label(metric) != Some(label) {
-                return None;
-            }
-            let (before_ns, after_ns) = metric.as_integers()?;
-            Some(LatencyPair { metric, before_ns, after_ns })
-        })
+        let labelled =
+            self.metrics.iter().filter(move |metric| metric.key().percentile_label() == Some(label));
+        labelled.filter_map(|metric| self.latency(metric))
+    }
+
+    /// The comparable values of a metric, if it is a percentile or the maximum of a latency on both sides.
+    pub(super) fn latency<'s>(&self, metric: &'s Pair<'s>) -> Option<LatencyPair<'s>> {
+        if !self.has_same_seeds {
+            return None;
+        }
+        let label = self.percentile_label(metric)?;
+        let (before_ns, mut after_ns) = metric.as_integers()?;
+        let class = metric.key().parent().join(" ");
+        let among_fastest = comparable_samples(self.before, self.after, &class);
+        if let Some(samples) = among_fastest {
+            after_ns = self.after.latency_of_fastest(&class, label, samples)?;
+        }
+        Some(LatencyPair { metric, before_ns, after_ns, among_fastest })
     }
 
     pub(super) fn noise_ns(&self, latency: &LatencyPair<'_>) -> u64 {
         self.before.noise(latency.metric.figure)
     }
 
-    /// Every row of a latency histogram that rose. Empty if the sides ran different seeds.
+    /// Every percentile or maximum that rose. Empty if the sides ran different seeds.
     pub(super) fn latency_rises(&self) -> impl Iterator<Item = LatencyPair<'_>> {
-        self.differences().filter_map(|metric| {
-            let (before_ns, after_ns) = metric.as_integers()?;
-            let has_risen = self.has_same_seeds && before_ns < after_ns;
-            let is_latency = || metric.key().is_nanoseconds() && self.is_in_histogram(metric);
-            (has_risen && is_latency()).then_some(LatencyPair { metric, before_ns, after_ns })
-        })
+        let latencies = self.differences().filter_map(|metric| self.latency(metric));
+        latencies.filter(|latency| latency.before_ns < latency.after_ns)
     }
 
     /// For each message class, the highest percentile up to p99 that both sides report.
@@ -227,7 +233,8 @@ fn pair_metrics<'a>(before: &'a Measured, after: &'a Measured) -> Vec<Pair<'a>> 
     let removed_keys = before.figures.keys().filter(|key| !after.figures.contains_key(*key));
     let mut pairs = Vec::new();
     for key in after.figures.keys().chain(removed_keys) {
-        if !involves_baseline || MetricKey::new(key).is_in_baselines() {
+        let decoded = MetricKey::new(key);
+        if decoded.is_in_baselines() || !(involves_baseline || decoded.is_distribution()) {
             let value_in = |side: &'a Measured| side.figures.get(key).unwrap_or(&Value::Null);
             pairs.push(Pair { figure: key, before: value_in(before), after: value_in(after) });
         }

@@ -6,7 +6,7 @@ use crate::histograms::read_interval_log;
 use crate::input::{locate, read_text};
 use groundhog_sim::metrics::STEADY_LATENCY;
 use hdrhistogram::Histogram;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The results of one scenario on one side of a comparison.
 #[doc(hidden)]
@@ -22,19 +22,21 @@ impl<'a> Side<'a> {
     /// # Errors
     /// If a histogram is unreadable or malformed.
     pub fn load(path: &Path, metrics: &'a Measured) -> Result<Self, CompareError> {
-        // Only the files of several seeds are named after their scenario.
-        let prefixes = [format!("{}-", file_stem(&metrics.scenario)), String::new()];
-        let names = prefixes
-            .iter()
-            .flat_map(|prefix| [STEADY_LATENCY, "latency"].map(|id| format!("{prefix}{id}.hlog")));
         let Some(file) =
-            names.map(|name| locate(&path.join("histograms").join(name))).find(|file| file.is_file())
+            [STEADY_LATENCY, "latency"].iter().find_map(|id| histogram_log(path, &metrics.scenario, id))
         else {
             return Ok(Self { metrics, latency: None });
         };
         let text = read_text(&file).map_err(|error| CompareError(file.clone(), error.to_string()))?;
         let malformed =
             || CompareError(file.clone(), "not a histogram log that `run --out` has written".to_owned());
-        Ok(Self { metrics, latency: Some(read_interval_log(&text).ok_or_else(malformed)?) })
+        Ok(Self { metrics, latency: Some(read_interval_log(&text, None).ok_or_else(malformed)?) })
     }
+}
+
+/// The file of an output folder that has the histograms of the latency metric `id`.
+pub(super) fn histogram_log(folder: &Path, scenario: &str, id: &str) -> Option<PathBuf> {
+    // Only the files of several seeds are named after their scenario.
+    let names = [format!("{}-{id}.hlog", file_stem(scenario)), format!("{id}.hlog")];
+    names.iter().map(|name| locate(&folder.join("histograms").join(name))).find(|file| file.is_file())
 }

@@ -4,9 +4,11 @@
 //! Three kinds of metric have thresholds: latency percentiles, costs per delivered message, and the share of
 //! messages that were not delivered.
 
-use super::key::MetricKey;
+use super::brief::delivery_row;
+use super::key::{DELIVERED_KEY, MetricKey, OFFERED_KEY};
 use super::noise::describe_noise;
 use super::render::relative_change;
+use super::rescued::APPROXIMATE_NOTE;
 use super::{DIFFERENT_SEEDS_MESSAGE, Measured, ScenarioPair};
 use crate::failure::{Exit, Failure};
 use crate::format::{measurement, percentage};
@@ -24,7 +26,7 @@ const DEFAULT_LATENCY_PERCENT: [(&str, u64); 3] = [("p50", 15), ("p90", 25), ("p
 const DEFAULT_COST_PERCENT: u64 = 10;
 
 /// The name of the threshold for the share of messages that were not delivered.
-const UNDELIVERED: &str = "undelivered";
+pub(super) const UNDELIVERED: &str = "undelivered";
 /// The permitted rise of that share, in percentage points.
 const DEFAULT_UNDELIVERED_POINTS: u64 = 2;
 
@@ -137,7 +139,7 @@ impl Measured {
 }
 
 /// The permitted rise by threshold name: the defaults, overridden by the scenario file of `after`.
-fn applicable_thresholds<'a>(before: &Measured, after: &'a Measured) -> BTreeMap<&'a str, u64> {
+pub(super) fn applicable_thresholds<'a>(before: &Measured, after: &'a Measured) -> BTreeMap<&'a str, u64> {
     let mut thresholds: BTreeMap<&str, u64> = BTreeMap::new();
     // Skip the defaults if `before` has no costs at all. It is then from a release that had no defaults,
     // and that generated different crashes from the same seeds.
@@ -163,7 +165,15 @@ impl ScenarioPair<'_> {
             for latency in self.latencies(label) {
                 let noise = self.noise_ns(&latency);
                 let change = Change { before: latency.before_ns, after: latency.after_ns, noise };
-                slowdowns.extend(self.check_rise(Limited::Latency, latency.metric.row(), &change, *percent));
+                // The name of a failure must not depend on the number of messages, as the label of its row may.
+                let mut slowdown = self.check_rise(Limited::Latency, latency.metric.row(), &change, *percent);
+                if let Some(slowdown) = &mut slowdown
+                    && latency.among_fastest.is_some()
+                    && !after.has_distributions()
+                {
+                    slowdown.failure.details.push(("note", APPROXIMATE_NOTE.to_owned()));
+                }
+                slowdowns.extend(slowdown.map(|slowdown| Slowdown { row: latency.row(), ..slowdown }));
             }
         }
         let change_of_ratio = |numerator_key: &str, denominator_key: &str, threshold: &str| {
@@ -173,20 +183,27 @@ impl ScenarioPair<'_> {
                 noise: before.noise(threshold),
             })
         };
+        let delivered =
+            change_of_ratio(DELIVERED_KEY, OFFERED_KEY, UNDELIVERED).zip(thresholds.get(UNDELIVERED));
+        let losses = delivered.and_then(|(change, points)| self.check_delivered_share(&change, *points));
         for cost in &COSTS {
             let Some(change) = change_of_ratio(&cost.key(), DELIVERED_KEY, cost.threshold) else { continue };
             let Some(percent) = thresholds.get(cost.threshold) else { continue };
+            // If fewer deliveries only share the same work, the losses have said it all.
+            if losses.is_some()
+                && let Some(offered) = change_of_ratio(&cost.key(), OFFERED_KEY, cost.threshold)
+                && excess_severity(offered.after.saturating_sub(offered.before), offered.before, *percent)
+                    .is_none()
+            {
+                continue;
+            }
             let metric = format!("{} per message", cost.threshold.replace('_', " "));
             let Change { before, after, .. } = change;
             let value = |millionths| measurement(to_f64(millionths) / to_f64(MILLION));
             let row = vec![metric, value(before), value(after), relative_change(before, after)];
             slowdowns.extend(self.check_rise(Limited::Cost, row, &change, *percent));
         }
-        if let Some(delivered) = change_of_ratio(DELIVERED_KEY, OFFERED_KEY, UNDELIVERED)
-            && let Some(points) = thresholds.get(UNDELIVERED)
-        {
-            slowdowns.extend(self.check_delivered_share(&delivered, *points));
-        }
+        slowdowns.extend(losses);
         slowdowns
     }
 
@@ -221,7 +238,7 @@ impl ScenarioPair<'_> {
         let noise = describe_noise(delivered.noise, MILLION);
         let description =
             format!("fell from {before} to {after}; the limit is {points} percentage points{noise}");
-        let row = vec!["delivered messages".to_owned(), before, after, String::new()];
+        let row = delivery_row(&[self])?;
         Some(self.slowdown(Limited::Losses, row, description, severity))
     }
 
@@ -256,11 +273,7 @@ impl ScenarioPair<'_> {
     }
 }
 
-/// The keys of the numbers of messages that were delivered, and that the workload tried to send.
-const DELIVERED_KEY: &str = "dispatched";
-const OFFERED_KEY: &str = "intended";
-
-const MILLION: u64 = 1_000_000;
+pub(super) const MILLION: u64 = 1_000_000;
 
 /// A metric on each side of a comparison, and its noise on the first.
 struct Change {

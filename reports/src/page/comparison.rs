@@ -30,6 +30,7 @@ pub(crate) fn comparison_page(
         header {
             h1 { (title) }
             (verdict_line(&exit.into(), &comparison.headline()))
+            @if let Some(noise) = comparison.noise_sentence() { p.note { (noise) } }
         }
         main {
             @for (pair, sides) in comparison.scenarios.iter().zip(sides) {
@@ -50,12 +51,14 @@ fn scenario(
 ) -> Markup {
     pair.scenario.clone_into(&mut charts.prefix);
     let [before, after] = sides.each_ref().map(|side| html! { code { (side.metrics.command) } });
-    let changes = Section::plain(vec!["", "before", "after", "change"], comparison.largest_changes_of(pair));
+    let changes = Section::plain(vec!["", "before", "after", "change"], comparison.largest_changes(&[pair]));
     html! {
         h2 { (pair.scenario) }
         (facts(&[("Before", before), ("After", after)]))
         @if !pair.is_unchanged() { p.note { (capitalised(&pair.divergence())) "." } }
         @if pair.has_same_seeds {
+            h3 { "Largest changes" }
+            (section(&changes))
             (latency(sides, charts))
             @if sides.iter().any(|side| side.metrics.is_baseline()) {
                 p.none { "A baseline keeps neither the throughput nor the costs of faults." }
@@ -63,8 +66,6 @@ fn scenario(
                 (throughput(sides, charts))
                 (costs(sides, charts))
             }
-            h3 { "Largest changes" }
-            (section(&changes))
         }
     }
 }

@@ -63,8 +63,8 @@ fn comparison_text(before: &[Measured], after: &[Measured], width: usize) -> Str
     comparison.text(width)
 }
 
-fn first_line(before: &[Measured], after: &[Measured]) -> String {
-    comparison_text(before, after, 200).lines().next().unwrap().to_owned()
+fn last_line(before: &[Measured], after: &[Measured]) -> String {
+    comparison_text(before, after, 200).lines().last().unwrap().to_owned()
 }
 
 /// The thresholds that `after` exceeds, or that cannot be checked.
@@ -87,19 +87,19 @@ fn the_headline_reports_latency_changes_and_differing_scenarios() {
     let two_seeds = [passing_outcome(0), passing_outcome(1)];
     let before = measure_campaign(&[("a", &two_seeds), ("b", &two_seeds)]);
     let not_slower = "Not slower: no latency rose (compared: p50, p99).";
-    assert_eq!(first_line(&before, &before), format!("{not_slower} Nothing differs in 2 scenarios."));
+    assert_eq!(last_line(&before, &before), format!("{not_slower} Nothing differs in 2 scenarios."));
     assert_eq!(verdict(&before, &before), Exit::Passed);
 
     let after = measure_campaign(&[
         ("a", &two_seeds),
         ("b", &[passing_outcome(0), with_slow_messages(passing_outcome(1), "e2e", 90, FOUR_SECONDS_NS)]),
     ]);
-    let line = first_line(&before, &after);
+    let line = last_line(&before, &after);
     assert!(line.starts_with("Slower: b latency e2e p99 rose by "), "{line}");
     assert!(line.ends_with("; the limit is 5 %. 1 of 2 scenarios differ."), "{line}");
-    assert_eq!(first_line(&after, &before), format!("{not_slower} 1 of 2 scenarios differ."));
+    assert_eq!(last_line(&after, &before), format!("{not_slower} 1 of 2 scenarios differ."));
     let text = comparison_text(&before, &after, 80);
-    assert!(text.contains("\nb: seed 1 is the first that differs\n"), "{text}");
+    assert!(text.starts_with("b: seed 1 is the first that differs\n"), "{text}");
     assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
 }
 
@@ -113,7 +113,7 @@ fn a_count_that_is_named_like_a_percentile_is_not_judged_as_a_latency() {
         }
     }
     assert_eq!(verdict_and_failures(&before, &after), (Exit::Passed, Vec::new()));
-    assert!(first_line(&before, &after).starts_with("Not slower"));
+    assert!(last_line(&before, &after).starts_with("Not slower"));
 }
 
 #[test]
@@ -180,7 +180,7 @@ fn costs_are_judged_per_delivered_message_and_deliveries_per_intended_one() {
     );
     let mut slower = with_counts(Counts { intended: 100, delivered: 100, flushes: 300 });
     assert_eq!(exceeded(&before, &slower), ["a flushes per message rose by 50.0 %; the limit is 10 %"]);
-    assert!(first_line(&before, &slower).starts_with("Costlier: a flushes per message"));
+    assert!(last_line(&before, &slower).starts_with("Costlier: a flushes per message"));
     slower[0].may_rise_percent.insert("flushes".to_owned(), 50);
     assert!(exceeded(&before, &slower).is_empty());
     assert_eq!(
@@ -214,12 +214,15 @@ fn a_slowdown_must_exceed_the_noise_of_a_stored_baseline_as_well_as_the_threshol
         assert!(!comparison_failures(&[baseline.clone()], &[with(key, tolerated)]).is_empty(), "{key}");
         baseline.record_noise(&repetitions.map(|value| with(key, value)).each_ref());
         let stored = [serde_json::from_str(&baseline.baseline("first")).unwrap()];
-        assert!(first_line(&stored, &[with(key, 100)]).contains("Nothing differs"), "{key}");
+        assert!(last_line(&stored, &[with(key, 100)]).contains("Nothing differs"), "{key}");
         assert!(comparison_failures(&stored, &[with(key, tolerated)]).is_empty(), "{key}");
         let failures = comparison_failures(&stored, &[with(key, too_much)]);
         assert!(failures[0].saw.ends_with(limit), "{failures:?}");
+        // The noise of the flushes is exactly twice their threshold.
+        let text = comparison_text(&stored, &[with(key, 100)], 200);
+        assert_eq!(text.contains("Too noisy to check:"), key != "disk-operations flushes", "{text}");
         if key == latency {
-            let line = first_line(&stored, &[with(key, tolerated)]);
+            let line = last_line(&stored, &[with(key, tolerated)]);
             assert!(line.starts_with("Within the thresholds plus 40.0 % for noise: "), "{line}");
         }
     }
@@ -251,14 +254,14 @@ fn sides_with_too_few_messages_pass_only_if_no_metric_differs_or_one_is_a_baseli
     let (exit, failures) = verdict_and_failures(&before, &after);
     assert!(exit == Exit::NothingChecked && failures[0].saw.ends_with("run more seeds"), "{failures:?}");
     assert_eq!(verdict(&before, &before), Exit::Passed);
-    assert_eq!(first_line(&before, &before), "Not slower. Nothing differs in 1 scenario.");
+    assert_eq!(last_line(&before, &before), "Not slower. Nothing differs in 1 scenario.");
     let mut reordered = before.clone();
     reordered[0].fingerprints.values_mut().for_each(|fingerprint| fingerprint.push('0'));
     assert_eq!(verdict(&before, &reordered), Exit::Passed, "only the events differ");
     let mut baseline = before.clone();
     baseline[0].reason = Some("recorded".to_owned());
     assert_eq!(verdict(&baseline, &after), Exit::Passed, "a baseline cannot run more seeds");
-    assert!(first_line(&baseline, &after).contains("too few messages to compare latency"));
+    assert!(last_line(&baseline, &after).contains("too few messages to compare latency"));
     let mut no_seeds = measure_campaign(&[("a", &[])]);
     no_seeds[0].may_rise_percent.clear();
     assert_eq!(verdict(&no_seeds, &no_seeds), Exit::NothingChecked, "no seed was run");
@@ -273,12 +276,12 @@ fn a_new_metric_is_not_a_difference_but_a_new_violation_is() {
     after[0].figures.insert("backlog".to_owned(), 3.into());
     assert_eq!(verdict(&before, &after), Exit::Passed);
     let expected = "Not slower. Nothing differs in 1 scenario. Not compared: 1 new metric.";
-    assert_eq!(first_line(&before, &after), expected);
+    assert_eq!(last_line(&before, &after), expected);
     assert!(!compare(&before, &after).0.scenarios[0].is_same(), "a baseline update must record it");
-    assert!(!first_line(&after, &before).contains("Nothing differs"), "a removed metric is a difference");
+    assert!(!last_line(&after, &before).contains("Nothing differs"), "a removed metric is a difference");
 
     after[0].figures.insert("invariants_broken world/new violations".to_owned(), 1.into());
-    assert!(first_line(&before, &after).starts_with("Newly violated: world/new."));
+    assert!(last_line(&before, &after).starts_with("Newly violated: world/new."));
 }
 
 #[test]
@@ -292,8 +295,8 @@ fn the_point_of_divergence_is_reported_as_precisely_as_it_is_known() {
     let before = measure_campaign(&[("a", &outcomes)]);
     let after = measure_campaign(&[("a", &last_differs), ("new", &outcomes[..1])]);
     let text = report_text(&before, &after);
-    assert!(text.contains("\na: the first seed that differs comes after 99\n"), "{text}");
-    assert!(text.lines().next().unwrap().ends_with(" Only one side has new."), "{text}");
+    assert!(text.starts_with("a: the first seed that differs comes after 99\n"), "{text}");
+    assert!(text.lines().last().unwrap().ends_with(" Only one side has new."), "{text}");
     // The two sides ran different numbers of seeds.
     let fewer_seeds_text =
         report_text(&measure_campaign(&[("a", &outcomes[..9])]), &measure_campaign(&[("a", &outcomes[..8])]));
@@ -319,7 +322,7 @@ fn the_point_of_divergence_is_reported_as_precisely_as_it_is_known() {
         &measure_campaign(&[("a", &last_differs[100..])]),
     );
     assert!(
-        same_events_text.contains("\na: the events are identical, but metrics are computed differently\n"),
+        same_events_text.starts_with("a: the events are identical, but metrics are computed differently\n"),
         "{same_events_text}"
     );
 }
@@ -382,7 +385,7 @@ fn a_change_of_any_metric_in_a_summary_is_detected() {
         *number = (number.as_u64().unwrap() + 1).into();
         fs::write(&path, changed.to_string()).unwrap();
         assert!(
-            !first_line(&before, &measured(folder.path()).unwrap()).contains("Nothing differs"),
+            !last_line(&before, &measured(folder.path()).unwrap()).contains("Nothing differs"),
             "{pointer}"
         );
     }
@@ -419,8 +422,32 @@ fn the_headline_and_the_brief_table_rest_on_the_same_rows() {
         ("latency e2e max_ns", 2, "but latency e2e max of a rose", "latency e2e max"),
     ] {
         let text = raised(key, percent);
-        let (opening, table) = text.split_once("change\n").expect("a table");
-        assert!(opening.contains(headline) && table.trim_start().starts_with(row), "{text}");
+        let (table, verdict) = text.split_once("\n\n").expect("a table");
+        let rows = Vec::from_iter(table.lines().map(str::trim_start));
+        assert!(rows[1].starts_with("delivered messages") && rows[2].starts_with(row), "{text}");
+        assert!(verdict.contains(headline), "{text}");
         assert!(table.contains("refusals stream-capacity-exceeded"), "{text}");
     }
+}
+
+#[test]
+fn rescued_messages_are_no_slowdown_and_hide_none() {
+    let side = |offered: u64, latencies: &[(u64, u64)]| {
+        let mut outcome = passing_outcome(0);
+        outcome.figures["latency"].shape =
+            Shape::Latency([("e2e", Default::default())].into_iter().collect());
+        outcome.intended = offered;
+        outcome.dispatched = latencies.iter().map(|(messages, _)| messages).sum();
+        for (messages, latency_ns) in latencies {
+            outcome = with_slow_messages(outcome, "e2e", *messages, *latency_ns);
+        }
+        measure_campaign(&[("a", &[outcome])])
+    };
+    let before = side(2_000, &[(1_000, 100)]);
+    for rescued in [20, 1_000] {
+        assert_eq!(verdict(&before, &side(2_000, &[(1_000, 100), (rescued, 900)])), Exit::Passed);
+        assert_eq!(verdict(&before, &side(2_000, &[(980, 100), (20 + rescued, 900)])), Exit::Slow);
+    }
+    let doubled_load = side(4_000, &[(1_000, 100), (1_000, 900)]);
+    assert_eq!(verdict(&before, &doubled_load), Exit::Slow, "no larger share was delivered");
 }

@@ -13,12 +13,12 @@ use crate::runner::options::Jobs;
 use crate::runner::results::failures::withhold_baseline_updates;
 use crate::runner::seed_list;
 use crate::runner::slowdowns::{self, FixedSeeds, Measurements};
-use crate::support::Result;
 use crate::support::file_names::{hashed_stem, stem_among};
 use crate::support::print::text::{self, wrapped};
 use crate::support::registration::repository_folder;
 use crate::support::simulate::RunSettings;
 use crate::support::target::Target;
+use crate::support::{Result, external};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use groundhog_reports::input::has_extension;
@@ -96,7 +96,7 @@ fn check(arguments: &Check) -> Result<Exit> {
     let Measurements { finished, mut failures, .. } =
         measure(&targets, &seeds_by_target, arguments.jobs, &monitor);
     let approved = slowdowns::baselines_of(&finished, &targets, &baselines);
-    print_changes(&approved, &finished, arguments.verbose);
+    print_changes(&approved, &finished, arguments.verbose, /* has_verdict */ false);
     let (_within_thresholds, threshold_failures) = slowdowns::judge(&approved, &finished, &targets);
     failures.extend(threshold_failures);
     failures.extend(missing_baselines);
@@ -133,10 +133,10 @@ fn measure(
     measurements
 }
 
-fn print_changes(before: &[Measured], after: &[Measured], verbose: bool) {
+fn print_changes(before: &[Measured], after: &[Measured], verbose: bool, has_verdict: bool) {
     if !before.is_empty() {
         let (comparison, _threshold_failures) = compare(before, after);
-        text::out(&if verbose { comparison.text(text::width()) } else { comparison.brief(text::width()) });
+        text::out(&comparison.render(text::width(), verbose, has_verdict));
     }
 }
 
@@ -171,6 +171,7 @@ fn update(arguments: &Update) -> Result<Exit> {
     if monitor.is_stopped() {
         return Ok(print_failures(&[interrupted("before any baseline was written")], /* json */ false));
     }
+    slowdowns::note_noise(&changes.results, &changes.results);
     changes.write(&folder, &arguments.reason)
 }
 
@@ -191,7 +192,7 @@ struct Changes {
 
 impl Changes {
     /// Prints how the new results (`after`) differ from the baselines in `folder`, and keeps those that do. If
-    /// the seeds were run now, it also keeps those whose baseline lacks noise.
+    /// the seeds were run now, it also keeps those whose baseline lacks noise or holds a secret.
     fn find(folder: &Path, after: Vec<Measured>, arguments: &Update) -> Result<Self> {
         if let Some(result) = after.iter().find(|result| result.has_bugs()) {
             return Err(
@@ -206,10 +207,10 @@ impl Changes {
         let existing_files = file_names.values().map(|name| folder.join(name)).filter(|path| path.exists());
         let mut before = existing_files.map(|path| measured(&path)).collect::<Result<Vec<_>, _>>()?.concat();
         check_same_seeds(&before, &after)?;
-        print_changes(&before, &after, arguments.verbose);
+        print_changes(&before, &after, arguments.verbose, /* has_verdict */ true);
 
         if arguments.run.is_none() {
-            before.retain(Measured::has_noise);
+            before.retain(|baseline| baseline.has_noise() && !external::reveals_secrets(&baseline.command));
         }
         let (comparison, _threshold_failures) = compare(&before, &after);
         let is_unchanged = |scenario: &str| {

@@ -77,7 +77,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         text::json(&json);
     } else {
         let width = text::width();
-        text::out(&if arguments.verbose { comparison.text(width) } else { comparison.brief(width) });
+        text::out(&comparison.render(width, arguments.verbose, /* has_verdict */ failures.is_empty()));
         if let Some(Divergence { summary, details }) = divergence {
             let details = details.iter().map(|(label, value)| labelled(label, value, LABEL_WIDTH, width));
             text::out(&format!("\n{}\n{}", text::wrapped(&summary, width, 0), details.collect::<String>()));

@@ -182,6 +182,14 @@ pub fn baselines_of(finished: &[Measured], targets: &[Target], baselines: &Basel
     targets.iter().filter(is_measured).filter_map(|target| baselines.for_target(target)).cloned().collect()
 }
 
+/// Names the metrics that `baselines` are too noisy to check against the thresholds of `current`.
+pub fn note_noise(baselines: &[Measured], current: &[Measured]) {
+    let (comparison, _threshold_failures) = compare(baselines, current);
+    if let Some(sentence) = comparison.noise_sentence() {
+        text::err(format_args!("note: {sentence}\n"));
+    }
+}
+
 /// Returns the names of the scenarios that are within their thresholds, and the failures. All slowdowns form one
 /// failure, because one change usually slows many scenarios.
 pub fn judge(

@@ -158,3 +158,24 @@ fn invalid_inputs_are_named_in_the_error() {
     let update = ["baseline", "update", "--baselines", ".", "--reason", "x"];
     assert_exit_with(&run(&update), exit::ERROR, "restore or delete that baseline");
 }
+
+#[test]
+fn a_comparison_leads_with_settings_delivery_and_handlers_and_has_one_verdict() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let scenario = r#"
+        format = 1
+        name = "slow"
+        protection = "receipts"
+        nodes = 2
+        script = [{ at_us = "1s", do = "send", node = 1, to = 0 }]
+        receipts = { handler_ms = "20s", receipt_after_handler = 1 }"#;
+    std::fs::write(folder.path().join("slow.toml"), scenario).expect("a file");
+    let run = |line: &str| stdout(&groundhog_in(folder.path(), &Vec::from_iter(line.split(' '))));
+    run("run slow.toml --out a");
+    run("run slow.toml --out b --set receipts.receipt_after_handler=0");
+    let text = single_spaced(&run("compare a b"));
+    let opening = "Only after: --set receipts.receipt_after_handler=0 before after change \
+                   delivered messages 100.0 % 100.0 % handlers begun 3 1 ";
+    assert!(text.starts_with(opening), "{text}");
+    assert_eq!(text.matches("cannot be compared").count(), 1, "{text}");
+}

@@ -173,6 +173,7 @@ impl BaselineChecks {
         }
         let targets = worker.results.targets;
         let baselines = slowdowns::baselines_of(&measurements.finished, targets, &worker.baselines);
+        slowdowns::note_noise(&baselines, &measurements.finished);
         let (within_thresholds, mut failures) = slowdowns::judge(&baselines, &measurements.finished, targets);
         let passed =
             within_thresholds.iter().filter(|name| !measurements.violating.contains(name)).count() as u64;
