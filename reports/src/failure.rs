@@ -148,6 +148,10 @@ impl Failure {
     /// The label of the detail that quotes an external program's standard error.
     pub const STDERR: &'static str = "stderr";
 
+    /// The label of the detail that names the other invariants that the original run violated.
+    #[doc(hidden)]
+    pub const ALSO_VIOLATED: &'static str = "also violated";
+
     /// Creates a failure without details.
     pub fn new(exit: Exit, what: impl Into<String>, saw: impl Into<String>) -> Self {
         let what = what.into();

@@ -76,6 +76,21 @@ pub(super) fn failures(failures: &[Failure], timelines: &[Timeline]) -> Markup {
     }
 }
 
+/// The failures that were shrunk, and then the heading of the rest of the report, whose nodes and times differ.
+pub(super) fn minimal_cases(mut shrunk: Vec<Failure>, timelines: &[Timeline], is_single_run: bool) -> Markup {
+    for failure in &mut shrunk {
+        // These are violations of the original run, which has a chapter for them.
+        failure.details.retain(|(label, _)| *label != Failure::ALSO_VIOLATED);
+    }
+    html! {
+        h2.part { "Minimal case" @if shrunk.len() > 1 { "s" } }
+        p.note { "A shrunk plan that still violates the invariant. It has its own nodes, messages and times." }
+        (failures(&shrunk, timelines))
+        h2.part { "Original run" @if !is_single_run { "s" } }
+        p.note { "The counts in the verdict, and everything below, are from before shrinking." }
+    }
+}
+
 /// Whether both only report unfinished work that one command would finish, so that they can share a box.
 fn are_unfinished_together(one: &Failure, other: &Failure) -> bool {
     let is_unfinished = |failure: &Failure| {

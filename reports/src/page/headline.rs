@@ -140,9 +140,11 @@ fn refusing_limit(totals: &Totals) -> Option<Headline> {
         [REFUSED_MESSAGES, "refusals", "refused"].map(|id| named_count(totals, id, reason).unwrap_or(0))
     };
     let (reason, gauges) = LIMITS_BY_REASON.into_iter().max_by_key(|(reason, _)| refusals(*reason))?;
-    if refusals(reason) == [0; 3] {
-        return None;
-    }
+    let (name, refused) = match refusals(reason) {
+        [0, 0, 0] => return None,
+        [0, frames, packets] => ("Refused attempts", frames.max(packets)),
+        [messages, ..] => ("Refused at a limit", messages),
+    };
     let gauges = gauges.iter().filter_map(|id| {
         let figure = &totals.figures.get(id)?.figure;
         let Shape::Limit { used, .. } = figure.shape else { return None };
@@ -150,7 +152,7 @@ fn refusing_limit(totals: &Totals) -> Option<Headline> {
     });
     let (title, used) = gauges.max_by(|(_, left), (_, right)| left.cmp_share_used(right))?;
     let remark = format!("{title}: {} of {}", count(used.most), count(used.limit));
-    Some(Headline::new("Limit that refused", percentage(used.most, used.limit), remark).stand_out_if(true))
+    Some(Headline::new(name, count(refused), remark).stand_out_if(true))
 }
 
 fn fullest_limit(totals: &Totals) -> Option<Headline> {

@@ -145,8 +145,9 @@ fn latency_charts(
 pub(super) fn throughput_and_latency(totals: &Totals, run: Run<'_>, charts: &mut Charts) -> Chapter<'static> {
     let note = "Each dot is a message, at the time of its delivery and with its latency from the offer. Of similar \
                 messages, only the slowest is drawn. A percentile is drawn only over a short interval that has ten \
-                deliveries above it. Messages that never arrived are counted when they were offered, and have no \
-                latency. A kind of fault to which no cost is traced has grey bars.";
+                deliveries above it. In the stack, a delivered message counts when it arrived, and any other when it was \
+                offered. A gap under the offered load is therefore a delay, and a peak above it catches up. A kind of \
+                fault to which no cost is traced has grey bars.";
     let time_charts = plot::messages_over_time(run, &effects(totals), &charts.requirements);
     ("Throughput and latency", over_time(run, &time_charts, note, charts))
 }

@@ -30,7 +30,7 @@ use crate::totals::Totals;
 use crate::trace::Trace;
 use chapters::scenario_chapters;
 pub(crate) use comparison::comparison_page;
-use elements::{facts, failures, page, section, table, verdict_line};
+use elements::{facts, failures, minimal_cases, page, section, table, verdict_line};
 use groundhog_sim::outcome::Outcome;
 pub(crate) use history::history_page;
 pub use history::nights_page;
@@ -57,6 +57,8 @@ pub struct Additions<'a> {
     pub nights: &'a [NightlyRun],
     /// The results of `--require`.
     pub requirements: &'a [RequirementResult],
+    /// The invariants whose failures describe a minimal case, and not the run that found them.
+    pub shrunk_invariants: &'a [&'a str],
 }
 
 /// A heading and its content.
@@ -69,7 +71,7 @@ pub(crate) fn report_page(
     attachments: &[Attachment],
     charts: &mut Charts,
 ) -> String {
-    let Additions { timelines, nights, requirements } = *additions;
+    let Additions { timelines, nights, requirements, .. } = *additions;
     if let [_] = report.scenarios {
         charts.requirements = requirements.to_vec();
     }
@@ -83,8 +85,9 @@ pub(crate) fn report_page(
     // The table of requirements has said all that their failures say.
     let is_listed =
         |failure: &Failure| requirements.iter().any(|requirement| requirement.text == failure.what);
-    let other_failures =
-        Vec::from_iter(report.failures.iter().filter(|failure| !is_listed(failure)).cloned());
+    let unlisted = report.failures.iter().filter(|failure| !is_listed(failure)).cloned();
+    let (shrunk_failures, other_failures): (Vec<_>, Vec<_>) =
+        unlisted.partition(|failure| additions.shrunk_invariants.contains(&failure.what.as_str()));
     let bugs: BTreeSet<&str> =
         report.scenarios.iter().flat_map(|scenario| &scenario.totals.bugs).map(String::as_str).collect();
     if !bugs.is_empty() {
@@ -104,6 +107,7 @@ pub(crate) fn report_page(
             h1 { (title) }
             (verdict_line(&report.exit.into(), &explanation))
             @if !requirements.is_empty() { (requirements_table(requirements, report.scenarios.len() > 1)) }
+            @if !shrunk_failures.is_empty() { (minimal_cases(shrunk_failures, timelines, report.run.is_some())) }
             @match report.scenarios {
                 [] => {}
                 [scenario] => (headline::of_scenario(&scenario.totals)),

@@ -2,7 +2,7 @@
 //!
 //! The horizontal coordinate is simulated time in nanoseconds.
 
-use super::theme::{FAULT, LABEL};
+use super::theme::{FAULT, LABEL, RECOVERY};
 use super::{Axis, Band, Plot, to_f64};
 use crate::effects::{Effect, label};
 use crate::format::counted;
@@ -12,7 +12,10 @@ use groundhog_sim::figures::Span;
 use groundhog_sim::metrics::FaultEffect;
 use groundhog_sim::outcome::Outcome;
 
-const LEGEND: &str = "short faults";
+/// The legend names the shaded kinds of fault if there are at most this many.
+const MAX_NAMED_KINDS: usize = 2;
+
+const RECOVERY_BAR_OPACITY: f64 = 0.45;
 
 /// The maximum number of faults in a tooltip.
 const MAX_FAULTS_PER_TOOLTIP: usize = 5;
@@ -32,7 +35,7 @@ const BASE_OPACITY: f64 = 0.12;
 const OPACITY_PER_FAULT: f64 = 0.06;
 const MAX_SHADED_FAULTS: usize = 5;
 
-/// A kind of fault is short if it is in effect for less than one part in this many of the time axis. Shading a
+/// A kind of fault is shaded if it is in effect for less than one part in this many of the time axis. Shading a
 /// longer one would hide the others.
 const SHORT_DIVISOR: u64 = 2;
 
@@ -51,6 +54,8 @@ pub(super) fn last_change_ns(outcome: &Outcome) -> u64 {
 pub(super) struct Faults<'a> {
     /// The id of each kind, and its periods in order of their start.
     kinds: Vec<(&'static str, &'a [Span])>,
+    /// Likewise, the times from the end of each fault until its last cost.
+    recoveries: Vec<(&'static str, &'a [Span])>,
     /// The duration of one of the [`COLUMNS`].
     column_ns: u64,
     /// The end of the time axis.
@@ -64,25 +69,62 @@ impl<'a> Faults<'a> {
         let kinds = FaultEffect::periods(outcome).map(|(kind, spans)| (kind, visible(spans))).collect();
         Self {
             kinds,
+            recoveries: FaultEffect::recoveries(outcome)
+                .map(|(kind, spans)| (kind, visible(spans)))
+                .collect(),
             column_ns: until_ns.div_ceil(COLUMNS).max(1),
             until_ns,
             end_of_run_ns: outcome.covered.0,
         }
     }
 
-    /// Adds background bands that darken with the number of active short faults.
+    /// Adds background bands for the faults, and for the recoveries from them.
     pub fn shade(&self, plot: &mut Plot) {
+        self.shade_faults(plot);
+        let y_range = (plot.y_axis.from, plot.y_axis.until);
+        // Overlapping shades would hide the data, so only the kind with the longest recovery gets one.
+        let longest = self.recoveries.iter().max_by_key(|(_, spans)| spans.iter().map(Span::length_ns).max());
+        if let Some((kind, _)) = longest {
+            let name = format!("recovery from {}", label(kind));
+            let shade = |band| Band { name: name.clone(), opacity: BASE_OPACITY, y_range, ..band };
+            plot.bands.extend(self.recovery_bands(kind, 0).into_iter().map(shade));
+        }
+    }
+
+    /// The bars in `row` for the recoveries from one kind that are long enough to see.
+    fn recovery_bands(&self, kind: &str, row: u64) -> Vec<Band> {
+        let Some((_, spans)) = self.recoveries.iter().find(|(other, _)| *other == kind) else {
+            return Vec::new();
+        };
+        let mut bars = merge_into_bars(spans, 0);
+        bars.retain(|bar| bar.until_ns - bar.first.from.0 >= self.column_ns);
+        let band = |bar: &Bar<'_>| Band {
+            name: "recovery".to_owned(),
+            colour: RECOVERY,
+            opacity: RECOVERY_BAR_OPACITY,
+            ..bar.band_in_row(row, /* has_cost */ true)
+        };
+        bars.iter().map(band).collect()
+    }
+
+    /// Adds bands that darken with the number of active faults.
+    fn shade_faults(&self, plot: &mut Plot) {
         let column_of = |ns: u64| (ns.min(self.until_ns) / self.column_ns) as usize;
-        let is_short = |spans: &&[Span]| {
+        let is_short = |spans: &[Span]| {
             let bars = merge_into_bars(spans, self.column_ns);
             let covered_ns: u64 =
                 bars.iter().map(|bar| bar.until_ns.min(self.until_ns) - bar.first.from.0).sum();
             covered_ns < self.until_ns / SHORT_DIVISOR
         };
-        let short_kinds = self.kinds.iter().map(|(_, spans)| *spans).filter(is_short);
         // A fault that never ends is not short, however little of it the chart shows.
         let is_shaded = |span: &&Span| span.length_ns() > 0 && span.until.0 < self.end_of_run_ns;
-        let spans = Vec::from_iter(short_kinds.flatten().filter(is_shaded));
+        let shaded_kinds = self
+            .kinds
+            .iter()
+            .filter(|(_, spans)| is_short(spans) && spans.iter().any(|span| is_shaded(&span)));
+        let names = Vec::from_iter(shaded_kinds.clone().map(|(kind, _)| label(kind)));
+        let legend = if names.len() <= MAX_NAMED_KINDS { names.join(" or ") } else { "faults".to_owned() };
+        let spans = Vec::from_iter(shaded_kinds.flat_map(|(_, spans)| *spans).filter(is_shaded));
         // For each column, the indexes of the spans that are active in it.
         let mut active_by_column: Vec<Vec<usize>> = vec![Vec::new(); column_of(self.until_ns) + 1];
         for (index, span) in spans.iter().enumerate() {
@@ -99,7 +141,7 @@ impl<'a> Faults<'a> {
             if !active.is_empty() {
                 let shaded_faults = active.len().min(MAX_SHADED_FAULTS);
                 plot.bands.push(Band {
-                    name: LEGEND.to_owned(),
+                    name: legend.clone(),
                     tooltip: tooltip(active.iter().map(|index| spans[*index])),
                     colour: FAULT,
                     opacity: BASE_OPACITY + OPACITY_PER_FAULT * to_f64(shaded_faults as u64),
@@ -125,6 +167,7 @@ impl<'a> Faults<'a> {
         plot.height = ROW_HEIGHT * rows.len() as u32;
         for ((effect, spans), row) in rows.into_iter().zip(0..) {
             plot.row_captions.push(format!("{}: {}", capitalised(&label(effect.kind)), effect.caption()));
+            plot.bands.extend(self.recovery_bands(effect.kind, row));
             let bars = merge_into_bars(spans, self.column_ns);
             plot.bands.extend(bars.iter().map(|bar| bar.band_in_row(row, effect.has_cost())));
         }

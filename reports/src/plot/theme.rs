@@ -23,6 +23,7 @@ pub(super) const INK: Colour = Colour::solid(0x1D2226, 0xE3E6E8);
 pub(super) const LABEL: Colour = Colour::solid(0x59636D, 0xA0A9B1);
 pub(super) const GRID: Colour = Colour::solid(0xE4E7EA, 0x2A3036);
 pub(super) const FAULT: Colour = Colour::solid(0xB0892F, 0xC9A24D);
+pub(super) const RECOVERY: Colour = Colour::solid(0xC2527A, 0xE58FAE);
 pub(super) const PASSED: Colour = Colour { light: 0x156F43, dark: 0x5CC893, dashes: "2 4" };
 pub(super) const FAILED: Colour = Colour { light: 0xB3261E, dark: 0xFF8A80, dashes: "6 6" };
 
@@ -57,12 +58,14 @@ impl Colour {
 pub(crate) fn style_sheet() -> String {
     let mut dash_rules = String::new();
     let mut dark_rules = String::new();
-    for colour in [PAPER, INK, LABEL, GRID, FAULT, PASSED, FAILED].into_iter().chain(SERIES) {
+    for colour in [PAPER, INK, LABEL, GRID, FAULT, RECOVERY, PASSED, FAILED].into_iter().chain(SERIES) {
         let Colour { light, dark, dashes } = colour;
         dash_rules += &format!("polyline[stroke='#{light:06X}'] {{ stroke-dasharray: {dashes}; }}\n");
         for property in ["fill", "stroke"] {
             dark_rules += &format!("[{property}='#{light:06X}'] {{ {property}: #{dark:06X}; }}\n");
         }
     }
-    format!("{dash_rules}@media screen and (prefers-color-scheme: dark) {{\n{dark_rules}}}\n")
+    // Smoothing would leave a seam between adjacent bands.
+    let edge_rule = "rect { shape-rendering: crispEdges; }\n";
+    format!("{edge_rule}{dash_rules}@media screen and (prefers-color-scheme: dark) {{\n{dark_rules}}}\n")
 }

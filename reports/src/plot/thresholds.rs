@@ -5,7 +5,6 @@ use super::theme::FAILED;
 use crate::requirement::{Charted, RequirementResult};
 
 /// The requirements on the quantity that one chart shows, each with its text and threshold.
-#[derive(Default)]
 pub(super) struct Thresholds<'a>(Vec<(&'a str, f64)>);
 
 impl<'a> Thresholds<'a> {

@@ -1,6 +1,7 @@
 //! The metrics of one scenario in the terminal summary: first a labelled line for each main result, then the
 //! tables.
 
+use super::abridged::abridge;
 use super::writer::SummaryWriter;
 use crate::effects::{self, cost_table, effects};
 use crate::format::{count, counted, duration};
@@ -102,6 +103,11 @@ impl SummaryWriter {
         for table in tables.iter_mut().filter(|table| table.id == "latency" && !self.options.verbose) {
             // Keep only the part of the note that is about this run.
             table.note = overview::excluded_messages_note(totals, table.id).unwrap_or_default();
+        }
+        if !self.options.verbose {
+            for table in &mut tables {
+                abridge(table, totals);
+            }
         }
         for section in inline.iter().chain(&tables) {
             if self.options.verbose || (section.is_shown_by_default && !section.rows.is_empty()) {

@@ -1,6 +1,7 @@
 //! The terminal summary of a single run, or of a *campaign* of several seeds or scenarios. Lines fit any
 //! width from [`MIN_WIDTH`] up, except for the fingerprint, which scripts parse.
 
+mod abridged;
 mod metrics;
 mod nightly;
 mod writer;

@@ -1,6 +1,6 @@
 //! The charts over time in the HTML report of each protection, and the timeline of a failure.
 
-use crate::common::{exit, groundhog_in, stderr, stdout};
+use crate::common::{assert_exit, exit, groundhog, groundhog_in, stderr, stdout};
 use std::fs;
 
 #[test]
@@ -78,6 +78,12 @@ fn a_timeline_highlights_both_acceptances_of_a_duplicate() {
             groundhog_in(folder.path(), &["run", scenario, "--seed", seed, "--bug", bug, "--out", "run"]);
         assert_eq!(output.status.code(), Some(exit::FAILED), "{}{}", stdout(&output), stderr(&output));
         let html = fs::read_to_string(folder.path().join("run/report.html")).expect("a report");
+        let (minimal, original) = html.split_once(">Original run<").expect("a heading");
+        assert!(
+            minimal.contains("<mark>")
+                && !minimal.contains(">Delivered<")
+                && original.contains(">Delivered<")
+        );
         let rows = html.split("<tr").filter(|row| row.contains("<mark>"));
         let events: Vec<&str> =
             rows.filter_map(|row| row.split_once("</b> ")?.1.split("</mark>").next()).collect();
@@ -106,4 +112,37 @@ fn a_report_leads_with_its_requirements_and_draws_them() {
     let backlog = read("charts/backlog.svg");
     assert!(backlog.contains("warm-up") && backlog.contains("required: peak-backlog"));
     assert!(!backlog.contains("required: backlog"), "it limits only the backlog at the end");
+}
+
+#[test]
+fn a_lockout_is_shaded_and_its_remedy_is_no_slowdown() {
+    let folder = tempfile::tempdir().unwrap();
+    let scenario = r#"
+        format = 1
+        name = "lockout"
+        nodes = 5
+        crypto = "keyed-hash"
+        script = [
+          { at_us = "1s", do = "flood", node = 1, to = 0, via = 2, count = 64 },
+          { at_us = "10s", do = "send", node = 3, to = 0, via = 2, count = 70, every_us = "10s" },
+          { at_us = "10s", do = "send", node = 4, to = 0, count = 70, every_us = "10s" },
+        ]"#;
+    fs::write(folder.path().join("lockout.toml"), scenario).unwrap();
+    let run = |line: &str| groundhog_in(folder.path(), &Vec::from_iter(line.split(' ')));
+    run("run lockout.toml --set config.slot_pool=32 --out a");
+    let read = |name: &str| fs::read_to_string(folder.path().join("a").join(name)).expect(name);
+    assert!(read("charts/messages-per-second.svg").contains("\nrecovery from flood\n"));
+    assert!(read("report.html").contains(">60</b> shared pool: 32 of 32"));
+
+    run("run lockout.toml --out b");
+    let comparison = assert_exit(&run("compare a b"), exit::SUCCESS, ", fastest 80");
+    assert_eq!(comparison.matches("  60  ").count(), 1, "{comparison}");
+}
+
+#[test]
+fn a_table_with_a_row_for_each_boot_is_abridged() {
+    let line = "run steady-guard --set crashes.at_time=30 --set traffic.rate_per_s=5 --set crypto=keyed-hash";
+    let text = stdout(&groundhog(&Vec::from_iter(line.split(' '))));
+    let (_, table) = text.split_once("After a start").expect("the table");
+    assert!(table.lines().count() < 20 && table.contains("\n  30 "), "{table}");
 }

@@ -87,8 +87,10 @@ pub(super) fn svg(plot: &Plot, layout: Layout) -> Markup {
             // An invisible rectangle over each band carries its tooltip.
             @if layout != Layout::Narrow {
                 @for (band, [(left, top), (right, bottom)]) in plot.bands.iter().zip(band_corners) {
-                    rect x=(left) y=(top) width=(right - left) height=(bottom - top) opacity="0" {
-                        title { (band.tooltip) }
+                    @if !band.tooltip.is_empty() {
+                        rect x=(left) y=(top) width=(right - left) height=(bottom - top) opacity="0" {
+                            title { (band.tooltip) }
+                        }
                     }
                 }
             }

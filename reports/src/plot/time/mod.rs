@@ -6,6 +6,7 @@
 mod latency;
 mod limits;
 mod rates;
+mod steps;
 
 use super::faults::{self, Faults};
 use super::theme::{Colour, LABEL, SERIES};
@@ -57,11 +58,15 @@ pub(crate) fn messages_over_time(
     let latency = outcome.figures.get(LATENCY_OVER_TIME);
     let window = TimeWindow::covering(run, throughput.into_iter().chain(latency));
     let on = |quantity| Thresholds::on(quantity, requirements);
-    let mut plots =
-        throughput.map_or_else(Vec::new, |figure| window.charts(figure, &on(Charted::MessageRate)));
+    let mut plots = Vec::new();
+    let mut step_slices = 1;
+    if let Some(Figure { title, shape: Shape::Rates(series), .. }) = throughput {
+        plots.extend(window.outcome_chart(title, series, &on(Charted::MessageRate)));
+        step_slices = window.step_for(series);
+    }
     plots.extend(latency.and_then(|figure| window.latency_chart(figure, &on(Charted::Latency))));
     if let Some(backlog) = outcome.figures.get(BACKLOG_OVER_TIME) {
-        plots.extend(window.backlog_charts(backlog, &on(Charted::Backlog)));
+        plots.extend(window.backlog_charts(backlog, step_slices, &on(Charted::Backlog)));
     }
     plots.extend(window.faults.chart(effects, |y_axis| window.empty_chart("Faults", y_axis)));
     TimeCharts { plots, until_ns: window.until_ns }
@@ -77,7 +82,7 @@ pub(crate) fn metrics_over_time(run: Run<'_>) -> TimeCharts {
     for (id, figure) in figures() {
         // `messages_over_time` draws throughput and latency, and `limit_charts` below draws `GAUGE_SAMPLES`.
         if ![THROUGHPUT_OVER_TIME, LATENCY_OVER_TIME, GAUGE_SAMPLES].contains(id) {
-            plots.extend(window.charts(figure, &Thresholds::default()));
+            plots.extend(window.charts(figure));
         }
     }
     plots.extend(window.limit_charts());
@@ -123,20 +128,22 @@ impl<'a> TimeWindow<'a> {
 
     /// The charts of a metric that is a time series of counts or of maximum durations. Other metrics have
     /// none.
-    fn charts(&self, figure: &Figure, thresholds: &Thresholds<'_>) -> Vec<Plot> {
+    fn charts(&self, figure: &Figure) -> Vec<Plot> {
         match &figure.shape {
-            Shape::Rates(counts) => self.rate_charts(figure.title, counts, thresholds),
+            Shape::Rates(counts) => self.rate_charts(figure.title, counts),
             Shape::Longest(durations) => self.duration_charts(figure.title, durations),
             _ => Vec::new(),
         }
     }
 
-    /// The highest backlog in each slice.
-    fn backlog_charts(&self, figure: &Figure, thresholds: &Thresholds<'_>) -> Vec<Plot> {
+    /// The highest backlog in each step of the throughput.
+    fn backlog_charts(&self, figure: &Figure, step_slices: usize, thresholds: &Thresholds<'_>) -> Vec<Plot> {
         let Shape::Rates(series) = &figure.shape else { return Vec::new() };
-        let levels = || series.values().flatten().take(self.slices()).copied();
+        let by_slice = Vec::from_iter(series.values().flatten().take(self.slices()).copied());
+        let levels = || by_slice.chunks(step_slices).filter_map(|step| step.iter().max()).copied();
+        let step_ns = self.slice_ns.saturating_mul(step_slices as u64);
         let y_axis = Axis::linear(levels().chain(thresholds.values()).max().unwrap_or(0), Y_TICKS, count);
-        let line = Line::new("messages in flight", Colour::series(0), staircase(levels(), self.slice_ns));
+        let line = Line::new("most messages in flight", Colour::series(0), staircase(levels(), step_ns));
         let mut plots = self.charts_with_lines(figure.title, &y_axis, vec![line]);
         for plot in &mut plots {
             plot.height = BACKLOG_HEIGHT;

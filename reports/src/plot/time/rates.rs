@@ -1,86 +1,113 @@
 //! Charts of event rates over simulated time.
-//!
-//! A slice may hold too few events for a meaningful rate, so a chart combines several slices into a *step*.
 
+use super::steps::{slices_per_step, sums_per_step};
 use super::{NS_PER_S, TimeWindow, staircase};
 use crate::format::{decimal, round_duration};
-use crate::plot::theme::Colour;
+use crate::plot::theme::{Colour, INK};
 use crate::plot::thresholds::Thresholds;
-use crate::plot::{Axis, Line, Plot, Y_TICKS, to_f64};
+use crate::plot::{Axis, Band, Line, Plot, Y_TICKS, to_f64};
 use groundhog_sim::figures::ByName;
 
-/// A rate is averaged over steps that hold about this many events, so that single events do not look like
-/// peaks.
-const EVENTS_PER_STEP: u64 = 20;
-/// The preferred range of the number of steps in a chart.
-const MIN_STEPS: usize = 24;
-const MAX_STEPS: usize = 320;
+/// The vertical coordinate of one event per second. One event a day must not round to zero.
+const ONE_PER_S: u64 = 1_000_000;
+
+/// The series of the throughput that is no outcome.
+const OFFERED: &str = "offered";
+
+/// The colours of the outcomes, in the order of their series: delivered, refused, lost and the others.
+const OUTCOME_COLOURS: [Colour; 5] =
+    [Colour::series(0), Colour::series(1), Colour::series(5), Colour::series(4), Colour::series(2)];
+const OUTCOME_OPACITY: f64 = 0.85;
+
+/// The axis reaches one part in this many above the stack, which would otherwise cover the shading of faults.
+const HEADROOM_DIVISOR: u64 = 10;
+
+/// The rate of each series in each step.
+struct Rates {
+    step_ns: u64,
+    series: Vec<(&'static str, Vec<u64>)>,
+}
 
 impl TimeWindow<'_> {
-    /// Charts of event counts as rates: per second, or per hour if no series reaches one event per second.
-    /// There are several charts if there are more series than colours.
-    pub(super) fn rate_charts(
+    /// The number of slices in a step that suits the busiest of `series`.
+    pub(super) fn step_for(&self, series: &ByName<Vec<u64>>) -> usize {
+        let busiest =
+            series.get(OFFERED).or_else(|| series.values().max_by_key(|counts| counts.iter().sum::<u64>()));
+        busiest.map_or(1, |counts| slices_per_step(counts, self.slices()))
+    }
+
+    fn rates(&self, series: &ByName<Vec<u64>>) -> Rates {
+        let step_slices = self.step_for(series);
+        let step_ns = self.slice_ns.saturating_mul(step_slices as u64);
+        let rate = |count: u64| {
+            u64::try_from((u128::from(count) * u128::from(ONE_PER_S * NS_PER_S)).div_ceil(step_ns.into()))
+                .unwrap_or(u64::MAX)
+        };
+        let rates = |counts: &[u64]| {
+            sums_per_step(counts, self.slices(), step_slices).into_iter().map(rate).collect()
+        };
+        Rates { step_ns, series: series.iter().map(|(name, counts)| (*name, rates(counts))).collect() }
+    }
+
+    /// A line for each series. There are several charts if there are more series than colours.
+    pub(super) fn rate_charts(&self, title: &str, series: &ByName<Vec<u64>>) -> Vec<Plot> {
+        let Rates { step_ns, series } = self.rates(series);
+        let highest = series.iter().flat_map(|(_, rates)| rates).copied().max().unwrap_or(0);
+        let lines = series.into_iter().enumerate().map(|(index, (name, rates))| {
+            Line::new(name, Colour::series(index), staircase(rates.into_iter(), step_ns))
+        });
+        self.charts_per_second(title, highest, step_ns, lines.collect())
+    }
+
+    /// The offered load as a line, with the outcomes of the messages stacked under it.
+    pub(super) fn outcome_chart(
         &self,
         title: &str,
         series: &ByName<Vec<u64>>,
         thresholds: &Thresholds<'_>,
-    ) -> Vec<Plot> {
-        let step_slices = slices_per_step(series, self.slices());
-        let step_ns = self.slice_ns.saturating_mul(step_slices as u64);
-        let counts: Vec<_> =
-            series.values().map(|counts| sums_per_step(counts, self.slices(), step_slices)).collect();
-        let max_count = counts.iter().flatten().copied().max().unwrap_or(0);
-        // Whether the busiest step has at least one event per second.
-        let is_frequent = u128::from(max_count) * u128::from(NS_PER_S) >= u128::from(step_ns);
-        let (unit_ns, unit) = if is_frequent { (NS_PER_S, "second") } else { (3_600 * NS_PER_S, "hour") };
-        // The rate of a step with `count` events. It is in thousandths, so that a few events a day do not
-        // round to zero.
-        let rate = |count: u64| {
-            let thousandths = 1_000 * u128::from(count) * u128::from(unit_ns) / u128::from(step_ns);
-            u64::try_from(thousandths).unwrap_or(u64::MAX)
-        };
-        let lines = series.keys().zip(&counts).enumerate().map(|(index, (name, counts))| {
-            Line::new(name, Colour::series(index), staircase(counts.iter().copied().map(rate), step_ns))
-        });
-        let rate_of_one_per_s = 1_000 * (unit_ns / NS_PER_S);
-        let required_rates = thresholds.values().map(|per_s| per_s.saturating_mul(rate_of_one_per_s));
-        let y_axis = Axis::linear(required_rates.fold(rate(max_count), u64::max), Y_TICKS, |rate| {
-            decimal(to_f64(rate) / 1_000.0)
-        });
-        let mut plots = self.charts_with_lines(&format!("{title} per {unit}"), &y_axis, lines.collect());
+    ) -> Option<Plot> {
+        let Rates { step_ns, series: mut outcomes } = self.rates(series);
+        let (_, offered) = outcomes.remove(outcomes.iter().position(|(name, _)| *name == OFFERED)?);
+        let mut tops = vec![0; offered.len()];
+        let mut stack = Vec::new();
+        for ((name, rates), colour) in outcomes.iter().zip(OUTCOME_COLOURS.into_iter().cycle()) {
+            stack.extend(stack_layer(name, colour, rates, &mut tops, step_ns));
+        }
+        let required = thresholds.values().map(|per_s| per_s.saturating_mul(ONE_PER_S));
+        let highest = tops.iter().chain(&offered).copied().chain(required).max()?;
+        let line = Line::new(OFFERED, INK, staircase(offered.into_iter(), step_ns));
+        let mut plot = self
+            .charts_per_second(title, highest.saturating_add(highest / HEADROOM_DIVISOR), step_ns, vec![line])
+            .pop()?;
+        plot.bands.extend(stack);
+        plot.lines.extend(thresholds.lines(|per_s| per_s * to_f64(ONE_PER_S)));
+        Some(plot)
+    }
+
+    fn charts_per_second(&self, title: &str, highest: u64, step_ns: u64, lines: Vec<Line>) -> Vec<Plot> {
+        let y_axis = Axis::linear(highest, Y_TICKS, |rate| decimal(to_f64(rate) / to_f64(ONE_PER_S)));
+        let mut plots = self.charts_with_lines(&format!("{title} per second"), &y_axis, lines);
         for plot in &mut plots {
             plot.x_title = format!("simulated time, in steps of {}", round_duration(step_ns));
-            plot.lines.extend(thresholds.lines(|per_s| per_s * to_f64(rate_of_one_per_s)));
         }
         plots
     }
 }
 
-/// How many slices to average a rate over. The step grows until it is large enough for the busiest series, or
-/// until the next size would leave fewer than [`MIN_STEPS`].
-fn slices_per_step(series: &ByName<Vec<u64>>, slices: usize) -> usize {
-    let Some(busiest) = series.values().max_by_key(|counts| counts.iter().sum::<u64>()) else { return 1 };
-    let mut chosen = 1;
-    // The sizes are round, because the chart prints the duration of a step.
-    for larger in [2, 4, 5, 10, 20, 40, 50, 100, 200] {
-        if are_steps_large_enough(&sums_per_step(busiest, slices, chosen)) || slices / larger < MIN_STEPS {
-            break;
-        }
-        chosen = larger;
+/// Raises `tops` by `rates`, and returns a band for each step that it has raised.
+fn stack_layer(name: &str, colour: Colour, rates: &[u64], tops: &mut [u64], step_ns: u64) -> Vec<Band> {
+    let mut bands = Vec::new();
+    for ((rate, top), step) in rates.iter().zip(tops).zip(0..).filter(|((rate, _), _)| **rate > 0) {
+        let bottom = *top;
+        *top = top.saturating_add(*rate);
+        bands.push(Band {
+            name: name.to_owned(),
+            tooltip: String::new(),
+            colour,
+            opacity: OUTCOME_OPACITY,
+            x_range: (to_f64(step) * to_f64(step_ns), to_f64(step + 1) * to_f64(step_ns)),
+            y_range: (to_f64(bottom), to_f64(*top)),
+        });
     }
-    chosen
-}
-
-/// Whether there are at most [`MAX_STEPS`] steps, and those with events average at least [`EVENTS_PER_STEP`].
-fn are_steps_large_enough(count_per_step: &[u64]) -> bool {
-    let events: u64 = count_per_step.iter().sum();
-    let busy_steps = count_per_step.iter().filter(|count| **count > 0).count() as u64;
-    events >= EVENTS_PER_STEP * busy_steps && count_per_step.len() <= MAX_STEPS
-}
-
-/// Adds up the first `slices` counts in groups of `step_slices`. Missing counts are zero.
-fn sums_per_step(counts: &[u64], slices: usize, step_slices: usize) -> Vec<u64> {
-    let mut counts = counts.to_vec();
-    counts.resize(slices, 0);
-    counts.chunks(step_slices).map(|group| group.iter().sum()).collect()
+    bands
 }

@@ -1,13 +1,15 @@
 //! Tests of the charts over simulated time.
 //!
 //! The horizontal coordinate of a point is in nanoseconds. The vertical one is in millionths of a limit, or
-//! in thousandths of an event per second.
+//! in millionths of an event per second.
 
 use super::limits::per_million;
 use super::{NS_PER_S, TimeCharts, messages_over_time, metrics_over_time};
 use crate::report::Run;
 use groundhog_sim::figures::{Figure, LimitUse, Shape, Span};
-use groundhog_sim::metrics::{GAUGE_SAMPLES, LATENCY_OVER_TIME, LATENCY_SAMPLES, THROUGHPUT_OVER_TIME};
+use groundhog_sim::metrics::{
+    BACKLOG_OVER_TIME, GAUGE_SAMPLES, LATENCY_OVER_TIME, LATENCY_SAMPLES, THROUGHPUT_OVER_TIME,
+};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Crypto;
 use groundhog_sim::streams::benchmark_plans;
@@ -76,7 +78,28 @@ fn a_low_steady_rate_is_level_and_the_idle_end_of_the_run_is_left_out() {
         charts(|run| messages_over_time(run, &[], &[]), vec![(THROUGHPUT_OVER_TIME, rates)]);
     // The chart ends 4 % after the last event.
     assert_eq!(until_ns, 52 * NS_PER_S);
-    assert_eq!(plots[0].lines[0].points, [(0.0, 5_000.0), (50e9, 5_000.0), (50e9, 0.0), (52e9, 0.0)]);
+    assert_eq!(plots[0].lines[0].points, [(0.0, 5e6), (50e9, 5e6), (50e9, 0.0), (52e9, 0.0)]);
+}
+
+#[test]
+fn regular_traffic_is_level_at_any_interval_with_its_outcomes_stacked_under_it() {
+    for interval in [2, 3, 7, 12] {
+        let counts =
+            |count: u64| Vec::from_iter((0..168).map(|slice| if slice % interval == 0 { count } else { 0 }));
+        let rates = [("offered", counts(2)), ("delivered", counts(1)), ("refused", counts(1))];
+        let figures = vec![
+            (THROUGHPUT_OVER_TIME, Shape::Rates(rates.into_iter().collect())),
+            (BACKLOG_OVER_TIME, Shape::Rates([("highest", counts(2))].into_iter().collect())),
+        ];
+        let plots = charts(|run| messages_over_time(run, &[], &[]), figures).plots;
+        for plot in &plots {
+            let [line] = &plot.lines[..] else { panic!("one line") };
+            assert!(line.points[1].0 > 15e9, "every {interval} slices: {:?}", line.points);
+        }
+        let (_, offered) = plots[0].lines[0].points[0];
+        let (bottom, top) = plots[0].bands.iter().find(|band| band.name == "refused").unwrap().y_range;
+        assert!((bottom - offered / 2.0).abs() < 2.0 && (top - offered).abs() < 2.0);
+    }
 }
 
 #[test]

@@ -30,7 +30,7 @@ pub fn add_other_violations(
     if other_invariants.is_empty() {
         failure
     } else {
-        failure.detail("also violated", text::first_of(&other_invariants, 3))
+        failure.detail(Failure::ALSO_VIOLATED, text::first_of(&other_invariants, 3))
     }
 }
 

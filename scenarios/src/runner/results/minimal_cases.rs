@@ -51,6 +51,15 @@ impl Results<'_> {
         }
     }
 
+    /// The invariants that have a minimal case.
+    pub(super) fn shrunk_invariants(&self) -> Vec<&'static str> {
+        let invariant = |(.., result): &(_, _, ShrinkResult)| match result {
+            ShrinkResult::Case { violation, .. } => Some(violation.invariant),
+            ShrinkResult::Flaky(_) | ShrinkResult::No(_) => None,
+        };
+        self.other_results().minimal.values().filter_map(invariant).collect()
+    }
+
     /// What is known about the original run of `cause`. Its fingerprint is known only if the command had a
     /// single run. Only an external program has a recording.
     fn first_run(&self, cause: &Cause) -> FirstRun {

@@ -113,7 +113,9 @@ impl Results<'_> {
         let timelines = self.other_results().timelines();
         let nights = self.nights_for_report(&contents);
         let requirements = self.other_results().requirements.clone();
+        let shrunk_invariants = self.shrunk_invariants();
         let mut additions = Additions::default();
+        additions.shrunk_invariants = &shrunk_invariants;
         additions.timelines = &timelines;
         additions.nights = &nights;
         additions.requirements = &requirements;

@@ -174,7 +174,9 @@ impl Results<'_> {
         // Requirements are judged over all seeds.
         let requirements =
             if has_requirements { self.other_results().requirements.clone() } else { Vec::new() };
+        let shrunk_invariants = self.shrunk_invariants();
         let mut additions = Additions::default();
+        additions.shrunk_invariants = &shrunk_invariants;
         additions.timelines = &timelines;
         additions.requirements = &requirements;
         // An interim report would omit the chart and histogram files.

@@ -22,6 +22,9 @@ pub const OTHER_CAUSES: &str = "other-causes";
 /// Like [`EFFECT_PREFIX`], for the metric that lists when the faults of that kind were in effect.
 const PERIODS_PREFIX: &str = "groundhog-periods-of-";
 
+/// Likewise, for the times from the end of each fault until it cost no more messages.
+const RECOVERIES_PREFIX: &str = "groundhog-recoveries-from-";
+
 /// What one kind of fault or attack did in one or more runs. Of several runs, it has the sum of each count and
 /// the longest of each time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -126,9 +129,21 @@ impl FaultEffect {
 
     /// Each kind of fault that struck in a run, and when it was in effect, in order of time.
     pub fn periods(outcome: &Outcome) -> impl Iterator<Item = (&'static str, &[Span])> {
-        outcome.figures.iter().filter_map(|(id, figure)| {
+        Self::spans(outcome, PERIODS_PREFIX)
+    }
+
+    /// Like [`periods`](Self::periods), for the times in which a fault had ended but still cost messages.
+    pub fn recoveries(outcome: &Outcome) -> impl Iterator<Item = (&'static str, &[Span])> {
+        Self::spans(outcome, RECOVERIES_PREFIX)
+    }
+
+    fn spans<'o>(
+        outcome: &'o Outcome,
+        prefix: &'static str,
+    ) -> impl Iterator<Item = (&'static str, &'o [Span])> {
+        outcome.figures.iter().filter_map(move |(id, figure)| {
             let Shape::Spans(spans) = &figure.shape else { return None };
-            Some((id.strip_prefix(PERIODS_PREFIX)?, spans.as_slice()))
+            Some((id.strip_prefix(prefix)?, spans.as_slice()))
         })
     }
 
@@ -187,10 +202,17 @@ impl FaultEffects {
             costs.entry(counted_kind(&causes.plan.describe_fault(fault))).or_default();
         }
         let mut spans: SortedMap<&'static str, Vec<Span>> = SortedMap::new();
+        let mut recovery_spans: SortedMap<&'static str, Vec<Span>> = SortedMap::new();
         for (id, period) in causes.spans.iter() {
             let effect = costs.entry(period.kind).or_default();
             if period.planned.as_ref().is_some_and(|planned| idle_faults.contains(&planned.id)) {
                 continue;
+            }
+            if let (Some(from), Some(&until)) = (period.ended_at, last_cost_at.get(&id))
+                && from < until
+            {
+                let label = format!("recovery from {}", period.label());
+                recovery_spans.entry(period.kind).or_default().push(Span { label, from, until });
             }
             effect.add_period(period, last_cost_at.get(&id).copied(), &causes);
             let from = period.struck_at.unwrap_or(period.from);
@@ -200,12 +222,11 @@ impl FaultEffects {
         let other_causes =
             Figure::new("Not delivered, and traced to no fault", "messages", Shape::Counts(other_causes));
         let mut figures = vec![(OTHER_CAUSES, other_causes)];
-        for (kind, mut spans) in spans {
-            spans.sort_by_key(|span| span.from);
-            figures.push((
-                metric_id(PERIODS_PREFIX, kind),
-                Figure::new("Faults", TIMELINE, Shape::Spans(spans)),
-            ));
+        for (prefix, by_kind) in [(PERIODS_PREFIX, spans), (RECOVERIES_PREFIX, recovery_spans)] {
+            for (kind, mut spans) in by_kind {
+                spans.sort_by_key(|span| span.from);
+                figures.push((metric_id(prefix, kind), Figure::new("Faults", TIMELINE, Shape::Spans(spans))));
+            }
         }
         figures.extend(costs.iter().map(|(kind, effect)| (metric_id(EFFECT_PREFIX, kind), effect.figure())));
         for (id, figure) in figures {
