@@ -94,6 +94,7 @@ const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
     "registry-edges",
     "slow-handler", "retry-storm", "lost-receipts", "wait-table-full", "receipts-limits",
     "receipts-edges", "receipts-defaults",
+    "slot-rotation", "stalled-lane", "quarantined-peer", "restart-loop", "replay-after-restart", "crash-after-receipt",
     "steady-streams", "steady-guard", "steady-registry", "steady-receipts", "all-faults",
 };
 

@@ -3,7 +3,7 @@
 use crate::support::registration::documented_protections;
 use crate::support::{entries, keys, scenario_file};
 use groundhog_sim::invariants::InvariantKind;
-use groundhog_sim::plan::script::{EntryKind, Field};
+use groundhog_sim::plan::script::{EntryKind, Field, REPEAT, REPEAT_EVERY};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -36,7 +36,8 @@ const ENTRIES_INTRODUCTION: &str = "\
 # Entries of scripts and plans
 
 Each `[[script]]` of a scenario has `do`, which names its kind, and the fields of that kind. [The rules of a script](faults.md#scripts) cover
-nodes and times. `groundhog explain KIND` prints one kind.
+nodes and times. `groundhog explain KIND` prints one kind. In a script, every kind with `at_us` also has `repeat` (default 1) and
+`repeat_every_us` (default 1 s).
 
 The actions and faults of a [plan](formats.md#plans) have the same fields and defaults, as plain numbers and single nodes. `{...}` holds the
 fields that are specific to a kind. A plan gives the time and the step of a fault in its own way.
@@ -171,7 +172,9 @@ fn family_tables(family: &[&EntryKind]) -> String {
     };
     for kind in family {
         tables += &row(&[&format!("**`{}`**", kind.name), &kind.about, &entries::describe_plan_form(kind)]);
-        for field in kind.fields.iter().map(cells) {
+        // The introduction covers these two.
+        let own = kind.fields.iter().filter(|field| ![REPEAT, REPEAT_EVERY].contains(&field.name.as_str()));
+        for field in own.map(cells) {
             match fields.iter_mut().find(|(known, _)| *known == field) {
                 Some((_, owners)) => owners.push(&kind.name),
                 None => fields.push((field, vec![&kind.name])),

@@ -32,6 +32,12 @@ impl FaultDescription {
         Self { kind, detail: String::new(), whom: node.to_string(), what, more: String::new(), lasts: true }
     }
 
+    /// Describes a protection-specific fault of which only the fields are known.
+    pub(crate) fn of_fields(fields: &super::Entry) -> Self {
+        let node = NodeId(fields.number("node") as u16);
+        Self::lasting("fault", node, format!("a fault ({})", fields.describe_fields()))
+    }
+
     /// A short label with its kind and target, such as `slow processor x4, node 3`.
     pub fn label(&self) -> String {
         format!("{}{}, {}", self.kind.replace('-', " "), self.detail, self.whom)

@@ -19,6 +19,7 @@ mod invariants;
 mod metrics;
 pub(crate) mod peer;
 pub(crate) mod plan_fields;
+mod record_damage;
 #[cfg(feature = "external")]
 pub(crate) mod service;
 pub(crate) mod service_events;
@@ -114,6 +115,10 @@ pub trait Program: Send + Sync + 'static {
     /// store.
     #[doc(hidden)]
     const LEASE_KEY: Option<&'static str> = None;
+
+    /// The storage key of a peer's record. If it and the lease are known, a script can damage records.
+    #[doc(hidden)]
+    const PEER_KEY: Option<fn(groundhog_engine::identity::Did) -> std::sync::Arc<str>> = None;
 
     /// Whether its nodes can be visited for `recovery/rest`. Only built-in programs can offer that.
     #[doc(hidden)]

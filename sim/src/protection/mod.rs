@@ -21,7 +21,7 @@ use crate::ledger::mask::EventMask;
 use crate::metrics::Instrument;
 use crate::plan::cycles::{Cycle, Load};
 use crate::plan::script::EntryKind;
-use crate::plan::{Draft, Entry, Fault, FaultDescription, LinkPlan, Plan, PlanError, Scenario};
+use crate::plan::{Draft, Entry, Fault, FaultDescription, Key, LinkPlan, Plan, PlanError, Scenario};
 use crate::recovery::{FullDisk, REST};
 use crate::units::{MessageId, NodeId, SimTime};
 use crate::world::network::{Connection, Frame, Outgoing};
@@ -75,6 +75,12 @@ pub trait Protection: Send + Sync + 'static {
     /// The actions and faults that a script can have, besides the faults that all protections share.
     #[doc(hidden)]
     fn entry_kinds(&self) -> Vec<&'static EntryKind> {
+        Vec::new()
+    }
+
+    /// The keys that have another default in a scenario with a script.
+    #[doc(hidden)]
+    fn script_defaults(&self) -> Vec<(&'static Key, i64)> {
         Vec::new()
     }
 
@@ -152,8 +158,7 @@ pub trait Protection: Send + Sync + 'static {
 
     /// Describes a protection-specific fault, whose own fields are `fields`.
     fn told_fault(&self, _plan: &Plan, _fault: &Fault, fields: &Entry) -> FaultDescription {
-        let node = NodeId(fields.number("node") as u16);
-        FaultDescription::lasting("fault", node, format!("a fault ({})", fields.describe_fields()))
+        FaultDescription::of_fields(fields)
     }
 
     /// The link to create on demand between two nodes that the plan does not link, if there is one.

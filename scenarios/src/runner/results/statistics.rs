@@ -30,7 +30,8 @@ impl Results<'_> {
         let options = TerminalOptions { width, colour, verbose: self.summary_options.verbose };
         let mut scenario_facts = report.scenarios.to_vec();
         // The adjustments of unmodified catalogue scenarios are not the user's concern, but a missed entry is.
-        let is_scripted = self.targets.iter().filter_map(Target::as_scenario).any(has_script);
+        let is_scripted =
+            self.targets.iter().map(Target::as_scenario).all(|scenario| scenario.is_some_and(has_script));
         if !options.verbose && !is_scripted && self.targets.iter().all(|target| target.pristine) {
             scenario_facts.iter_mut().for_each(|scenario| scenario.totals.clear_adjustments());
         }

@@ -34,8 +34,8 @@ pub(super) fn check_combinations(
         let message = "expected at most as many hubs as nodes, because hubs are nodes, found up to";
         reject_if_set(LINKS.hubs.path, format!("{message} {hubs} and {}", scenario.nodes))?;
     }
-    if !keys.iter().any(|key| max_value(key.path) > 0 && sends_messages(key.path))
-        && !Script::of(scenario).has_sends()
+    if !Script::of(scenario).has_sends()
+        && !keys.iter().any(|key| max_value(key.path) > 0 && sends_messages(key.path))
     {
         let message = "the scenario sends no messages; set load.bursts, load.after_quiesce_bursts, [traffic] or a scene";
         reject_if_set(LOAD.bursts.path, message.to_owned())?;

@@ -108,6 +108,8 @@ pub fn read_among(
     let keys = ProtectionKeys::new(protection);
 
     let keeps_load = ["load", "traffic"].iter().any(|section| first_pass.has(section));
+    // A parsed file takes many times the memory of its text.
+    drop(first_pass);
     let mut reader = Reader::new(file, text, keys.all_valid_paths())?;
     check_format(&reader)?;
     // The numbers of faults and bursts scale with the number of nodes. They are given for the file's own

@@ -4,6 +4,7 @@
 //! adds another assignment. The caller then reads each key with a function that converts its value.
 
 use crate::compat;
+use groundhog_sim::plan::script;
 use groundhog_sim::protection;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
@@ -55,7 +56,8 @@ pub struct Assignment<'a> {
 /// All assignments. The last one to a key wins.
 pub struct Reader<'a> {
     file: &'a str,
-    text: &'a str,
+    /// The byte offset of each line break in the file.
+    line_ends: Vec<usize>,
     /// All valid keys.
     known: Vec<&'a str>,
     /// The sections of those keys, in their order.
@@ -68,7 +70,8 @@ impl<'a> Reader<'a> {
     pub fn new(file: &'a str, text: &'a str, known: Vec<&'a str>) -> Result<Self> {
         let mut sections = Vec::from_iter(known.iter().filter_map(|key| Some(key.split_once('.')?.0)));
         sections.dedup();
-        let mut reader = Self { file, text, known, sections, assignments: Vec::new() };
+        let line_ends = text.match_indices('\n').map(|(offset, _)| offset).collect();
+        let mut reader = Self { file, line_ends, known, sections, assignments: Vec::new() };
         let table = DeTable::parse(text).map_err(|error| {
             let offset = error.span().map_or(0, |span| span.start);
             ScenarioError { location: reader.file_and_line(offset), message: error.message().to_owned() }
@@ -162,6 +165,18 @@ impl<'a> Reader<'a> {
             let message = "no such key for the protection of this scenario; another protection has it";
             return Err(self.error(assignment, assignment.key_offset, message.to_owned()));
         }
+        let section = assignment.key.split('.').next().unwrap_or_default();
+        let names = self.known.iter().copied().chain(self.sections()).chain([script::SECTION]);
+        // Only a script is a list of tables.
+        let is_list = assignment.value.get_ref().get(0).is_some_and(|item| item.get_ref().is_table());
+        if section != script::SECTION && (is_list || nearest(section, names) == Some(script::SECTION)) {
+            let meant = if assignment.is_setting { "script.N.FIELD" } else { "[[script]]" };
+            return Err(self.error(
+                assignment,
+                assignment.key_offset,
+                format!("no such key{}", suggestion(Some(meant))),
+            ));
+        }
         // The keys of `[deviations]` are the ids of tolerated deviations, so suggest only among those.
         let (kind, near) = match assignment.key.strip_prefix("deviations.") {
             Some(id) => {
@@ -174,8 +189,7 @@ impl<'a> Reader<'a> {
     }
 
     fn file_and_line(&self, offset: usize) -> String {
-        let text_before = &self.text.as_bytes()[..offset.min(self.text.len())];
-        let lines_before = text_before.iter().filter(|byte| **byte == b'\n').count();
+        let lines_before = self.line_ends.partition_point(|end| *end < offset);
         format!("{}:{}", self.file, lines_before + 1)
     }
 

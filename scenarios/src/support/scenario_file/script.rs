@@ -1,9 +1,11 @@
 //! Reads the `[[script]]` of a scenario file, and settings such as `script.4.down_us`.
 
-use super::reader::{Assignment, Reader, ScenarioError, Value, ValueResult, nearest, suggestion};
+use super::reader::{Assignment, Reader, ScenarioError, Value, ValueError, ValueResult, nearest, suggestion};
 use super::values::{choice, distribution, invalid, keyword, numeric_text};
+use crate::support::entries;
+use groundhog_reports::count;
 use groundhog_sim::plan::script::{
-    self, EntryKind, Field, FieldType, KIND_FIELD, NodeName, SECTION, Script, ScriptEntry,
+    self, EntryKind, Field, FieldType, KIND_FIELD, NodeChoice, NodeName, SECTION, Script, ScriptEntry,
 };
 use groundhog_sim::plan::{Draw, Key, Scenario};
 use groundhog_sim::protection::Protected;
@@ -13,6 +15,12 @@ type Result<T> = std::result::Result<T, ScenarioError>;
 
 /// The bounds of a range of nodes.
 const NODE_NUMBER: Key = Key { path: "node", about: "", range: 0..=u16::MAX as i64, default: 0, kind: None };
+
+/// The most nodes that the entries of a script may list together. A plan has no room for the faults of more.
+const MAX_LISTED_NODES: usize = 1_000_000;
+
+/// The names that different kinds have for their duration.
+const DURATIONS: [&str; 5] = ["lasts_us", "down_us", "stopped_us", "for_us", "after_us"];
 
 /// A script, and the location of each entry for errors.
 #[derive(Default)]
@@ -34,9 +42,17 @@ impl ScriptSource {
         if !script::is_available(protection) {
             return Ok(source);
         }
+        let mut listed_nodes = 0;
         for (index, entry) in split_entries(reader)?.into_iter().enumerate() {
             let kind = entry.read_kind(reader, protection)?;
-            source.script.entries.push(entry.read_fields(reader, index, kind)?);
+            let parsed = entry.read_fields(reader, index, kind)?;
+            listed_nodes += parsed.nodes.values().map(Vec::len).sum::<usize>();
+            if listed_nodes > MAX_LISTED_NODES {
+                let message =
+                    format!("a script may list at most {} nodes in all", count(MAX_LISTED_NODES as u64));
+                return Err(ScenarioError { location: entry.location, message });
+            }
+            source.script.entries.push(parsed);
             source.locations.push(entry.location);
         }
         Ok(source)
@@ -133,11 +149,20 @@ impl EntrySource<'_> {
             return Err(ScenarioError { location: self.location.clone(), message });
         };
         let name = assignment.value.get_ref().as_str().unwrap_or_default();
-        match kinds.iter().find(|kind| kind.is_named(name)) {
-            Some(kind) => Ok(kind),
-            None => keyword(&assignment.value, &by_name)
-                .map_err(|error| reader.error(assignment, error.offset, error.message)),
+        if let Some(kind) = kinds.iter().find(|kind| kind.is_named(name)) {
+            return Ok(kind);
         }
+        let elsewhere = entries::all().into_iter().filter(|shared| shared.kind.is_named(name));
+        let owners = Vec::from_iter(elsewhere.flat_map(|shared| shared.protections)).join(", ");
+        if !owners.is_empty() {
+            let message = format!(
+                "`{name}` is an entry of another protection ({owners}), but this scenario is for {}",
+                protection.id()
+            );
+            return Err(reader.error(assignment, assignment.key_offset, message));
+        }
+        keyword(&assignment.value, &by_name)
+            .map_err(|error| reader.error(assignment, error.offset, error.message))
     }
 
     fn read_fields(
@@ -174,28 +199,60 @@ fn assign(
     let names = Vec::from_iter(kind.fields.iter().map(|field| field.name.as_str()));
     let is_struct = names.iter().any(|known| known.split_once('.').is_some_and(|(outer, _)| outer == name));
     if let Some(field) = kind.field(name) {
-        let values = read_values(&assignment.value, field, index).unwrap_or_else(|error| {
-            errors.push(reader.error(assignment, error.offset, error.message));
-            Vec::new()
-        });
-        entry.values.insert(&field.name, values);
+        // An invalid field is stored as empty, so that it is not also reported as missing.
+        let report = |error: ValueError| errors.push(reader.error(assignment, error.offset, error.message));
+        if field.values == FieldType::Node {
+            entry
+                .nodes
+                .insert(&field.name, read_nodes(&assignment.value).map_err(report).unwrap_or_default());
+        } else {
+            let values = read_values(&assignment.value, field, index);
+            entry.values.insert(&field.name, values.map_err(report).unwrap_or_default());
+        }
     } else if is_struct && assignment.value.get_ref().is_table() {
         for inner in children(assignment) {
             assign(reader, index, &inner, entry, errors);
         }
     } else {
-        let near = suggestion(nearest(name, names.iter().copied()));
+        let near = suggestion(meant_field(name, &names));
         let message = format!("no such field; {} has {}{near}", kind.name, names.join(", "));
         errors.push(reader.error(assignment, assignment.key_offset, message));
     }
 }
 
+/// The one of a kind's `fields` that an unknown name probably stands for.
+fn meant_field<'f>(name: &str, fields: &[&'f str]) -> Option<&'f str> {
+    let meant = nearest(name, fields.iter().copied().chain(DURATIONS))?;
+    if fields.contains(&meant) {
+        return Some(meant);
+    }
+    DURATIONS.into_iter().find(|duration| fields.contains(duration))
+}
+
+fn is_range(value: &Value<'_>) -> bool {
+    ["min", "max"].iter().any(|bound| value.get_ref().get(*bound).is_some())
+}
+
+fn read_nodes(value: &Value<'_>) -> ValueResult<Vec<NodeChoice>> {
+    match value.get_ref() {
+        DeValue::Array(items) if items.is_empty() => invalid(value, "expected at least one node".to_owned()),
+        DeValue::Array(items) => items.iter().map(read_node_choice).collect(),
+        _ => Ok(vec![read_node_choice(value)?]),
+    }
+}
+
+fn read_node_choice(value: &Value<'_>) -> ValueResult<NodeChoice> {
+    if is_range(value) {
+        let (min, max) = distribution(value, &NODE_NUMBER)?.bounds();
+        return Ok(NodeChoice::Between(min as u16, max as u16));
+    }
+    let names = choice(value, node)?;
+    Ok(if let [(only, _)] = names[..] { NodeChoice::Named(only) } else { NodeChoice::OneOf(names) })
+}
+
 fn read_values(value: &Value<'_>, field: &Field, index: usize) -> ValueResult<Vec<Draw>> {
     match (value.get_ref(), &field.values) {
-        (DeValue::Array(items), FieldType::Node) if items.is_empty() => {
-            invalid(value, "expected at least one node".to_owned())
-        }
-        (DeValue::Array(items), FieldType::Node | FieldType::Words(_)) => {
+        (DeValue::Array(items), FieldType::Words(_)) => {
             items.iter().map(|item| read_value(item, field, index)).collect()
         }
         _ => Ok(vec![read_value(value, field, index)?]),
@@ -203,14 +260,12 @@ fn read_values(value: &Value<'_>, field: &Field, index: usize) -> ValueResult<Ve
 }
 
 fn read_value(value: &Value<'_>, field: &Field, index: usize) -> ValueResult<Draw> {
-    let is_range = ["min", "max"].iter().any(|bound| value.get_ref().get(*bound).is_some());
     let choices = match &field.values {
         FieldType::Integer(_) => return distribution(value, field.key(index)),
-        FieldType::Node if is_range => return distribution(value, &NODE_NUMBER),
-        _ if is_range => {
+        _ if is_range(value) => {
             return invalid(value, format!("expected {}, found a range", field.values.describe()));
         }
-        FieldType::Node => choice(value, node)?,
+        FieldType::Node => unreachable!("nodes are not stored as integers"),
         FieldType::Flag => choice(value, flag)?,
         FieldType::Word(words) | FieldType::Words(words) => {
             let indices = Vec::from_iter(words.iter().map(String::as_str).zip(0..));
@@ -226,10 +281,10 @@ fn text_of(value: &Value<'_>) -> String {
     flag.or_else(|| numeric_text(value)).unwrap_or_else(|| value.get_ref().type_str().to_owned())
 }
 
-fn node(value: &Value<'_>) -> ValueResult<i64> {
+fn node(value: &Value<'_>) -> ValueResult<NodeName> {
     let text = text_of(value);
     match NodeName::parse(&text) {
-        Some(name) => Ok(name.code()),
+        Some(name) => Ok(name),
         None => invalid(value, format!("expected {}, found {text}", NodeName::SYNTAX)),
     }
 }

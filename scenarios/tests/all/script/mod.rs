@@ -1,8 +1,11 @@
 //! Scenarios with a `[[script]]`.
 
 mod edited_plans;
+mod guard_records;
+mod large;
 mod random;
 mod recovery;
+mod repetitions;
 mod rest;
 
 use crate::common::{assert_exit, exit, groundhog_in, single_spaced, stdout_json};
@@ -103,7 +106,7 @@ fn a_partition_cuts_every_link_between_two_lists() {
 #[test]
 fn a_stall_holds_the_channel_of_a_default_send() {
     let stall = "do = 'stalled-channel', at_us = '50ms', from = 0, lasts_us = '1s'";
-    for keys in ["", "links.channels = 4", "protection = 'guard'"] {
+    for keys in ["", "links.channels = 2", "protection = 'guard'"] {
         Scripted::new(keys, &[SEND, stall]).assert(
             "run test.toml --require p50>500ms",
             exit::SUCCESS,
@@ -188,6 +191,12 @@ fn an_invalid_entry_is_an_error_with_its_line() {
         ("do = 'power-failure', node = { min = 0, max = 4 }", "there is no node 4"),
         ("do = 'power-failure', node = 'receiver'", "only [traffic]"),
         ("do = 'partition', from = 1, at_us = { min = 1, max = 9 }, until_us = 5", "must be after the start"),
+        ("do = 'crash', node = 1, lasts_us = 1", "the nearest is `down_us`"),
+        ("do = 'partition', from = 1, down_us = 1", "the nearest is `lasts_us`"),
+        ("do = 'crash', node = 1, repeat_every_us = 1", "needs `repeat`"),
+        ("do = 'crash', node = 1, repeat = 50, repeat_every_us = '1d'", "within 40 days"),
+        ("do = 'redirect'", "of another protection (guard, registry, receipts, exec)"),
+        ("do = 'send', node = 1, to = 2, route = { choices = ['links', 'ring', 'out-of-band'] }", "no ring"),
         ("do = 'send', node = 1, to = 1", "another node"),
         ("do = 'send', node = 1, to = 2, bytes = { min = 1, max = 61441 }", "a frame holds at most"),
     ] {
@@ -195,6 +204,35 @@ fn an_invalid_entry_is_an_error_with_its_line() {
         assert!(text.contains("test.toml:7: script.1"), "{text}");
     }
     Scripted::new("", &[SEND]).assert("run test.toml --set script.1.count=1", exit::ERROR, "is below 1");
+    Scripted::new("[[scripts]]", &[]).assert("run test.toml", exit::ERROR, "the nearest is `[[script]]`");
+}
+
+#[test]
+fn a_node_that_only_some_seeds_lack_is_refused_in_all() {
+    for (node, expected) in [
+        ("{ choices = ['sender-0', 'server', 1], weights = [99, 1, 99] }", "there is no server"),
+        ("'sender-1'", "there is no sender-1"),
+    ] {
+        let traffic = "traffic = { rate_per_s = 5, senders = { min = 1, max = 50 } }";
+        let scenario = Scripted::new(traffic, &[&format!("do = 'process-crash', node = {node}")]);
+        scenario.assert("plan test.toml", exit::ERROR, expected);
+    }
+}
+
+#[test]
+fn the_seed_chooses_the_kind_of_a_crash() {
+    let scenario = Scripted::new("", &[SEND, "do = 'crash', node = 2"]);
+    let plans = (0..8).map(|seed| scenario.plan(&format!("--seed {seed}")));
+    let kinds = Vec::from_iter(plans.map(|plan| plan.describe_fault(&plan.faults[0]).kind));
+    assert!(kinds.contains(&"process-crash") && kinds.contains(&"power-failure"), "{kinds:?}");
+}
+
+#[test]
+fn links_are_those_of_production_unless_a_key_changes_them() {
+    for (keys, channels) in [("", 4), ("links.latency_us = 5", 4), ("links.channels = 2", 2)] {
+        let links = Scripted::new(keys, &[SEND]).plan("").links;
+        assert!(links.iter().all(|link| link.ordered && link.channels == channels), "{links:?}");
+    }
 }
 
 #[test]

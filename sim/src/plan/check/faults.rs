@@ -1,31 +1,55 @@
 //! Validates the faults of a plan: their ids, their times, and the nodes and links that they name.
 
 use super::{MAX_SURVIVORS, PlanError, SHARE_TOO_HIGH, ensure};
-use crate::plan::{DiskFault, Fault, FaultKind, LinkFault, Plan, Survivors, When};
-use crate::sorted::SortedSet;
+use crate::plan::{DiskFault, Fault, FaultKind, LinkFault, LinkPlan, Plan, Survivors, When};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::NodeId;
 use std::fmt::Arguments;
 
+/// The listed links that faults strike, by their ends, with the lower id first.
+type StruckLinks = SortedMap<(NodeId, NodeId), Vec<LinkPlan>>;
+
 impl Plan {
     pub(super) fn check_faults(&self) -> Result<(), PlanError> {
+        let links = self.struck_links();
         let mut ids = SortedSet::new();
         for fault in &self.faults {
             let is_id_new = ids.insert(fault.id);
-            self.check_fault(fault, is_id_new).map_err(|error| error.in_fault(fault.id))?;
+            self.check_fault(fault, is_id_new, &links).map_err(|error| error.in_fault(fault.id))?;
         }
         Ok(())
     }
 
-    fn check_fault(&self, fault: &Fault, is_id_new: bool) -> Result<(), PlanError> {
+    fn struck_links(&self) -> StruckLinks {
+        let mut struck = StruckLinks::new();
+        for fault in &self.faults {
+            if let FaultKind::Link { from, to, .. } = fault.kind {
+                struck.insert((from.min(to), from.max(to)), Vec::new());
+            }
+        }
+        for link in &self.links {
+            if let Some(links) = struck.get_mut(&(link.a, link.b)) {
+                links.push(link.clone());
+            }
+        }
+        struck
+    }
+
+    fn check_fault(&self, fault: &Fault, is_id_new: bool, links: &StruckLinks) -> Result<(), PlanError> {
         let location = format_args!("fault {}", fault.id.0);
         ensure(is_id_new, location, "another fault has the same id")?;
         let ends_in_time = fault.until_us.is_none_or(|until_us| until_us <= self.quiesce_us);
         ensure(ends_in_time, location, "it ends after quiesce_us")?;
         self.check_fault_start(fault, location)?;
-        self.check_fault_effect(&fault.kind, location)
+        self.check_fault_effect(&fault.kind, links, location)
     }
 
-    fn check_fault_effect(&self, kind: &FaultKind, location: Arguments<'_>) -> Result<(), PlanError> {
+    fn check_fault_effect(
+        &self,
+        kind: &FaultKind,
+        links: &StruckLinks,
+        location: Arguments<'_>,
+    ) -> Result<(), PlanError> {
         match kind {
             FaultKind::Crash { node, survivors: Some(survivors), .. } => {
                 self.node_exists(*node, location)?;
@@ -40,7 +64,7 @@ impl Plan {
                 self.node_exists(*node, location)
             }
             FaultKind::Link { from, to, number, fault, .. } => {
-                self.check_link_fault(*from, *to, *number, *fault, location)
+                self.check_link_fault(*from, *to, *number, *fault, links, location)
             }
             // The protection validates its own kinds of fault.
             FaultKind::Own(_) => Ok(()),
@@ -54,9 +78,14 @@ impl Plan {
         to: NodeId,
         number: Option<u8>,
         fault: LinkFault,
+        struck: &StruckLinks,
         location: Arguments<'_>,
     ) -> Result<(), PlanError> {
-        let mut links = self.links_between(from, to);
+        let ends = (from.min(to), from.max(to));
+        let mut links = struck[&ends].clone();
+        if links.is_empty() {
+            links.extend(self.protection.link(self, ends.0, ends.1));
+        }
         ensure(!links.is_empty(), location, format_args!("{from} and {to} are not linked"))?;
         if let Some(number) = number {
             links.retain(|link| link.number == number);

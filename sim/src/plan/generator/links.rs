@@ -15,6 +15,9 @@ use crate::units::NodeId;
 /// The share of link faults that strike between a hub and one of its spokes.
 const AT_HUB_PER_MILLE: u64 = 850;
 
+/// The most receivers of a script that become hubs by default. Each hub costs a shuffle of all nodes.
+const MAX_SCRIPTED_HUBS: usize = 64;
+
 /// The ends of a link in the order in which a plan stores them: the lower id first.
 fn sorted_ends(one: NodeId, other: NodeId) -> (NodeId, NodeId) {
     (one.min(other), one.max(other))
@@ -48,13 +51,15 @@ impl Draft {
         let mut dice = self.dice("hubs", 0);
         let mut nodes: Vec<NodeId> = (0..self.scenario.nodes as u16).map(NodeId).collect();
         dice.shuffle(&mut nodes);
-        nodes.sort_by_cached_key(|node| !self.carries_only_load("to", *node));
+        let scripted_senders = self.nodes_of_only_load("node");
+        let scripted_receivers = self.nodes_of_only_load("to");
+        nodes.sort_by_cached_key(|node| !scripted_receivers.contains(node));
         let requested_hubs = self.scale_to_nodes(&keys::LINKS.hubs, self.roll(&keys::LINKS.hubs, &mut dice));
         let mut hub_count =
             self.limit_and_report(&keys::LINKS.hubs, requested_hubs, nodes.len() as u64, MORE_NODES) as usize;
-        let receivers = nodes.partition_point(|node| self.carries_only_load("to", *node));
+        let receivers = nodes.partition_point(|node| scripted_receivers.contains(node));
         if receivers > 0 && !self.scenario.draws.contains_key(keys::LINKS.hubs.path) {
-            hub_count = receivers;
+            hub_count = receivers.min(MAX_SCRIPTED_HUBS);
         }
         let mut hubs = Vec::with_capacity(hub_count);
         for (index, &node) in nodes.iter().take(hub_count).enumerate() {
@@ -63,7 +68,7 @@ impl Draft {
             let mut spokes: Vec<NodeId> = nodes.iter().copied().filter(|other| *other != node).collect();
             dice.shuffle(&mut spokes);
             if receivers > 0 {
-                spokes.sort_by_cached_key(|spoke| !self.carries_only_load("node", *spoke));
+                spokes.sort_by_cached_key(|spoke| !scripted_senders.contains(spoke));
             }
             spokes.truncate(requested_spokes);
             // Warn the user if there were too few nodes for the number of spokes that the scenario sets.

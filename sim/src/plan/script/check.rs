@@ -1,8 +1,10 @@
 //! Validates a script. Most rules are those of a plan, so this generates plans and finds the entry at fault.
 
-use super::{Field, FieldType, Omitted, Role, Script, ScriptEntry};
+use super::{Field, FieldType, Omitted, REPEAT, REPEAT_EVERY, Role, Script, ScriptEntry};
 use crate::plan::generator::generate_within;
+use crate::plan::keys::{CRASHES, LINKS, TRAFFIC};
 use crate::plan::{Draw, Plan, Scenario};
+use crate::sorted::SortedSet;
 use crate::words::time;
 
 /// The latest end of an entry. It leaves room within the longest run.
@@ -17,7 +19,7 @@ pub struct ScriptError {
 }
 
 impl Script {
-    /// Validates the script of `scenario`, with the lowest and with the highest values of its ranges.
+    /// Validates the script of `scenario`, with both ends of each range and each word of a choice.
     ///
     /// # Errors
     /// The first invalid entry.
@@ -28,29 +30,48 @@ impl Script {
                 .and_then(|()| entry.check_times(scenario))
                 .map_err(|problem| ScriptError { index, problem })?;
         }
-        let mut extremes = vec![
-            self.pinned(scenario, |draw| draw.bounds().0),
-            self.pinned(scenario, |draw| draw.bounds().1),
-        ];
-        extremes.dedup();
-        // A plan that is too large is rejected when it is run.
-        let mut plans = extremes.iter().filter_map(|scenario| generate_within(scenario, 0, u64::MAX));
-        plans.find_map(|plan| plan.invalid_entry()).map_or(Ok(()), Err)
-    }
-
-    /// The scenario with one value of each range and choice, except those of nodes.
-    fn pinned(&self, scenario: &Scenario, pick: fn(&Draw) -> i64) -> Scenario {
-        let mut script = self.clone();
-        for ScriptEntry { kind, values } in &mut script.entries {
-            for field in kind.fields.iter().filter(|field| field.values != FieldType::Node) {
-                for draw in values.get_mut(field.name.as_str()).into_iter().flatten() {
-                    *draw = Draw::Fixed(pick(draw));
-                }
+        let varied = self.varied_values(scenario);
+        let mut pinned = scenario.clone();
+        for round in 0..varied.iter().map(|(_, values)| values.len()).max().unwrap_or(1) {
+            for (path, values) in &varied {
+                pinned.draws.insert(path, Draw::Fixed(values[round % values.len()]));
+            }
+            // A plan that its random parts make too large is rejected when it is run.
+            if let Some(error) = generate_within(&pinned, 0, u64::MAX).and_then(|plan| plan.invalid_entry()) {
+                return Err(error);
             }
         }
-        let mut scenario = scenario.clone();
-        script.store(&mut scenario);
-        scenario
+        Ok(())
+    }
+
+    /// The paths that the seed decides and that can make an entry invalid, each with the values to try.
+    fn varied_values(&self, scenario: &Scenario) -> Vec<(&'static str, Vec<i64>)> {
+        let ends = |draw: &Draw| Vec::from(<[i64; 2]>::from(draw.bounds()));
+        let mut varied = Vec::new();
+        // An external program may not support a power failure.
+        if self.uses(&CRASHES.power_per_mille)
+            && scenario.distribution(&CRASHES.power_per_mille).bounds().1 > 0
+        {
+            varied.push((CRASHES.power_per_mille.path, vec![1_000]));
+        }
+        for key in [&TRAFFIC.senders, &LINKS.channels] {
+            if let Some(draw @ (Draw::Between(..) | Draw::OneOf(_))) = scenario.draws.get(key.path) {
+                varied.push((key.path, ends(draw)));
+            }
+        }
+        for (index, entry) in self.entries.iter().enumerate() {
+            for field in &entry.kind.fields {
+                let values = match (entry.values.get(field.name.as_str()).map(Vec::as_slice), &field.values) {
+                    (Some([Draw::OneOf(choices)]), FieldType::Word(_)) => {
+                        SortedSet::from_iter(choices.iter().map(|(word, _)| *word)).into_iter().collect()
+                    }
+                    (Some([draw @ (Draw::Between(..) | Draw::OneOf(_))]), _) => ends(draw),
+                    _ => continue,
+                };
+                varied.push((field.key(index).path, values));
+            }
+        }
+        varied
     }
 }
 
@@ -71,6 +92,11 @@ impl ScriptEntry {
             if self.has(one) && self.has(other) {
                 return Err(format!("`{one}` cannot be combined with `{other}`"));
             }
+        }
+        if self.has(REPEAT_EVERY) && !self.has(REPEAT) {
+            return Err(format!(
+                "`{REPEAT_EVERY}` needs `{REPEAT}`, the number of times that the entry happens"
+            ));
         }
         if let Role::Crash = self.kind.role
             && !self.waits()
@@ -120,15 +146,16 @@ impl Plan {
         }
         self.check().err()?;
         let check_first = |count: usize| {
+            let later = &traces[count..];
+            let actions: SortedSet<_> = later.iter().flat_map(|trace| &trace.actions).copied().collect();
+            let faults: SortedSet<_> = later.iter().flat_map(|trace| &trace.faults).copied().collect();
             let mut plan = self.clone();
-            for trace in &traces[count..] {
-                plan.actions.retain(|action| trace.actions.binary_search(&action.id).is_err());
-                plan.faults.retain(|fault| trace.faults.binary_search(&fault.id).is_err());
-            }
+            plan.actions.retain(|action| !actions.contains(&action.id));
+            plan.faults.retain(|fault| !faults.contains(&fault.id));
             plan.check()
         };
         check_first(0).ok()?;
-        (0..traces.len())
-            .find_map(|index| Some(ScriptError { index, problem: check_first(index + 1).err()?.problem }))
+        let index = Vec::from_iter(1..traces.len()).partition_point(|count| check_first(*count).is_ok());
+        Some(ScriptError { index, problem: check_first(index + 1).err()?.problem })
     }
 }

@@ -16,13 +16,23 @@ pub struct Field {
     pub path: Vec<String>,
     /// If it is the interval of a repetition, the field that counts the repetitions.
     pub(super) interval_of: Option<String>,
+    pub(super) advance: Option<Advance>,
 }
 
-/// The values of a field. A script stores each as an integer, so that it can be sampled like a key.
+/// How much a field grows each time that its entry repeats.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
+#[serde(untagged)]
+pub(super) enum Advance {
+    Constant(u64),
+    /// The value of the field with this name.
+    Field(String),
+}
+
+/// The values of a field. A script stores all but nodes as integers, so that they can be sampled like a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FieldType {
     Integer(RangeInclusive<i64>),
-    /// One node or several, each stored as the [code](super::NodeName::code) of its name.
+    /// One [node](super::NodeChoice) or several.
     Node,
     /// Stored as 0 or 1.
     Flag,
@@ -54,6 +64,7 @@ impl Field {
             omitted: Omitted::Absent(if_omitted.to_owned()),
             path: Vec::new(),
             interval_of: None,
+            advance: None,
         }
     }
 

@@ -1,15 +1,19 @@
 //! The kinds of entry, and the conversion of an entry's values to the JSON of a plan.
 
-use super::field::{self, Field, FieldType, Omitted};
+use super::field::{self, Advance, Field, FieldType, Omitted};
 use super::schema::{self, StepName, TableName, Variant, type_of};
-use crate::plan::check::MAX_RUN_US;
+use super::{REPEAT, REPEAT_EVERY};
+use crate::plan::check::{MAX_ACTIONS, MAX_RUN_US};
 use crate::plan::keys::CRASHES;
-use crate::plan::{ClockPlan, Entry, FaultKind, Key, Phase, Scenario};
+use crate::plan::{ClockPlan, Dice, Draft, Entry, FaultKind, Key, Phase, Scenario};
 use schemars::JsonSchema;
 use serde_json::{Map, Value};
 use std::sync::LazyLock;
 
 const TIME: FieldType = FieldType::Integer(0..=MAX_RUN_US as i64);
+
+/// The kind that stands for either kind of crash.
+const ANY_CRASH: &str = "crash";
 
 /// The faults that every protection has.
 pub(crate) static COMMON_KINDS: LazyLock<Vec<EntryKind>> = LazyLock::new(|| {
@@ -24,12 +28,14 @@ pub(crate) static COMMON_KINDS: LazyLock<Vec<EntryKind>> = LazyLock::new(|| {
         };
         (description.kind.to_owned(), role)
     });
+    let crash = kinds.iter().position(|kind| matches!(kind.role, Role::Crash)).expect("crashes are built in");
+    kinds.insert(crash, any_crash(kinds[crash].clone()));
     kinds.extend(clock_kinds());
     kinds
 });
 
 /// A kind of action or fault, such as `send` or `power-failure`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct EntryKind {
     /// Its name in a script and in the output.
@@ -118,6 +124,24 @@ impl Role {
     }
 }
 
+fn repetition_fields() -> [Field; 2] {
+    let counts = FieldType::Integer(1..=MAX_ACTIONS as i64);
+    let count = Field::outer(REPEAT, counts, "", "How many times the entry happens.");
+    let interval =
+        Field::outer(REPEAT_EVERY, TIME, "", "The time from the start of one repetition to the next.");
+    [
+        Field { omitted: Omitted::Value(1.into()), ..count },
+        Field { omitted: Omitted::Value(1_000_000.into()), interval_of: Some(REPEAT.to_owned()), ..interval },
+    ]
+}
+
+fn any_crash(mut crash: EntryKind) -> EntryKind {
+    crash.tags.retain(|(path, _)| path[0] != "death");
+    crash.uses.push(&CRASHES.power_per_mille);
+    let about = "A process crash or a power failure, which the seed picks by `crashes.power_per_mille`. A plan adds `death`.";
+    EntryKind { name: ANY_CRASH.to_owned(), about: about.to_owned(), ..crash }
+}
+
 /// The errors that a clock has from the start. A plan stores them in one struct.
 fn clock_kinds() -> [EntryKind; 3] {
     let clock = schema::variants::<ClockPlan>().remove(0);
@@ -140,6 +164,9 @@ fn clock_kinds() -> [EntryKind; 3] {
 impl EntryKind {
     fn new(name: String, role: Role, Variant { about, tags, fields, .. }: Variant) -> Self {
         let mut fields = [role.outer_fields(), fields].concat();
+        if !matches!(role, Role::Clock) {
+            fields.extend(repetition_fields());
+        }
         for field in &mut fields {
             // These defaults depend on the links, so only a script has them.
             let default = match (role, field.name.as_str()) {
@@ -191,6 +218,24 @@ impl EntryKind {
         self.name == name || (matches!(self.role, Role::Action) && joined_tags(&self.tags) == name)
     }
 
+    /// The kind that an entry of this kind has in one seed.
+    pub(super) fn sample(&'static self, draft: &Draft, dice: &mut Dice) -> &'static Self {
+        if self.name != ANY_CRASH {
+            return self;
+        }
+        let death = draft.sample_crash_kind(dice);
+        COMMON_KINDS.iter().find(|kind| kind.name == death.id()).expect("each crash is a kind")
+    }
+
+    /// Whether the work of an entry can be proportional to this field, as it is to a number of messages.
+    pub fn multiplies_work(&self, name: &str) -> bool {
+        self.fields.iter().any(|field| {
+            let is_its_default = matches!(&field.omitted, Omitted::SameAs(other) if other == name);
+            field.interval_of.as_deref() == Some(name)
+                || (is_its_default && self.multiplies_work(&field.name))
+        })
+    }
+
     pub(super) fn is_send(&self) -> bool {
         self.name == "send"
     }
@@ -210,6 +255,22 @@ impl EntryKind {
         }
         self.fill(&mut content, values.get("node"));
         content
+    }
+
+    /// Turns the content of an entry into that of its repetition with this number, counted from 0.
+    pub(super) fn advance(&self, content: &mut Value, repetition: u64) {
+        for field in &self.fields {
+            let number =
+                |field: &Field| field::get(content, &field.path).and_then(Value::as_u64).unwrap_or(0);
+            let step = match &field.advance {
+                None => continue,
+                Some(Advance::Constant(step)) => *step,
+                Some(Advance::Field(name)) => number(self.field(name).expect("the attribute names a field")),
+            };
+            // Only an entry with more messages than a plan allows can overflow, and validation reports that.
+            let value = u32::try_from(number(field) + step * repetition).unwrap_or(u32::MAX);
+            field::set(content, &field.path, value.into());
+        }
     }
 
     fn fill(&self, content: &mut Value, node: Option<&Value>) {

@@ -8,7 +8,9 @@ mod check;
 mod field;
 mod generate;
 mod kind;
+mod links;
 mod nodes;
+mod sampled;
 mod schema;
 mod timing;
 mod trace;
@@ -18,7 +20,7 @@ pub use field::{Field, FieldType, Omitted};
 pub(crate) use generate::DraftScript;
 pub(crate) use kind::{COMMON_KINDS, fill_defaults};
 pub use kind::{EntryKind, Role};
-pub use nodes::NodeName;
+pub use nodes::{NodeChoice, NodeName};
 #[cfg(feature = "streams")]
 pub(crate) use schema::{ClassName, TableName};
 pub(crate) use trace::{EntryTrace, IneffectiveItems};
@@ -34,6 +36,12 @@ pub const SECTION: &str = "script";
 /// The field that names the kind of an entry.
 pub const KIND_FIELD: &str = "do";
 
+/// The field that counts how often an entry happens.
+pub const REPEAT: &str = "repeat";
+
+/// The field with the interval of those repetitions.
+pub const REPEAT_EVERY: &str = "repeat_every_us";
+
 /// The entries of a scenario's script.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
@@ -46,9 +54,11 @@ pub struct Script {
 #[non_exhaustive]
 pub struct ScriptEntry {
     pub kind: &'static EntryKind,
-    /// The fields that are given, by name. Only a list has several values. [`FieldType`] specifies what the
-    /// integers mean.
+    /// The fields that are given, except those of nodes. Only a list has several values. [`FieldType`] specifies
+    /// what the integers mean.
     pub values: BTreeMap<&'static str, Vec<Draw>>,
+    /// The fields of nodes that are given.
+    pub nodes: BTreeMap<&'static str, Vec<NodeChoice>>,
 }
 
 /// Whether the scenarios of a protection can have a script. A third party's own section of that name has
@@ -100,7 +110,8 @@ impl Script {
     /// replace the random load, unless `keeps_load` is true.
     pub fn add_to(&self, scenario: &mut Scenario, keeps_load: bool) {
         self.store(scenario);
-        for (key, value) in self.entries.iter().flat_map(|entry| &entry.kind.implies) {
+        let implied = self.entries.iter().flat_map(|entry| &entry.kind.implies);
+        for (key, value) in implied.chain(&scenario.protection.script_defaults()) {
             scenario.draws.entry(key.path).or_insert(Draw::Fixed(*value));
         }
         if keeps_load || !self.has_sends() {
@@ -117,11 +128,11 @@ impl Script {
 impl ScriptEntry {
     /// An entry that gives no field yet.
     pub const fn new(kind: &'static EntryKind) -> Self {
-        Self { kind, values: BTreeMap::new() }
+        Self { kind, values: BTreeMap::new(), nodes: BTreeMap::new() }
     }
 
     fn has(&self, name: &str) -> bool {
-        self.values.contains_key(name)
+        self.values.contains_key(name) || self.nodes.contains_key(name)
     }
 
     /// The lowest and the highest value of a numeric field, or of its default.

@@ -1,7 +1,7 @@
-//! The names of nodes in a script, and the links between the nodes of an entry.
+//! The names of nodes in a script.
 
-use super::{FieldType, ScriptEntry};
-use crate::plan::{Dice, Draft, Draw};
+use super::ScriptEntry;
+use crate::plan::{Dice, Draft};
 use crate::sorted::SortedSet;
 use crate::units::NodeId;
 use std::collections::BTreeMap;
@@ -27,13 +27,16 @@ pub enum NodeName {
     Server,
 }
 
-const WORDS: [(&str, NodeName); 5] = [
-    ("any", NodeName::Any),
-    ("receiver", NodeName::Receiver),
-    ("senders", NodeName::AnySender),
-    ("all-senders", NodeName::AllSenders),
-    ("server", NodeName::Server),
-];
+/// One item of a field of nodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum NodeChoice {
+    Named(NodeName),
+    /// A number from the first to the second, both included.
+    Between(u16, u16),
+    /// One of these names, each with its weight.
+    OneOf(Vec<(NodeName, u32)>),
+}
 
 impl NodeName {
     /// What [`parse`](Self::parse) accepts.
@@ -41,26 +44,17 @@ impl NodeName {
         "a node's number from 0, any, receiver, senders, all-senders, sender-N or server";
 
     pub fn parse(text: &str) -> Option<Self> {
-        if let Some(index) = text.strip_prefix("sender-") {
-            return index.parse().ok().map(Self::Sender);
-        }
-        let word = WORDS.iter().find(|(word, _)| *word == text);
-        word.map(|(_, name)| *name).or_else(|| text.parse().ok().map(Self::Id))
-    }
-
-    /// The integer that a script stores: an id itself, and a negative number for any other name.
-    pub fn code(self) -> i64 {
-        let index = match self {
-            Self::Id(id) => return id.into(),
-            Self::Sender(index) => WORDS.len() + usize::from(index),
-            _ => WORDS.iter().position(|(_, name)| *name == self).expect("the other names are words"),
-        };
-        -1 - index as i64
-    }
-
-    fn from_code(code: i64) -> Self {
-        let Ok(index) = usize::try_from(-1 - code) else { return Self::Id(code as u16) };
-        WORDS.get(index).map_or_else(|| Self::Sender((index - WORDS.len()) as u16), |(_, name)| *name)
+        Some(match text {
+            "any" => Self::Any,
+            "receiver" => Self::Receiver,
+            "senders" => Self::AnySender,
+            "all-senders" => Self::AllSenders,
+            "server" => Self::Server,
+            _ => match text.strip_prefix("sender-") {
+                Some(index) => Self::Sender(index.parse().ok()?),
+                None => Self::Id(text.parse().ok()?),
+            },
+        })
     }
 
     fn resolve(self, draft: &Draft, dice: &mut Dice) -> Result<Vec<NodeId>, String> {
@@ -89,40 +83,52 @@ impl NodeName {
     }
 }
 
-fn is_random(draw: &Draw) -> bool {
-    let Draw::Fixed(code) = draw else { return true };
-    matches!(NodeName::from_code(*code), NodeName::Any | NodeName::AnySender)
+impl NodeChoice {
+    const fn is_random(&self) -> bool {
+        matches!(self, Self::Between(..) | Self::OneOf(_) | Self::Named(NodeName::Any | NodeName::AnySender))
+    }
+
+    /// Fails if any seed could pick a node that does not exist.
+    fn check(&self, draft: &Draft, dice: &mut Dice) -> Result<(), String> {
+        let mut check = |name: NodeName| name.resolve(draft, dice).map(drop);
+        match self {
+            Self::Named(name) => check(*name),
+            Self::Between(_, highest) => check(NodeName::Id(*highest)),
+            Self::OneOf(names) => names.iter().try_for_each(|(name, _)| check(*name)),
+        }
+    }
+
+    /// Picks its nodes. Random ones are not among those that are `taken`, if that is possible.
+    fn sample(&self, draft: &Draft, taken: &NodeLists, dice: &mut Dice) -> Result<Vec<NodeId>, String> {
+        self.check(draft, dice)?;
+        let mut nodes = Vec::new();
+        for _ in 0..MAX_ATTEMPTS {
+            let name = match self {
+                Self::Named(name) => *name,
+                Self::Between(min, max) => NodeName::Id(dice.between((*min).into(), (*max).into()) as u16),
+                Self::OneOf(names) => dice.weighted(names),
+            };
+            nodes = name.resolve(draft, dice)?;
+            if !self.is_random() || taken.values().all(|list| !list.contains(&nodes[0])) {
+                break;
+            }
+        }
+        Ok(nodes)
+    }
 }
 
 /// The nodes of each field that an entry gives.
 pub(super) type NodeLists = BTreeMap<&'static str, SortedSet<NodeId>>;
 
 impl ScriptEntry {
-    /// Resolves its names. Random nodes differ from its other nodes if they can.
+    /// Resolves its names, the random ones last, so that they can avoid the others.
     pub(super) fn sample_nodes(&self, draft: &Draft, dice: &mut Dice) -> Result<NodeLists, String> {
-        let mut draws = Vec::new();
-        for field in self.kind.fields.iter().filter(|field| field.values == FieldType::Node) {
-            let name = field.name.as_str();
-            draws.extend(self.values.get(name).into_iter().flatten().map(|draw| (name, draw)));
-        }
-        draws.sort_by_key(|(_, draw)| is_random(draw));
+        let items = self.nodes.iter().flat_map(|(name, list)| list.iter().map(move |choice| (*name, choice)));
+        let (random, fixed): (Vec<_>, Vec<_>) = items.partition(|(_, choice)| choice.is_random());
         let mut lists = NodeLists::new();
-        for (name, draw) in draws {
-            let resolve = |code, dice: &mut Dice| {
-                NodeName::from_code(code)
-                    .resolve(draft, dice)
-                    .map_err(|problem| format!("`{name}`: {problem}"))
-            };
-            // A choice that is invalid must fail in every seed.
-            let (lowest, highest) = draw.bounds();
-            resolve(lowest, dice)?;
-            let mut nodes = resolve(highest, dice)?;
-            for _ in 0..MAX_ATTEMPTS {
-                nodes = resolve(draw.roll(dice), dice)?;
-                if !is_random(draw) || lists.values().all(|list| !list.contains(&nodes[0])) {
-                    break;
-                }
-            }
+        for (name, choice) in fixed.into_iter().chain(random) {
+            let nodes =
+                choice.sample(draft, &lists, dice).map_err(|problem| format!("`{name}`: {problem}"))?;
             for node in nodes {
                 if !lists.entry(name).or_default().insert(node) {
                     return Err(format!("`{name}` lists {node} twice"));
@@ -130,48 +136,5 @@ impl ScriptEntry {
             }
         }
         Ok(lists)
-    }
-}
-
-impl Draft {
-    /// Whether any two nodes connect on demand, as on a ring.
-    pub(super) fn links_on_demand(&self) -> bool {
-        !self.near.is_empty()
-    }
-
-    /// The links from the nodes of `from` to those of `to`, or to all others.
-    pub(super) fn links_between_lists(
-        &self,
-        lists: &NodeLists,
-        is_one_way: bool,
-    ) -> SortedSet<(NodeId, NodeId)> {
-        let from = &lists["from"];
-        let is_selected = |&(one, other): &(NodeId, NodeId)| {
-            let is_far_end = lists.get("to").map_or(!from.contains(&other), |to| to.contains(&other));
-            from.contains(&one) && is_far_end && one != other
-        };
-        let listed = self.links.iter().flat_map(|link| [(link.a, link.b), (link.b, link.a)]);
-        let mut links: SortedSet<_> = listed.filter(is_selected).collect();
-        if self.links_on_demand() {
-            for other in (0..self.scenario.nodes as usize + self.more.len()).map(|id| NodeId(id as u16)) {
-                links.extend(from.iter().map(|one| (*one, other)).filter(is_selected));
-                self.work_limit.check_faults(links.len());
-            }
-        }
-        // The link to its relay stands for a sender's link to the receiver.
-        if let Some(steady) = self.steady.as_ref().filter(|_| lists.contains_key("to")) {
-            for (&sender, &relay) in steady.relays.iter() {
-                if is_selected(&(sender, steady.receiver)) {
-                    links.insert((sender, relay));
-                }
-                if is_selected(&(steady.receiver, sender)) {
-                    links.insert((relay, sender));
-                }
-            }
-        }
-        // If the lists overlap, a fault in both directions must not strike a link twice.
-        let is_first =
-            |&(one, other): &(NodeId, NodeId)| is_one_way || one < other || !links.contains(&(other, one));
-        links.iter().copied().filter(is_first).collect()
     }
 }

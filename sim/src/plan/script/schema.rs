@@ -8,6 +8,7 @@
 //! | `extend("default" = 1)` | The value of an omitted field |
 //! | `extend("same_as" = "to")` | An omitted field has the value of another |
 //! | `extend("interval_of" = "count")` | A duration that passes once for each repetition |
+//! | `extend("advance" = "count")` | Grows by another field, or by a number, each time that its entry repeats |
 //! | `range(min = 1)` | The allowed values |
 //! | `title = "departure"` | The name of an action in the output, if it differs from that in a plan |
 //! | `skip` | A script cannot have this field or variant |
@@ -141,7 +142,16 @@ fn read_field(name: String, path: Vec<String>, schema: &Value, is_required: bool
             _ => "0".to_owned(),
         })
     };
-    Field { name, about: description(schema), values, omitted, path, interval_of: text("interval_of") }
+    let advance = serde_json::from_value(schema["advance"].clone()).expect("it is a number or a name");
+    Field {
+        name,
+        about: description(schema),
+        values,
+        omitted,
+        path,
+        interval_of: text("interval_of"),
+        advance,
+    }
 }
 
 fn field_type(name: &str, schema: &Value) -> FieldType {

@@ -1,6 +1,6 @@
 //! Bounds the time that a script takes, so that the run can be lengthened before anything is sampled.
 
-use super::{Field, Role, Script, ScriptEntry};
+use super::{Field, REPEAT, REPEAT_EVERY, Role, Script, ScriptEntry};
 use crate::plan::keys::{TIME, TRAFFIC};
 use crate::plan::{Key, Scenario, traffic};
 
@@ -43,14 +43,15 @@ impl ScriptEntry {
         matches!(self.kind.role, Role::Crash) && (self.has("step") || self.has("phase"))
     }
 
-    /// The sum of its durations.
+    /// The sum of the durations of one repetition.
     fn length_us(&self, scenario: &Scenario) -> u64 {
         if let Role::Episode(length_us) = self.kind.role {
             return length_us(scenario);
         }
-        let instants = [&["at_us", "until_us"], scenario.protection.vocabulary().instants].concat();
+        let excluded =
+            [&["at_us", "until_us", REPEAT_EVERY], scenario.protection.vocabulary().instants].concat();
         let is_duration = |field: &&Field| {
-            field.name.rsplit('_').next() == Some("us") && !instants.contains(&field.name.as_str())
+            field.name.rsplit('_').next() == Some("us") && !excluded.contains(&field.name.as_str())
         };
         let total_us = |field: &Field| {
             let times = field.interval_of.as_ref().map_or(1, |count| self.highest(count).saturating_sub(1));
@@ -62,7 +63,10 @@ impl ScriptEntry {
     /// Its latest end, unless it waits for a trigger without a deadline of its own.
     pub(super) fn end_us(&self, scenario: &Scenario) -> u64 {
         let (_, latest_start_us) = self.start_bounds_us(scenario);
-        latest_start_us.max(self.highest("until_us")).saturating_add(self.length_us(scenario))
+        let first_end_us =
+            latest_start_us.max(self.highest("until_us")).saturating_add(self.length_us(scenario));
+        let further_repetitions = self.highest(REPEAT).saturating_sub(1);
+        first_end_us.saturating_add(further_repetitions.saturating_mul(self.highest(REPEAT_EVERY)))
     }
 }
 

@@ -152,18 +152,19 @@ struct FinishedRun<'a> {
 impl FinishedRun<'_> {
     /// Counts the faults of an entry by how they departed from it.
     fn missed_faults(&self, trace: &EntryTrace) -> BTreeMap<String, u64> {
-        let first_us =
-            trace.faults.iter().filter_map(|id| self.spans.get(id)).map(|span| span.from.as_us()).min();
+        let faults = trace.faults.iter().filter_map(|id| self.faults.get(id).copied());
         let mut misses = BTreeMap::new();
-        for fault in trace.faults.iter().filter_map(|id| self.faults.get(id)) {
-            if let Some(miss) = self.describe_miss(fault, first_us.unwrap_or(0)) {
+        for repetition in Vec::from_iter(faults).chunk_by(|fault, next| fault.at == next.at) {
+            let spans = repetition.iter().filter_map(|fault| self.spans.get(&fault.id));
+            let first_us = spans.map(|span| span.from.as_us()).min().unwrap_or(0);
+            for miss in repetition.iter().filter_map(|fault| self.describe_miss(fault, first_us)) {
                 *misses.entry(miss).or_default() += 1;
             }
         }
         misses
     }
 
-    /// `first_us` is when the first fault of the same entry struck.
+    /// `first_us` is when the first fault of the same repetition struck.
     fn describe_miss(&self, fault: &Fault, first_us: u64) -> Option<String> {
         let Some(span) = self.spans.get(&fault.id) else {
             let reason = match fault.kind {

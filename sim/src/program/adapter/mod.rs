@@ -16,7 +16,7 @@ use super::metrics::ProgramInstrument;
 use super::plan_fields::PlanFields;
 use super::tested_topics::TestedTopics;
 use super::transport::{self, Transport};
-use super::{Abilities, Act, Judge, Peer, Program, drills, judged, settle_time, workload};
+use super::{Abilities, Act, Judge, Peer, Program, drills, judged, record_damage, settle_time, workload};
 use crate::accounts::account;
 use crate::invariants::{About, Invariant, InvariantSelection, NoPanic, NoThread, PerBoot, View};
 use crate::ledger::names::{AccountOf, Names};
@@ -29,7 +29,7 @@ use crate::plan::scenario::TIME_MS;
 use crate::plan::scenario::{Scenario, merge_sections};
 use crate::plan::script::EntryKind;
 use crate::plan::traffic::Traffic;
-use crate::plan::{Draft, Entry, FaultKind, Plan, PlanError, Section};
+use crate::plan::{Draft, Entry, Fault, FaultDescription, FaultKind, Plan, PlanError, Section};
 use crate::protection::{Detectors, Protected, Protection, Setup, Vocabulary};
 use crate::recovery::{FullDisk, READY, RESOURCES, REST};
 use crate::units::{MessageId, NodeId};
@@ -53,7 +53,7 @@ pub fn protected<P: Program>(program: P) -> Protected {
     let vocabulary = Vocabulary {
         sections: merge_sections(sections.iter().map(remove_keys_without_effect)),
         // The shrinker edits a plan as JSON, so it must know which fields hold a node or a point in time.
-        nodes: &["to", "from", "target", "server"],
+        nodes: &["to", "from", "target", "server", "peer"],
         instants: &["taken_us"],
         usual: &[("count", 1)],
         config: build_config::<P>(|key| key.default),
@@ -140,7 +140,11 @@ impl<P: Program> Protection for ProgramProtection<P> {
     }
 
     fn entry_kinds(&self) -> Vec<&'static EntryKind> {
-        workload::ENTRY_KINDS.iter().collect()
+        let mut kinds = Vec::from_iter(workload::ENTRY_KINDS.iter());
+        if P::PEER_KEY.is_some() {
+            kinds.extend(record_damage::ENTRY_KINDS.iter());
+        }
+        kinds
     }
 
     fn draw(&self, draft: &mut Draft) {
@@ -192,8 +196,11 @@ impl<P: Program> Protection for ProgramProtection<P> {
         ensure_in_range("recovery_ms", recovery_ms, 0, TIME_MS.end().unsigned_abs())?;
         ensure_in_range("overtime_ms", overtime_ms, 0, TIME_MS.end().unsigned_abs())?;
         for fault in &plan.faults {
-            if let FaultKind::Own(own) = &fault.kind {
-                // A program has no kinds of fault of its own, so the list of valid kinds is empty.
+            let FaultKind::Own(own) = &fault.kind else { continue };
+            if P::PEER_KEY.is_some() {
+                record_damage::check(plan, fault.id, own).map_err(|error| error.in_fault(fault.id))?;
+            } else {
+                // Other programs have no faults of their own, so the list of valid kinds is empty.
                 check_fault_kind(fault.id, own, &[])?;
             }
         }
@@ -206,6 +213,16 @@ impl<P: Program> Protection for ProgramProtection<P> {
             return attack.describe(node);
         }
         act.read().map_or_else(|error| error.to_string(), |act: Act| act.words(node))
+    }
+
+    fn told_fault(&self, _plan: &Plan, _fault: &Fault, fields: &Entry) -> FaultDescription {
+        record_damage::describe(fields)
+    }
+
+    fn begin_fault(&self, world: &mut World, index: usize) -> bool {
+        let (lease_key, peer_key) = P::LEASE_KEY.zip(P::PEER_KEY).expect("the plan was validated");
+        record_damage::begin(world, index, lease_key, peer_key);
+        false
     }
 
     fn set_up(&self, plan: &Arc<Plan>, selection: &InvariantSelection) -> Result<Setup, PlanError> {

@@ -41,7 +41,9 @@ use crate::protections::probes::PROBER;
 use crate::recovery::FullDisk;
 use bytes::Bytes;
 use format::{CURRENT_VERSION, LEGACY_VERSION};
+use groundhog_engine::identity::Did;
 use serde::Deserialize;
+use std::sync::Arc;
 use tampering::Tampering;
 
 // Values of `guard.store`.
@@ -162,6 +164,7 @@ impl Program for Guard {
     const EXPECTED_REFUSALS: &'static [&'static str] =
         &["stale", "future", "replay", "floor", "quarantined", "full", "unsupported", "unproven"];
     const LEASE_KEY: Option<&'static str> = Some(format::LEASE_KEY);
+    const PEER_KEY: Option<fn(Did) -> Arc<str>> = Some(format::canonical_key);
 
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
         // Waiting messages share a commit, so the disk time does not grow with their number. At its sender, a

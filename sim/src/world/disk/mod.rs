@@ -40,6 +40,7 @@ mod media_damage;
 mod name_settling;
 mod names;
 mod operations;
+mod operator;
 mod path_operations;
 mod pending_encoder;
 mod removed_directories;

@@ -4,16 +4,21 @@ use super::draft::prelude::*;
 use super::fault::ParsedFault;
 use super::mail_episodes;
 use super::shutdowns::Shutdown;
-use crate::plan::Entry;
 use crate::plan::generator::LaneBurst;
+use crate::plan::keys::LINKS;
 use crate::plan::keys::streams::MAIL;
 use crate::plan::script::{EntryKind, Role};
+use crate::plan::{Entry, Key};
 use std::sync::LazyLock;
 
 const CUSTODY_STALL: &str = "The node's custody fills with 64 mails from its neighbours, which a crash and a loss at \
     the carriers make impossible to take. It then refuses the next mail, and later ones wait in its inbox. The node \
     is offline twice for `mail.away_ms`, and the refusals begin after six times `mail.drain_every_ms`. Other \
     messages to the node, and a clock that is more than 3 s off at any node, can keep custody from filling.";
+
+/// An incident happens on the links of production, which have an ordered channel for each class.
+pub(crate) static PRODUCTION_LINKS: [(&Key, i64); 2] =
+    [(&LINKS.channels, 4), (&LINKS.ordered_per_mille, 1_000)];
 
 pub(crate) static KINDS: LazyLock<Vec<EntryKind>> = LazyLock::new(|| {
     let mail_defaults =

@@ -7,12 +7,15 @@ use crate::words::time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The node drops its engine, waits until the engine has closed the store, and exits. If the
-/// fault ends first, the process is killed.
+/// The node drops its engine, waits until the engine has closed the store, and exits. A node that is not
+/// ready ignores it.
+///
+/// The process is killed if it is still closing when all faults end, or at an `until_us` that a plan gives.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Shutdown {
     kind: ShutdownKind,
+    /// The node that shuts down.
     pub node: NodeId,
     /// How long the node stays down after it has exited, in microseconds.
     #[schemars(extend("default" = 50_000))]

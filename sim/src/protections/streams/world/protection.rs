@@ -57,6 +57,10 @@ impl Protection for Streams {
         script::KINDS.iter().collect()
     }
 
+    fn script_defaults(&self) -> Vec<(&'static crate::plan::Key, i64)> {
+        script::PRODUCTION_LINKS.to_vec()
+    }
+
     fn swarm_coverage_targets(&self) -> &[(&'static str, u64)] {
         coverage::SWARM_TARGETS
     }

@@ -37,7 +37,7 @@ impl StoreEditor<'_> {
             StoreEdit::RemoveNote => {
                 let names = self.disk.visible_names(&self.root).map(|(path, _)| path.clone());
                 let notes: Vec<DiskPath> = names.filter(|path| is_note(path.name())).collect();
-                return notes.iter().for_each(|note| self.remove(note));
+                return notes.iter().for_each(|note| self.disk.remove_durably(note));
             }
             StoreEdit::Rewrite(rewrite, _) => {
                 return self.rewrite(&paths[0], |old| rewrite.apply(old), |file| rewrite.edit_header(file));
@@ -48,15 +48,15 @@ impl StoreEditor<'_> {
             // `StoreAct::Clear` is meant to remove a record without a trace.
             StoreAct::RemoveRecord { .. } | StoreAct::Rename { .. } | StoreAct::UpperCase { .. }
                 if self.disk.visible(&markers[0]).is_none() => {}
-            StoreAct::RemoveRecord { .. } => self.remove(&paths[0]),
-            StoreAct::RemoveMarker { .. } => self.remove(&markers[0]),
+            StoreAct::RemoveRecord { .. } => self.disk.remove_durably(&paths[0]),
+            StoreAct::RemoveMarker { .. } => self.disk.remove_durably(&markers[0]),
             StoreAct::Rename { .. } => self.rename(&paths[0], &paths[1]),
             StoreAct::UpperCase { .. } => {
                 let upper = self.root.join(&names[0].to_string().to_uppercase());
                 self.rename(&paths[0], &upper);
             }
             StoreAct::Swap { .. } => self.swap(&paths[0], &paths[1]),
-            StoreAct::Truncate { to_bytes, .. } => self.truncate(&paths[0], *to_bytes as usize),
+            StoreAct::Truncate { to_bytes, .. } => self.disk.truncate_durably(&paths[0], *to_bytes as usize),
             // These two calls return whether there was any data to damage. Either result is fine.
             StoreAct::FlipBit { bit, .. } => drop(self.disk.flip_bit(&paths[0], u64::from(*bit))),
             StoreAct::Unreadable { sector, .. } => drop(self.disk.break_sector(&paths[0], *sector)),
@@ -64,8 +64,8 @@ impl StoreEditor<'_> {
             // The budget is a setting of the node, not a file.
             StoreAct::LowerBudget { .. } => {}
             StoreAct::Clear { .. } => {
-                self.remove(&markers[0]);
-                self.remove(&paths[0]);
+                self.disk.remove_durably(&markers[0]);
+                self.disk.remove_durably(&paths[0]);
             }
             StoreAct::WithoutCharge { .. } => self.rewrite(&paths[0], without_charge, |_| {}),
             StoreAct::SharedSnapshot => self.write_shared_snapshot(),
@@ -79,16 +79,6 @@ impl StoreEditor<'_> {
             self.rename(first, &temporary);
             self.rename(second, first);
             self.rename(&temporary, second);
-        }
-    }
-
-    /// Shortens a file to `max_bytes`, and by at least one byte. Does nothing if it is missing or empty.
-    fn truncate(&mut self, path: &DiskPath, max_bytes: usize) {
-        if let Some(content) = self.disk.visible(path)
-            && !content.is_empty()
-        {
-            let length = max_bytes.min(content.len() - 1);
-            self.write(path, content.slice(..length));
         }
     }
 
@@ -117,22 +107,8 @@ impl StoreEditor<'_> {
         self.apply(DiskRequest::FlushDirectory { path: self.root.clone() });
     }
 
-    fn remove(&mut self, path: &DiskPath) {
-        self.apply(DiskRequest::Remove { path: path.clone() });
-        self.flush_directory();
-    }
-
     fn rename(&mut self, from: &DiskPath, to: &DiskPath) {
         self.apply(DiskRequest::Rename { from: from.clone(), to: to.clone() });
-        self.flush_directory();
-    }
-
-    fn write(&mut self, path: &DiskPath, bytes: Bytes) {
-        let created = self.apply(DiskRequest::Create { path: path.clone() });
-        let Some(DiskAnswer::File(file)) = created else { return };
-        self.apply(DiskRequest::Write { file, offset: 0, bytes });
-        self.apply(DiskRequest::Flush { file });
-        self.disk.close(file);
         self.flush_directory();
     }
 
@@ -141,7 +117,7 @@ impl StoreEditor<'_> {
         let old_bytes = self.disk.visible(path).map_or(0, |old| old.len() as u64);
         let (_file_count, used_bytes) = self.disk.counted_files();
         if bytes.len() as u64 <= old_bytes + self.budget_bytes.saturating_sub(used_bytes) {
-            self.write(path, bytes);
+            self.disk.write_durably(path, bytes);
         }
     }
 

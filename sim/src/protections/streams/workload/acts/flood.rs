@@ -59,7 +59,8 @@ pub struct Flood {
     /// whichever node sends.
     #[schemars(extend("default" = 100))]
     pub keys: u32,
-    /// The index of the first of the attacker's accounts to use.
+    /// The index of the first of the attacker's accounts to use. Each repetition goes on with the next accounts.
+    #[schemars(extend("advance" = "count"))]
     #[serde(default, skip_serializing_if = "is_default")]
     pub first_key: u32,
     /// The sequence that each account signs.
@@ -77,6 +78,7 @@ pub struct Flood {
     pub bytes: u32,
     /// How far each timestamp is ahead of the adversary's clock, in milliseconds; negative for behind.
     #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(range(min = -MAX_STAMP_MS.cast_signed(), max = MAX_STAMP_MS))]
     pub stamp_ms: i64,
     /// The signature that is forged in each transaction, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -49,8 +49,8 @@ pub enum Act {
     /// no connection, and their streams are charged to the node's own share.
     #[schemars(title = "signal-flood")]
     Signalling {
-        /// Identifies the attacker that owns the accounts, as in a flood.
-        #[schemars(extend("default" = 100))]
+        /// Identifies the attacker that owns the accounts, as in a flood. Each repetition has the next attacker.
+        #[schemars(extend("default" = 100, "advance" = 1))]
         keys: u32,
         /// The number of accounts.
         #[schemars(range(min = 1), extend("same_as" = "keys"))]

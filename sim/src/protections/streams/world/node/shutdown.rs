@@ -54,6 +54,8 @@ impl StreamsWorld<'_> {
         node: NodeId,
     ) -> bool {
         if !self.is_ready(node) || self.volatile(node).shutdown.is_some() {
+            let fault = self.plan.faults[index].id;
+            self.ineffective.faults.insert(fault);
             self.end_fault(index);
             return false;
         }
