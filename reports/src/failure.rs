@@ -152,6 +152,10 @@ impl Failure {
     #[doc(hidden)]
     pub const ALSO_VIOLATED: &'static str = "also violated";
 
+    /// The label of the detail that holds the generated scenario file of a run.
+    #[doc(hidden)]
+    pub const SCENARIO_FILE: &'static str = "scenario file";
+
     /// Creates a failure without details.
     pub fn new(exit: Exit, what: impl Into<String>, saw: impl Into<String>) -> Self {
         let what = what.into();
@@ -201,16 +205,20 @@ pub fn labelled_details<'d>(
     width: usize,
 ) -> String {
     let render = |(label, value): &(&str, String)| match *label {
-        Failure::STDERR => quoted_output(label, value),
+        Failure::STDERR => verbatim(label, "| ", value),
+        Failure::SCENARIO_FILE => verbatim(label, "", value),
         _ => labelled_list(label, value, LABEL_WIDTH, width),
     };
     details.into_iter().map(render).collect()
 }
 
-/// Shows each line unchanged, after a bar. Only the first line has the label.
-fn quoted_output(label: &str, text: &str) -> String {
+/// Shows each line unchanged, after `prefix`. Only the first line has the label.
+fn verbatim(label: &str, prefix: &str, text: &str) -> String {
     let labels = std::iter::once(label).chain(std::iter::repeat(""));
-    labels.zip(text.lines()).map(|(label, line)| format!("  {label:<LABEL_TEXT_WIDTH$}| {line}\n")).collect()
+    labels
+        .zip(text.lines())
+        .map(|(label, line)| format!("  {label:<LABEL_TEXT_WIDTH$}{prefix}{line}\n"))
+        .collect()
 }
 
 /// The worst result among the failures, or [`Exit::Passed`] if there are none.

@@ -112,7 +112,7 @@ fn failure_details(failure: &Failure) -> Markup {
 
 /// The value of a failure's detail. Its lines are separate items.
 fn detail(label: &str, text: &str) -> Markup {
-    if label == Failure::STDERR {
+    if label == Failure::STDERR || label == Failure::SCENARIO_FILE {
         return html! { pre { (text) } };
     }
     html! { @if text.contains('\n') { ul { @for line in text.lines() { li { (line) } } } } @else { (text) } }

@@ -3,7 +3,7 @@
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::exit::print_with_statistics;
 use crate::runner::options::{Jobs, check_seed_range};
-use crate::runner::random_settings::{PHASE, RandomRuns, RandomTally};
+use crate::runner::random_settings::{PHASE, RandomRuns, RandomTally, allows_scripts};
 use crate::runner::results::Results;
 use crate::runner::seed_list::Shard;
 use crate::support::Result;
@@ -37,10 +37,13 @@ pub struct Arguments {
     /// The first seed.
     #[arg(long, value_name = "N", default_value_t = 0)]
     from: u64,
+    /// Give every run a random script [default: half of the runs]
+    #[arg(long)]
+    scripts: bool,
     /// Enable an injected bug.
     #[arg(long, value_name = "ID", value_parser = target::parse_bug)]
     bug: Vec<Bug>,
-    /// Print the result and the repeat command of every run.
+    /// Print the result, the repeat command and any random script of every run.
     #[arg(long, short, conflicts_with = "json")]
     verbose: bool,
     /// Print the tally and every failure as JSON.
@@ -52,6 +55,9 @@ pub struct Arguments {
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     check_seed_range(arguments.from, arguments.runs)?;
+    if arguments.scripts && !allows_scripts() {
+        return Err("--scripts is only for the built-in protections, because random scripts exceed what others guarantee".into());
+    }
     let targets = select_targets(arguments)?;
     let monitor = Monitor::listen(LIMITS)?;
     let tally = Mutex::new(RandomTally::default());
@@ -64,6 +70,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let runs = RandomRuns {
         targets: &targets,
         bugs: &arguments.bug,
+        only_scripts: arguments.scripts,
         jobs: arguments.jobs.threads(),
         // The command has no time limit.
         deadline: Instant::now() + YEAR,
@@ -76,6 +83,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     monitor.enforce_limits(&finish, || {
         runs.run(seeds, |seed, repeat, verdict| {
             if arguments.verbose {
+                let repeat = repeat.replace('\n', "\n    ");
                 progress.suspend(|| text::out(&format!("{verdict}\n  {repeat}\n")));
             }
             lock_tally().record(seed, verdict);
@@ -163,6 +171,7 @@ impl NightlyPhase {
         let runs = RandomRuns {
             targets,
             bugs,
+            only_scripts: false,
             jobs,
             deadline,
             monitor,

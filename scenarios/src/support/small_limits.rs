@@ -54,6 +54,11 @@ pub fn choose(scenario: &Scenario, seed: u64, seeds: Seeds) -> Vec<(&'static Key
     if seed == seeds.first || dice.below(seeds.one_in.get()) != 0 {
         return Vec::new();
     }
+    sample(scenario, &mut dice)
+}
+
+/// Some limits of the scenario's engine, each with a small value.
+pub fn sample(scenario: &Scenario, dice: &mut Dice) -> Vec<(&'static Key, i64)> {
     let mut limits = Vec::new();
     for key in scenario.protection.vocabulary().keys().filter(|key| LIMITS.contains(&key.path)) {
         let value = SMALL_VALUES[dice.below(SMALL_VALUES.len() as u64) as usize];

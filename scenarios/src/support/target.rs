@@ -49,7 +49,7 @@ pub enum Source {
 }
 
 impl Target {
-    fn new(argument: &str, source: Source) -> Self {
+    pub fn new(argument: &str, source: Source) -> Self {
         Self {
             argument: argument.to_owned(),
             source,

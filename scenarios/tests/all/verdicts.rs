@@ -23,7 +23,8 @@ fn random_settings_find_an_injected_bug_and_the_repeat_command_shows_it() {
     let tally =
         stdout_json(&run_expecting(folder.path(), &format!("{line} --bug no-registry"), exit::FAILED));
     let failures = tally["failed"]["registry/handled-once"].as_object().expect("failures by seed");
-    let failure = failures.values().next().expect("a failure");
+    let failure =
+        failures.values().find(|failure| failure["details"]["scenario_file"].is_null()).expect("a failure");
     let repeat = failure["repeat"].as_str().expect("a command");
     let again = stdout_json(&run_in_shell_at(folder.path(), &format!("{repeat} --no-shrink --json")));
     assert_eq!(again["failures"][0]["saw"], failure["saw"]);

@@ -3,10 +3,12 @@
 //!
 //! A seed determines the scenario, the settings and the plan.
 //!
-//! `sample` chooses the settings, [`RandomRuns`] runs the plan and classifies the result as a [`Verdict`],
-//! and [`RandomTally`] counts the verdicts.
+//! `sample` chooses the settings. For half of the seeds, `script` writes a scenario with a random script instead.
+//! [`RandomRuns`] runs the plan and classifies the result as a [`Verdict`], and [`RandomTally`] counts the verdicts.
 
+mod entry;
 mod sample;
+mod script;
 mod tally;
 
 pub use tally::{RandomTally, Verdict};
@@ -15,6 +17,7 @@ use crate::runner::campaign::monitor::{Monitor, OnForcedExit};
 use crate::runner::campaign::pool;
 use crate::runner::explanation::{describe_violation, explained, severity};
 use crate::runner::recording::simulate_or_record;
+use crate::support::registration::REGISTERED;
 use crate::support::scenario_file::Setting;
 use crate::support::simulate::RunSettings;
 use crate::support::target::{self, Source, Target};
@@ -23,6 +26,7 @@ use groundhog_reports::{Exit, Failure, Totals};
 use groundhog_sim::outcome::Cut;
 use groundhog_sim::plan::{Dice, Plan};
 use groundhog_sim::run::RunError;
+use script::RandomScript;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 
@@ -33,6 +37,12 @@ pub const PHASE: &str = "random settings";
 /// the limit keeps one seed from using up the time of the others. Such a run ends as `Verdict::TooLong`.
 const MAX_POLLS: u64 = 300_000;
 
+/// The same for a random script, which has few messages. One that needs more mostly waits for timers.
+const MAX_SCRIPT_POLLS: u64 = 30_000;
+
+/// The share of random scripts whose recoveries are probed, which takes a second run.
+const PROBED_PER_MILLE: u64 = 100;
+
 /// Stops the rare run whose work is not in polls, such as days of millisecond timers outside any node.
 const MAX_REAL_TIME: Duration = Duration::from_secs(10);
 
@@ -42,6 +52,8 @@ pub struct RandomRuns<'a> {
     pub targets: &'a [Target],
     /// Injected bugs to enable.
     pub bugs: &'a [Bug],
+    /// Whether every run has a random script, instead of half of them.
+    pub only_scripts: bool,
     /// Number of parallel runs.
     pub jobs: usize,
     /// When to stop.
@@ -55,8 +67,8 @@ pub struct RandomRuns<'a> {
 }
 
 impl RandomRuns<'_> {
-    /// Runs `seeds` until the deadline. `report` receives each seed in order, with its repeat command and
-    /// verdict.
+    /// Runs `seeds` until the deadline. `report` receives each seed in order, with its repeat command, followed
+    /// by any generated scenario file, and its verdict.
     pub fn run(
         &self,
         seeds: impl Iterator<Item = u64> + Send,
@@ -86,32 +98,38 @@ impl RandomRuns<'_> {
         self.monitor.is_stopped() || Instant::now() >= self.deadline
     }
 
-    /// Chooses a scenario and settings for `seed` and runs them. Returns the repeat command and the verdict.
+    /// Chooses a scenario and settings for `seed` and runs them. Returns how to repeat that, and the verdict.
     fn run_seed(&self, seed: u64) -> (String, Verdict) {
         let base_target = choose_target(self.targets, seed);
-        // The settings are kept outside the closure, so that the repeat command has them even after a panic.
-        let mut settings = Vec::new();
-        let plan = catch_unwind(AssertUnwindSafe(|| generate(base_target, self.bugs, seed, &mut settings)));
+        // The input is kept outside the closure, so that a failure has it even after a panic.
+        let mut input = RandomInput::new(seed, self.only_scripts);
+        let plan = catch_unwind(AssertUnwindSafe(|| input.generate(base_target, self.bugs, seed)));
         let mut verdict = match plan {
-            Ok(Ok(plan)) => self.run_plan(plan),
+            Ok(Ok(plan)) => self.run_plan(plan, input.max_polls()),
             // Each setting is legal alone, but together they do not form a valid scenario.
             Ok(Err(error)) => Verdict::Contradictory(error),
             Err(_) => incomplete("groundhog itself", "generating the plan panicked"),
         };
-        let repeat = self.repeat_command(base_target, seed, &settings);
+        let repeat = self.repeat_command(base_target, seed, &input);
         if let Verdict::Failed(failure) = &mut verdict {
             failure.repeat = Some(repeat.clone());
+            if let RandomInput::Script(file) = &input {
+                failure.details.push((Failure::SCENARIO_FILE, file.to_string()));
+            }
         }
-        (repeat, verdict)
+        match input {
+            RandomInput::Settings(_) => (repeat, verdict),
+            RandomInput::Script(file) => (format!("{repeat}\n{file}"), verdict),
+        }
     }
 
     /// Runs `plan` within the work limits, and classifies the outcome.
-    fn run_plan(&self, mut plan: Plan) -> Verdict {
+    fn run_plan(&self, mut plan: Plan, max_polls: u64) -> Verdict {
         // Exceeding a ceiling is normally a violation, but here it only shows that the settings go beyond the
         // protection's guarantee. Ceilings change no event, so they are removed for the run and checked
         // separately below.
         let ceilings = std::mem::take(&mut plan.deviations);
-        let run_settings = RunSettings { max_polls: MAX_POLLS, ..RunSettings::default() };
+        let run_settings = RunSettings { max_polls, ..RunSettings::default() };
         let deadline = self.deadline.min(Instant::now() + MAX_REAL_TIME);
         let run = || simulate_or_record(&plan, &run_settings);
         let (outcome, recording) =
@@ -123,8 +141,7 @@ impl RandomRuns<'_> {
         // Report the most severe violation, as the repeat command will.
         if let Some(worst) = outcome.violations.iter().min_by_key(|violation| severity(violation.invariant)) {
             let failure = Failure::new(Exit::Broken, worst.invariant, describe_violation(worst));
-            let run_settings =
-                RunSettings { max_polls: MAX_POLLS, ..RunSettings::stopped_by(&self.monitor.stop) };
+            let run_settings = RunSettings { max_polls, ..RunSettings::stopped_by(&self.monitor.stop) };
             let failure = explained(failure, &plan, &run_settings, recording.as_ref());
             return Verdict::Failed(Box::new(failure));
         }
@@ -148,12 +165,22 @@ impl RandomRuns<'_> {
         }
     }
 
-    /// The `groundhog run` command that repeats this seed with these settings.
-    fn repeat_command(&self, base_target: &Target, seed: u64, settings: &[Setting]) -> String {
-        let mut arguments =
-            vec!["run".to_owned(), base_target.argument.clone(), "--seed".to_owned(), seed.to_string()];
-        for Setting { key, value } in settings {
-            arguments.extend(["--set".to_owned(), format!("{key}={value}")]);
+    fn repeat_command(&self, base_target: &Target, seed: u64, input: &RandomInput) -> String {
+        let base = base_target.argument.as_str();
+        let seed = &seed.to_string();
+        let mut arguments = Vec::new();
+        match input {
+            RandomInput::Settings(settings) => {
+                arguments.extend(["run", base, "--seed", seed].map(str::to_owned));
+                for Setting { key, value } in settings {
+                    arguments.extend(["--set".to_owned(), format!("{key}={value}")]);
+                }
+            }
+            RandomInput::Script(_) => {
+                arguments.extend(
+                    ["random-settings", base, "--scripts", "--from", seed, "--runs", "1"].map(str::to_owned),
+                );
+            }
         }
         for bug in self.bugs.iter().filter(|bug| base_target.protection().vocabulary().bugs.contains(bug)) {
             arguments.extend(["--bug".to_owned(), bug.id().to_owned()]);
@@ -168,23 +195,61 @@ fn choose_target(targets: &[Target], seed: u64) -> &Target {
     Dice::new(seed, "random scenario", 0).weighted(&shares.collect::<Vec<_>>())
 }
 
-/// Samples `settings` for a scenario, and generates the plan. Fails if they contradict each other.
-fn generate(
-    base_target: &Target,
-    bugs: &[Bug],
-    seed: u64,
-    settings: &mut Vec<Setting>,
-) -> Result<Plan, String> {
-    if let Source::Scenario(scenario) = &base_target.source {
-        sample::sample(scenario, seed, settings);
-    }
-    // Read the settings as `run --set` does, so that the repeat command gives the same plan.
-    target::find(&base_target.argument, settings).map(|targets| targets[0].plan(seed, bugs))
+/// Whether the protections of this command are the built-in ones. Others need not survive what a script can do,
+/// such as restoring a backup or exceeding a tolerance for clocks.
+pub fn allows_scripts() -> bool {
+    REGISTERED.get().is_none()
 }
 
-/// The plan that [`RandomRuns`] runs for `seed`, which has no ceilings on deviations.
+/// What a seed makes of its scenario.
+enum RandomInput {
+    Settings(Vec<Setting>),
+    Script(RandomScript),
+}
+
+impl RandomInput {
+    /// An empty input of the kind that `seed` has.
+    fn new(seed: u64, only_scripts: bool) -> Self {
+        if only_scripts || (allows_scripts() && Dice::new(seed, "has a script", 0).per_mille(500)) {
+            Self::Script(RandomScript::default())
+        } else {
+            Self::Settings(Vec::new())
+        }
+    }
+
+    const fn max_polls(&self) -> u64 {
+        match self {
+            Self::Settings(_) => MAX_POLLS,
+            Self::Script(_) => MAX_SCRIPT_POLLS,
+        }
+    }
+
+    /// Samples the input, and generates the plan. Fails if settings contradict each other.
+    fn generate(&mut self, base_target: &Target, bugs: &[Bug], seed: u64) -> Result<Plan, String> {
+        let Some(base) = base_target.as_scenario() else {
+            *self = Self::Settings(Vec::new());
+            return Ok(base_target.plan(seed, bugs));
+        };
+        let target = match self {
+            Self::Settings(settings) => {
+                sample::sample(base, seed, settings);
+                // Read the settings as `run --set` does, so that the repeat command gives the same plan.
+                target::find(&base_target.argument, settings)?.remove(0)
+            }
+            Self::Script(file) => {
+                let source = Source::Scenario(Box::new(file.sample(base, seed)?));
+                let probes_recovery = Some(Dice::new(seed, "probes", 0).per_mille(PROBED_PER_MILLE));
+                Target { probes_recovery, ..Target::new(&base_target.argument, source) }
+            }
+        };
+        Ok(target.plan(seed, bugs))
+    }
+}
+
+/// The plan that a nightly run has for `seed`, which has no ceilings on deviations.
 pub fn plan_of_run(targets: &[Target], bugs: &[Bug], seed: u64) -> Result<Plan, String> {
-    let mut plan = generate(choose_target(targets, seed), bugs, seed, &mut Vec::new())?;
+    let mut input = RandomInput::new(seed, /* only_scripts */ false);
+    let mut plan = input.generate(choose_target(targets, seed), bugs, seed)?;
     plan.deviations.clear();
     Ok(plan)
 }

@@ -7,6 +7,7 @@
 use crate::support::scenario_file::{Setting, conflict};
 use groundhog_sim::plan::generator::generate_within;
 use groundhog_sim::plan::keys::TIME;
+use groundhog_sim::plan::script::Script;
 use groundhog_sim::plan::{Dice, Draw, Key, Plan, Scenario, generate};
 use groundhog_sim::program::GUARANTEE_SECTION;
 use groundhog_sim::protection::Vocabulary;
@@ -50,7 +51,10 @@ pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
     let mut dice = Dice::new(seed, "random settings", 0);
     let mut scenario = base.clone();
     let max_nodes = MAX_NODES.min(u64::from(base.nodes) + MAX_ADDED_NODES);
-    scenario.nodes = dice.between(2, max_nodes) as u32;
+    // A script names its nodes.
+    if Script::of(base).is_empty() {
+        scenario.nodes = dice.between(2, max_nodes) as u32;
+    }
     settings.push(setting("nodes", scenario.nodes));
     // This is much cheaper to simulate than real signatures.
     settings.push(setting("crypto", "keyed-hash"));
@@ -58,11 +62,22 @@ pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
     if base.protection.vocabulary().keys().any(|key| key.path == FIT_FAULTS) {
         settings.push(setting(FIT_FAULTS, 0));
     }
-    let budget = estimate_work(&generate(&scenario, seed)).saturating_add(MAX_ADDED_WORK);
-    for key in choose_keys(base.protection.vocabulary(), &mut dice) {
+    change_keys(scenario, seed, MAX_ADDED_WORK, &mut dice, settings);
+}
+
+/// Like [`sample`], but only for the keys of sections. They add at most the work of `added_work` small messages.
+pub fn change_keys(
+    mut scenario: Scenario,
+    seed: u64,
+    added_work: u64,
+    dice: &mut Dice,
+    settings: &mut Vec<Setting>,
+) {
+    let budget = estimate_work(&generate(&scenario, seed)).saturating_add(added_work);
+    for key in choose_keys(scenario.protection.vocabulary(), dice) {
         // The scenario may give a distribution for the key, so sample its own value.
-        let original: i64 = scenario.roll(key, &mut dice);
-        let target = target_value(key, original, &mut dice);
+        let original: i64 = scenario.roll(key, dice);
+        let target = target_value(key, original, dice);
         apply_steps(&mut scenario, seed, key, steps(key, original, target), budget, settings);
     }
 }
@@ -108,7 +123,7 @@ fn counts_faults(key: &Key) -> bool {
     key.kind.is_some() && key.range == (0..=1_000_000)
 }
 
-fn setting(key: &str, value: impl ToString) -> Setting {
+pub fn setting(key: &str, value: impl ToString) -> Setting {
     Setting { key: key.to_owned(), value: value.to_string() }
 }
 

@@ -72,7 +72,10 @@ impl Results<'_> {
 /// has the settings, and still works if the folder of a shard is moved.
 fn with_minimal_case(original: Failure, minimal: &ShrinkResult, is_new: bool) -> Failure {
     let ShrinkResult::Case { path, .. } = minimal else { return minimal.add_to(original, is_new) };
-    let unexplained = Failure::new(original.exit, original.what, original.saw);
+    let mut unexplained = Failure::new(original.exit, original.what, original.saw);
+    unexplained
+        .details
+        .extend(original.details.into_iter().filter(|(label, _)| *label == Failure::SCENARIO_FILE));
     let see = path.as_ref().map(|path| path.display().to_string());
     Failure { see, repeat: original.repeat, ..minimal.add_to(unexplained, is_new) }
 }
