@@ -11,7 +11,7 @@ pub fn csv(head: &[&str], rows: &[Vec<String>]) -> String {
 }
 
 /// Formats one line of CSV, with its line break.
-fn record(cells: &[impl AsRef<str>]) -> String {
+pub(crate) fn record(cells: &[impl AsRef<str>]) -> String {
     let cells: Vec<String> = cells.iter().map(|cell| escape_formula(cell.as_ref())).collect();
     // The writer needs a buffer that is large enough for the worst case. In that case every byte is a quote,
     // which is doubled. Each cell also adds two enclosing quotes and a separator. One more such overhead is

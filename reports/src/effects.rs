@@ -4,14 +4,14 @@
 //! cannot disagree.
 
 use crate::format::{count, counted};
-use crate::overview::{counts_by_frequency, format_period};
+use crate::overview::{counts_by_frequency, format_period, named_count};
 use crate::sections::Section;
 use crate::totals::{ATTACKERS, CUSTODY_STALLS, Totals};
 use groundhog_sim::cases::CHECKED;
 use groundhog_sim::figures::{Cell, LimitUse, Shape};
 use groundhog_sim::metrics::{
-    CUSTODY_STALL, EFFECT_PREFIX, FLOOD, FaultEffect, LARGEST_FLOOD, LOCKOUT, LOWER_BOUNDS, OTHER_CAUSES,
-    lockout_ns,
+    CUSTODY_STALL, EFFECT_PREFIX, FLOOD, FULL_DISK, FaultEffect, LARGEST_FLOOD, LOCKOUT, LOWER_BOUNDS,
+    OTHER_CAUSES, OVER_BUDGET, lockout_ns,
 };
 use std::cmp::Reverse;
 
@@ -96,6 +96,13 @@ const NO_COST: &str = "no cost";
 const COST_UNKNOWN: &str = "cost unknown";
 const NEVER_STRUCK: &str = "never struck";
 
+fn describe_packets(attack: &Effect) -> String {
+    match attack.kind {
+        "replay" => counted(attack.measured.packets, "replay"),
+        kind => counted(attack.measured.packets, &format!("{} packet", label(kind))),
+    }
+}
+
 /// An entry for each kind of fault in the plans, the worst first. Delays only break ties.
 pub(crate) fn effects(totals: &Totals) -> Vec<Effect> {
     let measured = totals.figures.iter().filter_map(|(id, total)| FaultEffect::read(id, &total.figure));
@@ -147,10 +154,15 @@ pub(crate) fn lines(totals: &Totals, effects: &[Effect]) -> Vec<(String, String)
             (NEVER_STRUCK, _) => label(effect.kind),
             (_, messages) => format!("{} {}", label(effect.kind), count(messages)),
         };
-        let kinds = Vec::from_iter(listed.map(describe));
-        if !kinds.is_empty() {
-            lines.push((title.to_owned(), format!("{opening}{}", kinds.join(", "))));
+        // Packets take no time, so the messages that met them say nothing about the attack.
+        let (attacks, faults): (Vec<&Effect>, Vec<&Effect>) =
+            listed.partition(|effect| title == NO_COST && effect.measured.packets > 0);
+        let mut parts = Vec::from_iter(attacks.into_iter().map(describe_packets));
+        if !faults.is_empty() {
+            let kinds = Vec::from_iter(faults.into_iter().map(describe));
+            parts.insert(0, format!("{opening}{}", kinds.join(", ")));
         }
+        lines.push((title.to_owned(), parts.join("; ")));
     }
     if !effects.is_empty() {
         lines.extend(counts_by_frequency(totals, OTHER_CAUSES).map(|reasons| (label(OTHER_CAUSES), reasons)));
@@ -159,6 +171,7 @@ pub(crate) fn lines(totals: &Totals, effects: &[Effect]) -> Vec<(String, String)
     for effect @ Effect { kind, measured, .. } in effects {
         let mut remarks = Vec::from_iter(match *kind {
             FLOOD => flood_remark(totals),
+            FULL_DISK => disk_space(totals).map(full_disk_remark),
             CUSTODY_STALL => custody_remark(totals, effect),
             _ => None,
         });
@@ -184,19 +197,28 @@ fn column_sum(totals: &Totals, id: &str, column: &str) -> Option<u64> {
     Some(rows.values().map(number).sum())
 }
 
+fn disk_space(totals: &Totals) -> Option<LimitUse> {
+    let Shape::Limit { used, .. } = totals.figures.get("disk-space")?.figure.shape else { return None };
+    Some(used)
+}
+
+fn full_disk_remark(space: LimitUse) -> String {
+    format!("a disk of {} was full (machines.disk_capacity_bytes)", counted(space.limit, "byte"))
+}
+
 /// How many of the attackers' streams were refused. If none was and no disk was full, the limits on streams are untested.
 fn flood_remark(totals: &Totals) -> Option<String> {
     let opened = column_sum(totals, ATTACKERS, "streams opened")?;
     let refused = column_sum(totals, ATTACKERS, "streams refused")?;
-    if let Some(Shape::Limit { used, .. }) = totals.figures.get("disk-space").map(|total| &total.figure.shape)
+    if let Some(used) = disk_space(totals)
         && used.most >= used.limit
     {
         let others =
             if refused > 0 { format!(", {} more were refused", count(refused)) } else { String::new() };
         return Some(format!(
-            "attackers opened {}{others}, and a disk of {} was full (machines.disk_capacity_bytes)",
+            "attackers opened {}{others}, and {}",
             counted(opened, "stream"),
-            counted(used.limit, "byte")
+            full_disk_remark(used)
         ));
     }
     if refused > 0 {
@@ -206,12 +228,10 @@ fn flood_remark(totals: &Totals) -> Option<String> {
             count(refused)
         ));
     }
-    // The store may have been over its budget, and then a larger flood would get no further.
-    if let Some(Shape::Counts(reasons)) = totals.figures.get(OTHER_CAUSES).map(|total| &total.figure.shape)
-        && reasons.contains_key("failed-batch")
-    {
+    // A larger flood would get no further.
+    if named_count(totals, OTHER_CAUSES, OVER_BUDGET).is_some() {
         return Some(format!(
-            "attackers opened {}, and batches failed (check config.store_budget_bytes)",
+            "attackers opened {}, and a store was over its budget (config.store_budget_bytes)",
             counted(opened, "stream")
         ));
     }

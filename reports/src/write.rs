@@ -9,6 +9,7 @@ use crate::format::hex;
 use crate::histograms::histograms;
 use crate::history::NightlyRun;
 use crate::junit::junit;
+use crate::messages::messages_csv;
 use crate::page::{
     Additions, Attachment, comparison_page, curves_page, history_page, report_page, search_page,
 };
@@ -60,7 +61,11 @@ pub fn write_with(
     if !histograms.is_empty() {
         write_files(&folder.join("histograms"), &histograms)?;
     }
-    let attachments = machine_readable_files(report);
+    let mut attachments = machine_readable_files(report);
+    if let Some((log, _)) = additions.messages {
+        let description = "what became of each message, and why";
+        attachments.push(Attachment { name: "messages.csv", description, content: messages_csv(log) });
+    }
     let mut charts = Charts::default();
     // Rendering the HTML also adds each of its charts to `charts`.
     let page = report_page(report, additions, &attachments, &mut charts);

@@ -71,6 +71,8 @@ STEADY_SCENARIOS = {
     "steady-guard": (100, ()),
     "steady-registry": (5, ("--set", "registry.valid_for_s=60")),
     "steady-receipts": (5, ()),
+    # Nearly all of these messages are refused.
+    "steady-receipts overloaded": (1000, ("--set", "traffic.rate_per_s=1000", "--set", "traffic.warmup_ms=0")),
 }
 STEADY_FEW_MESSAGES = 10_000
 STEADY_MANY_MESSAGES = 80_000
@@ -136,8 +138,9 @@ def benchmark_catalogue(options: argparse.Namespace) -> Iterator[Row]:
 def steady_costs(binary: Path, scenario: str) -> tuple[float, float]:
     """The messages per second of a long run, and the bytes by which each message raises the peak memory."""
     rate, settings = STEADY_SCENARIOS[scenario]
+    name = scenario.split()[0]
     short, long = (
-        measure(binary, "run", scenario, *settings, "--set", f"traffic.duration_ms={messages // rate}s")
+        measure(binary, "run", name, *settings, "--set", f"traffic.duration_ms={messages // rate}s")
         for messages in (STEADY_FEW_MESSAGES, STEADY_MANY_MESSAGES)
     )
     added_bytes = (long.peak_mib - short.peak_mib) * 2**20

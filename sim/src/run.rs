@@ -13,7 +13,7 @@ pub use crate::compat::paths::run::*;
 use crate::executor::Runtime;
 use crate::invariants::{Explanation, InvariantSelection};
 use crate::ledger::LedgerOptions;
-use crate::metrics::{ENDED_EARLY, Tolerance, UnseenRecovery, adopt_recoveries};
+use crate::metrics::{ENDED_EARLY, MessageLog, Tolerance, UnseenRecovery, adopt_recoveries};
 use crate::outcome::{Cut, Outcome};
 use crate::plan::{Plan, PlanError};
 use crate::units::{NodeId, SimTime};
@@ -76,6 +76,20 @@ pub fn run_explained(plan: &Plan, options: RunOptions) -> Result<(Outcome, Vec<E
         .map(|finished| (finished.outcome, finished.explanations))
 }
 
+/// Like [`run_explained`], and also returns the record of each message.
+///
+/// # Errors
+/// [`RunError`].
+#[doc(hidden)]
+pub fn run_recorded(
+    plan: &Plan,
+    options: RunOptions,
+) -> Result<(Outcome, Vec<Explanation>, MessageLog), RunError> {
+    let logs = if options.ledger.sink.is_some() { Logs::Captured } else { Logs::Ignored };
+    let finished = run_with(plan, options, Probing::Messages, logs)?;
+    Ok((finished.outcome, finished.explanations, finished.messages))
+}
+
 /// Like [`run`], but ends the run once it has lost more messages than `tolerance` allows. That moment depends only
 /// on the plan.
 ///
@@ -97,6 +111,7 @@ pub fn run_within(plan: &Plan, options: RunOptions, tolerance: Tolerance) -> Res
 struct FinishedRun {
     outcome: Outcome,
     explanations: Vec<Explanation>,
+    messages: MessageLog,
     probed: Probed,
     disk_copy: Option<DiskCopy>,
     moments: Moments,
@@ -106,6 +121,7 @@ struct FinishedRun {
 /// What a sweep or a search wants to learn from a run.
 enum Probing {
     Nothing,
+    Messages,
     CrashPoints(Probe),
     History(HistoryProbe),
     Disk { node: NodeId, before: SimTime },
@@ -230,6 +246,7 @@ fn simulate(
     world.with(|world| state.attach_to(world));
     world.with(|world| match probing {
         Probing::Nothing | Probing::CrashPoints(_) => {}
+        Probing::Messages => world.keep_message_log(),
         Probing::History(probe) => world.probe_history(probe),
         Probing::Disk { node, before } => world.request_disk_copy(node, before),
         Probing::Losses(tolerance) => world.limit_losses(tolerance),
@@ -263,6 +280,7 @@ async fn drive_to_outcome(
         let unseen_recoveries = std::mem::take(&mut world.unseen_recoveries);
         FinishedRun {
             explanations: world.explain(&outcome),
+            messages: world.message_log.take().unwrap_or_default(),
             probed: world.probed(),
             disk_copy: world.take_disk_copy(),
             moments,

@@ -12,6 +12,7 @@ mod effects;
 mod elements;
 mod headline;
 mod history;
+mod messages;
 mod metrics;
 mod scenarios;
 mod search;
@@ -31,6 +32,7 @@ use crate::trace::Trace;
 use chapters::scenario_chapters;
 pub(crate) use comparison::comparison_page;
 use elements::{facts, failures, minimal_cases, page, section, table, verdict_line};
+use groundhog_sim::metrics::MessageLog;
 use groundhog_sim::outcome::Outcome;
 pub(crate) use history::history_page;
 pub use history::nights_page;
@@ -59,6 +61,8 @@ pub struct Additions<'a> {
     pub requirements: &'a [RequirementResult],
     /// The invariants whose failures describe a minimal case, and not the run that found them.
     pub shrunk_invariants: &'a [&'a str],
+    /// The messages of a single run, and the command that follows one of them.
+    pub messages: Option<(&'a MessageLog, messages::FollowCommand<'a>)>,
 }
 
 /// A heading and its content.
@@ -96,6 +100,9 @@ pub(crate) fn report_page(
     // The element ids of chapters and scenarios, which links refer to.
     let mut taken_ids = BTreeSet::new();
     let mut chapters = result_chapters(report, nights, &mut taken_ids, charts);
+    if let Some((log, command)) = additions.messages {
+        chapters.insert(chapters.len().min(1), ("Single messages", messages::chapter(log, command)));
+    }
     chapters.push(("Run details", run_details(report, attachments)));
     let mut anchored_chapters: Vec<(String, &str, Markup)> = Vec::new();
     for (title, body) in chapters {

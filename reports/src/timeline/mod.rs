@@ -10,13 +10,16 @@ mod diagram;
 mod duplicates;
 mod folded;
 mod listing;
+mod message_story;
 mod names;
 mod rows;
 mod selection;
+mod time_spent;
 
 pub use caption::{Caption, Describer, Message, SequenceNumbers, spaced};
 pub use diagram::{Diagram, Until, fits, picture};
 pub use folded::Timeline;
 pub(crate) use folded::{Entry, Fold, Part};
 pub use listing::{event_line, violation_lines};
+pub use message_story::MessageStory;
 pub use names::MessageNames;

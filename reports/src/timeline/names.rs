@@ -105,6 +105,25 @@ impl MessageNames {
         self.unique_name(message).map_or_else(|| format!("{MESSAGE_NOUN} {message}"), str::to_owned)
     }
 
+    /// The messages that have this id or alias.
+    pub fn find(&self, name: &str) -> BTreeSet<MessageId> {
+        let nodes = self.local_aliases.keys().copied().map(Some).chain([None]);
+        nodes.flat_map(|node| self.rename(node, name).messages).collect()
+    }
+
+    /// The messages that the first of the least ambiguous names in a line can stand for.
+    pub(super) fn most_specific(&self, line: &Line<'_>) -> BTreeSet<MessageId> {
+        let by_word = line.description().split(' ').map(|word| self.rename(line.node, word).messages);
+        by_word.filter(|messages| !messages.is_empty()).min_by_key(BTreeSet::len).unwrap_or_default()
+    }
+
+    /// All aliases of a message.
+    pub(super) fn aliases(&self, message: MessageId) -> BTreeSet<&str> {
+        let local =
+            self.local_aliases.values().flatten().filter(|(_, alias)| alias.messages.contains(&message));
+        local.map(|(name, _)| name).chain(self.preferred_names.get(&message)).map(String::as_str).collect()
+    }
+
     /// The last message that `action` has sent so far.
     pub(super) fn last_sent_by(&self, action: ActionId) -> Option<MessageId> {
         self.last_by_action.get(&action).copied()

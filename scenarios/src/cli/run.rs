@@ -191,10 +191,11 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let corpus = arguments.regression_cases()?;
     let monitor = Monitor::listen(arguments.limits)?;
 
-    let campaign = arguments.campaign(targets);
+    let mut campaign = arguments.campaign(targets);
     let repeat = |target: usize, seed| arguments.repeat_command(&campaign.targets[target], seed);
     let has_seed_range = arguments.seeds.is_some() || arguments.for_time.is_some();
     let is_single_run = !has_seed_range && campaign.targets.len() == 1;
+    campaign.run_settings.keeps_messages = is_single_run && out.is_some();
     let summary_options = SummaryOptions {
         invariants: arguments.invariants,
         is_checked: arguments.check,

@@ -4,10 +4,11 @@
 //! that, and may behave differently the second time.
 
 use crate::runner::explanation::{Evidence, Explanation};
-use crate::support::simulate::{RunSettings, gather_explained, gather_with_logs, simulate};
+use crate::support::simulate::{RunSettings, gather_recorded, gather_with_logs, simulate, simulate_recorded};
 use groundhog_reports::Trace;
 use groundhog_sim::external::OperationLog;
 use groundhog_sim::ledger::observer::Line;
+use groundhog_sim::metrics::MessageLog;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::RunError;
@@ -16,13 +17,15 @@ use std::collections::BTreeMap;
 /// The explanation of the first violation of each invariant in one run.
 pub type Explanations = BTreeMap<&'static str, Explanation>;
 
-/// One run of an external program.
+/// One run, with what its report needs. Only that of an external program has explanations and operations.
+#[derive(Default)]
 pub struct Recording {
     pub outcome: Outcome,
     pub explanations: Explanations,
     /// The content of `trace.json`. `None` if the run has too many events.
     pub trace: Option<String>,
     pub operations: OperationLog,
+    pub messages: MessageLog,
 }
 
 impl Recording {
@@ -34,21 +37,24 @@ impl Recording {
                 operations.follow(line);
             }
         };
-        let (outcome, explanations, (trace, operations)) =
-            gather_and_explain(plan, run_settings, Default::default(), on_line)?;
-        Ok(Self { trace: trace.finish(plan, &outcome), outcome, explanations, operations })
+        let (recording, (trace, operations)) = record(plan, run_settings, Default::default(), on_line)?;
+        Ok(Self { trace: trace.finish(plan, &recording.outcome), operations, ..recording })
     }
 }
 
-/// Runs a plan, and records the run if it is of an external program.
+/// Runs a plan, and records the run if it is of an external program or its messages are wanted.
 pub fn simulate_or_record(
     plan: &Plan,
     run_settings: &RunSettings,
 ) -> Result<(Outcome, Option<Recording>), RunError> {
-    if !plan.protection.is_external() {
+    let recording = if plan.protection.is_external() {
+        Recording::of(plan, run_settings)?
+    } else if run_settings.keeps_messages {
+        let (outcome, _, messages) = simulate_recorded(plan, run_settings)?;
+        Recording { outcome, messages, ..Recording::default() }
+    } else {
         return Ok((simulate(plan, run_settings)?, None));
-    }
-    let recording = Recording::of(plan, run_settings)?;
+    };
     Ok((recording.outcome.clone(), Some(recording)))
 }
 
@@ -63,12 +69,30 @@ pub fn gather_and_explain<T: Send + 'static>(
         let (outcome, accumulator) = gather_with_logs(plan, run_settings, accumulator, on_line)?;
         return Ok((outcome, Explanations::new(), accumulator));
     }
+    let (recording, accumulator) = record(plan, run_settings, accumulator, on_line)?;
+    Ok((recording.outcome, recording.explanations, accumulator))
+}
+
+/// Records everything but the trace and the operations.
+fn record<T: Send + 'static>(
+    plan: &Plan,
+    run_settings: &RunSettings,
+    accumulator: T,
+    on_line: impl Fn(&mut T, &Line<'_>) + Send + 'static,
+) -> Result<(Recording, T), RunError> {
+    if !plan.protection.is_external() {
+        let ((outcome, _, messages), accumulator) =
+            gather_recorded(plan, run_settings, accumulator, on_line)?;
+        return Ok((Recording { outcome, messages, ..Recording::default() }, accumulator));
+    }
     let on_line = move |(evidence, accumulator): &mut (Evidence, T), line: &Line<'_>| {
         evidence.add(line);
         on_line(accumulator, line);
     };
     let accumulators = (Evidence::for_every_invariant(plan), accumulator);
-    let (run, (mut evidence, accumulator)) = gather_explained(plan, run_settings, accumulators, on_line)?;
+    let ((outcome, effects, messages), (mut evidence, accumulator)) =
+        gather_recorded(plan, run_settings, accumulators, on_line)?;
+    let run = (outcome, effects);
     let mut explanations = Explanations::new();
     for invariant in run.0.violations.iter().map(|violation| violation.invariant) {
         if !explanations.contains_key(invariant) {
@@ -76,5 +100,5 @@ pub fn gather_and_explain<T: Send + 'static>(
                 .extend(evidence.explain(plan, &run, invariant).map(|explanation| (invariant, explanation)));
         }
     }
-    Ok((run.0, explanations, accumulator))
+    Ok((Recording { outcome: run.0, explanations, messages, ..Recording::default() }, accumulator))
 }

@@ -6,7 +6,7 @@
 use groundhog_sim::invariants::{Explanation, InvariantKind, InvariantSelection};
 use groundhog_sim::ledger::LedgerOptions;
 use groundhog_sim::ledger::observer::{Line, Sink};
-use groundhog_sim::metrics::Tolerance;
+use groundhog_sim::metrics::{MessageLog, Tolerance};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{self, Nondeterminism, RunError, RunOptions};
@@ -52,6 +52,8 @@ pub struct RunSettings {
     pub unhashed: bool,
     /// Makes [`simulate`] end a run that has lost more messages than this.
     pub tolerance: Option<Tolerance>,
+    /// Whether a campaign keeps the record of each message.
+    pub keeps_messages: bool,
 }
 
 impl Default for RunSettings {
@@ -65,6 +67,7 @@ impl Default for RunSettings {
             plant,
             unhashed: false,
             tolerance: None,
+            keeps_messages: false,
         }
     }
 }
@@ -127,6 +130,24 @@ pub fn gather_explained<T: Send + 'static>(
     on_line: impl Fn(&mut T, &Line<'_>) + Send + 'static,
 ) -> Result<(Explained, T), RunError> {
     gather_from(run::run_explained, plan, run_settings, accumulator, on_line)
+}
+
+/// Like [`Explained`], with the record of each message.
+pub type Recorded = (Outcome, Vec<Explanation>, MessageLog);
+
+/// Like [`simulate`], and also returns the record of each message.
+pub fn simulate_recorded(plan: &Plan, run_settings: &RunSettings) -> Result<Recorded, RunError> {
+    run::run_recorded(plan, run_options(run_settings, None))
+}
+
+/// Like [`gather_explained`], and also returns the record of each message.
+pub fn gather_recorded<T: Send + 'static>(
+    plan: &Plan,
+    run_settings: &RunSettings,
+    accumulator: T,
+    on_line: impl Fn(&mut T, &Line<'_>) + Send + 'static,
+) -> Result<(Recorded, T), RunError> {
+    gather_from(run::run_recorded, plan, run_settings, accumulator, on_line)
 }
 
 fn gather_from<R, T: Send + 'static>(

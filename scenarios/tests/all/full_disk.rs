@@ -81,6 +81,15 @@ fn a_guard_starts_on_a_full_disk_and_frees_its_idle_peers() {
     }
 }
 
+#[test]
+fn the_refusals_of_a_guard_count_under_its_full_disk() {
+    for store in ["files", "journal"] {
+        let output = run_crowded(store, &[]);
+        assert!(output.contains("full disk") && output.contains("machines.disk_capacity_bytes"), "{output}");
+        assert!(!output.contains("other causes"), "{output}");
+    }
+}
+
 /// The number of messages that a passed run has delivered.
 fn delivered(output: &str) -> u32 {
     assert_passed(output);

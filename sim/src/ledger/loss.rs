@@ -2,12 +2,16 @@
 
 use groundhog_engine::host::observe::Encode;
 
+/// The name under which held messages are listed among the losses.
+pub(crate) const STILL_HELD: &str = "still-held";
+/// Likewise for the messages that are in flight, or gone without a known cause.
+pub(crate) const UNEXPLAINED: &str = "unexplained";
+
 /// Why a message was not dispatched. Each lost message is counted under exactly one cause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LossCause {
     /// Identifies the cause in the encoding of events, and so in fingerprints.
     number: u8,
-    /// If copies of a message are lost for different causes, the cause with the highest strength counts.
     strength: u8,
     /// The name in reports.
     id: &'static str,
@@ -35,9 +39,8 @@ impl LossCause {
 
     /// Defines a protection-specific cause. `number` must be unique.
     ///
-    /// If copies of a message are lost for different causes, the highest `strength` counts. Losses after
-    /// admission rank highest, because they make later copies replays. Refusals come next, then losses in
-    /// transit.
+    /// If copies of a message are lost for different causes, the invariants of streams judge the one with the
+    /// highest `strength`. Metrics do not use it.
     pub const fn new(number: u8, strength: u8, id: &'static str) -> Self {
         Self { number, strength, id }
     }

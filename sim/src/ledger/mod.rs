@@ -14,7 +14,6 @@ pub mod alias;
 pub(crate) mod causes;
 #[doc(hidden)]
 pub mod compare;
-pub(crate) mod deliveries;
 pub(crate) mod effects;
 pub mod event;
 #[doc(hidden)]
@@ -74,6 +73,10 @@ pub trait Monitor: Send {
     /// run as planned.
     fn backlog(&self) -> u64 {
         0
+    }
+    /// The boxed `Instrument` that counts the messages if the protection supplies none.
+    fn instrument(&self) -> Option<Box<dyn Any>> {
+        None
     }
 }
 

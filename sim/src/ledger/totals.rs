@@ -1,6 +1,5 @@
 //! The parts of an outcome that are counted in the same way for every protection.
 
-use super::deliveries::{DeliveryStatus, tally};
 use super::event::Event;
 use crate::figures::{Figure, Shape};
 use crate::outcome::Outcome;
@@ -37,11 +36,9 @@ pub(crate) fn cryptography_figure(tally: Tally) -> Option<(&'static str, Figure)
     (tally != Tally::default()).then_some((CRYPTOGRAPHY, figure))
 }
 
-/// Counts the messages, crashes, disk operations and bytes of one run.
+/// Counts the crashes, disk operations and bytes of one run.
 #[derive(Default)]
 pub(crate) struct RunTotals {
-    /// The number of messages that the workload offered.
-    intended: u64,
     /// The number of crashes by kind.
     crashes: BTreeMap<&'static str, u64>,
     flushes: u64,
@@ -57,7 +54,6 @@ impl RunTotals {
     #[inline]
     pub fn event(&mut self, event: &Event<'_>) {
         match event {
-            Event::Intended { .. } => self.intended += 1,
             Event::Died { death, .. } => *self.crashes.entry(death.id()).or_default() += 1,
             Event::DiskAnswered {
                 operation: DiskOperation::Flush | DiskOperation::FlushDirectory, ..
@@ -73,10 +69,8 @@ impl RunTotals {
         }
     }
 
-    /// Builds the common part of the outcome of a run that ended at `at`, given the status of every message.
-    pub fn finish(&mut self, at: SimTime, statuses: impl Iterator<Item = DeliveryStatus>) -> Outcome {
-        // The number of messages that were delivered, and the number that were lost for each cause.
-        let (dispatched, losses) = tally(statuses);
+    /// Builds the common part of the outcome of a run that ended at `at`. The metrics add its messages.
+    pub fn finish(&mut self, at: SimTime) -> Outcome {
         let crashes = Figure::new("Crashes", "crashes", Shape::Counts(std::mem::take(&mut self.crashes)));
         let operations = Shape::Counts([("flushes", self.flushes), ("writes", self.writes)].into());
         let operations = Figure::new("Disk operations", "operations", operations);
@@ -85,9 +79,6 @@ impl RunTotals {
         Outcome {
             // The simulated time that the run covered.
             covered: at,
-            intended: self.intended,
-            dispatched,
-            losses,
             arrived: self.arrived,
             figures: [(CRASHES, crashes), (DISK_OPERATIONS, operations), (BYTES, bytes)]
                 .into_iter()

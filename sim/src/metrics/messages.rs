@@ -5,8 +5,10 @@
 //! first delivery, refusal or loss. A refused or lost message is still followed, because a retry may deliver
 //! it.
 
-use super::effects::{Failure, FaultEffects, Journey};
-use super::series::{MessageSeries, UndeliveredCause};
+use super::effects::FaultEffects;
+use super::journey::{Failure, FailureKind, Journey, Setback};
+use super::record::{MessageLog, MessageRecord};
+use super::series::MessageSeries;
 use super::slices::Slices;
 use super::{
     BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, WARMUP, WARMUP_REFUSALS,
@@ -15,8 +17,11 @@ use super::{
 use crate::figures::{Figure, Shape};
 use crate::latency::Latency;
 use crate::ledger::causes::{Causes, Route};
-use crate::units::{MessageId, SimTime};
-use rustc_hash::FxHashMap;
+use crate::ledger::paged_map::PagedMap;
+use crate::ledger::spans::PeriodId;
+use crate::outcome::Outcome;
+use crate::units::{Lane, MessageId, SimTime};
+use rustc_hash::FxHashSet;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -27,37 +32,26 @@ pub(crate) struct Settled {
     pub is_delivered: bool,
 }
 
-/// A message that was offered and has not been delivered yet.
-struct Undelivered {
-    journey: Journey,
-    /// Whether a copy was refused or lost, so that the message has already left the backlog.
-    has_failed: bool,
-    /// The reason of the latest refusal.
-    refusal: Option<&'static str>,
+/// The messages that were offered in one part of a run. They are known to be undelivered only at its end.
+#[derive(Default)]
+struct Counts {
+    offered: u64,
+    undelivered: u64,
+    refused: BTreeMap<&'static str, u64>,
 }
 
-impl Undelivered {
-    const fn cause(&self) -> UndeliveredCause {
-        match (self.refusal, self.has_failed) {
-            (Some(_), _) => UndeliveredCause::Refused,
-            (None, true) => UndeliveredCause::Lost,
-            (None, false) => UndeliveredCause::InFlight,
-        }
-    }
-}
-
-pub(super) struct Messages {
+pub(crate) struct Messages {
     /// Without a window, every message is measured.
     window: Option<Range<SimTime>>,
     /// From the first offer to the last offer, delivery or failure. It replaces a missing window in the
     /// throughput metric.
     activity: Option<Range<SimTime>>,
-    undelivered: FxHashMap<MessageId, Undelivered>,
-    /// The number of messages offered in the window.
-    offered: u64,
-    offered_in_warmup: u64,
-    /// How many of the messages offered in the window were delivered, at any time.
-    delivered: u64,
+    pub(super) undelivered: PagedMap<MessageId, Journey>,
+    pub log: Option<MessageLog>,
+    /// Before, in and after the window.
+    counts: [Counts; 3],
+    /// The faults that the messages of the window have met.
+    pub met_in_window: FxHashSet<PeriodId>,
     /// The number of messages delivered in the window, whenever they were offered.
     completed: u64,
     /// The latency of the messages offered in the window. Recorded only if there is a window.
@@ -69,21 +63,21 @@ pub(super) struct Messages {
     backlog_at_end: u64,
     peak_backlog: u64,
     /// Throughput and latency over time.
-    pub series: MessageSeries,
-    pub effects: FaultEffects,
+    pub(super) series: MessageSeries,
+    pub(super) effects: FaultEffects,
     /// Messages that the current event has settled.
     pub settled: Vec<Settled>,
 }
 
 impl Messages {
-    pub fn new(causes: Causes, window: Option<Range<SimTime>>, slices: Slices) -> Self {
+    pub(super) fn new(causes: Causes, window: Option<Range<SimTime>>, slices: Slices) -> Self {
         Self {
             window,
             activity: None,
-            undelivered: FxHashMap::default(),
-            offered: 0,
-            offered_in_warmup: 0,
-            delivered: 0,
+            undelivered: PagedMap::default(),
+            log: None,
+            counts: Default::default(),
+            met_in_window: FxHashSet::default(),
             completed: 0,
             latency: Latency::default(),
             backlog: 0,
@@ -100,8 +94,13 @@ impl Messages {
         self.window.as_ref().is_none_or(|window| window.contains(&at))
     }
 
-    fn is_warmup(&self, at: SimTime) -> bool {
-        self.window.as_ref().is_some_and(|window| at < window.start)
+    fn counts_at(&mut self, at: SimTime) -> &mut Counts {
+        let [warmup, measured, later] = &mut self.counts;
+        match &self.window {
+            Some(window) if at < window.start => warmup,
+            Some(window) if at >= window.end => later,
+            _ => measured,
+        }
     }
 
     fn set_backlog(&mut self, now: SimTime, backlog: u64) {
@@ -110,7 +109,7 @@ impl Messages {
         self.backlog = backlog;
         self.peak_backlog = self.peak_backlog.max(backlog);
         // These are overwritten until the window starts or ends, and so keep the backlog at that instant.
-        if self.is_warmup(now) {
+        if self.window.as_ref().is_some_and(|window| now < window.start) {
             self.backlog_at_start = backlog;
         }
         if self.window.as_ref().is_none_or(|window| now < window.end) {
@@ -118,41 +117,34 @@ impl Messages {
         }
     }
 
-    pub fn offer(&mut self, now: SimTime, message: MessageId, route: Route) {
-        let journey = Journey::new(route);
-        self.undelivered.insert(message, Undelivered { journey, has_failed: false, refusal: None });
-        self.series.offer(now);
-        self.offered += u64::from(self.is_measured(now));
-        self.offered_in_warmup += u64::from(self.is_warmup(now));
-        self.set_backlog(now, self.backlog + 1);
+    pub fn offer(&mut self, message: MessageId, route: Route, class: &'static str) {
+        let Route { offered_at, sender: from, receiver: to, .. } = route;
+        if let Some(log) = &mut self.log {
+            let record = MessageRecord { message, from, to, class, offered_at, ..MessageRecord::default() };
+            *log.records.get_or_default(message) = record;
+        }
+        self.undelivered.remove(message);
+        self.undelivered.get_or_insert_with(message, || Journey::new(route));
+        self.series.offer(offered_at);
+        self.counts_at(offered_at).offered += 1;
+        self.set_backlog(offered_at, self.backlog + 1);
+    }
+
+    pub fn record(&mut self, message: MessageId) -> Option<&mut MessageRecord> {
+        self.log.as_mut()?.records.get_mut(message)
     }
 
     /// The journey of a message, unless it has been delivered.
-    pub fn journey(&mut self, message: MessageId) -> Option<(&mut Journey, &Causes)> {
-        Some((&mut self.undelivered.get_mut(&message)?.journey, &self.effects.causes))
-    }
-
-    pub fn is_undelivered(&self, message: MessageId) -> bool {
-        self.undelivered.contains_key(&message)
-    }
-
-    /// When a message was offered, unless it has settled.
-    pub fn in_flight_since(&self, message: MessageId) -> Option<SimTime> {
-        self.undelivered
-            .get(&message)
-            .filter(|state| !state.has_failed)
-            .map(|state| state.journey.route.offered_at)
+    pub(super) fn journey(&mut self, message: MessageId) -> Option<(&mut Journey, &Causes)> {
+        Some((self.undelivered.get_mut(message)?, &self.effects.causes))
     }
 
     /// Records that a copy was refused or lost.
     pub fn fail(&mut self, now: SimTime, message: MessageId, failure: Failure) {
-        let Some(state) = self.undelivered.get_mut(&message) else { return };
-        self.effects.fail(message, &mut state.journey, failure);
-        if let Failure::Refused(reason) = failure {
-            state.refusal = Some(reason);
-        }
-        if !state.has_failed {
-            state.has_failed = true;
+        let Some(journey) = self.undelivered.get_mut(message) else { return };
+        let was_in_backlog = journey.setback.is_none();
+        self.effects.fail(message, journey, failure);
+        if was_in_backlog {
             self.set_backlog(now, self.backlog - 1);
             self.settled.push(Settled { message, is_delivered: false });
         }
@@ -160,47 +152,79 @@ impl Messages {
 
     /// Records a delivery. Returns the latency in nanoseconds if it is the message's first.
     pub fn deliver(&mut self, now: SimTime, message: MessageId, class: Option<&'static str>) -> Option<u64> {
-        let state = self.undelivered.remove(&message)?;
-        let was_in_backlog = !state.has_failed;
-        let backlog = if was_in_backlog { self.backlog - 1 } else { self.backlog };
+        if let Some(record) = self.record(message) {
+            record.times_acted += 1;
+        }
+        let journey = self.undelivered.remove(message)?;
+        let was_in_backlog = journey.setback.is_none();
         // Set it even if it is unchanged, because every delivery extends `activity`.
-        self.set_backlog(now, backlog);
+        self.set_backlog(now, self.backlog - u64::from(was_in_backlog));
         if was_in_backlog {
             self.settled.push(Settled { message, is_delivered: true });
         }
-        let latency_ns = now.0 - state.journey.route.offered_at.0;
+        let route = &journey.route;
+        let latency_ns = now.0 - route.offered_at.0;
         self.series.deliver(now, latency_ns, class);
-        self.effects.deliver(message, &state.journey);
+        let (fault, met) = self.effects.deliver(message, &journey);
         self.completed += u64::from(self.is_measured(now));
-        if self.is_measured(state.journey.route.offered_at) {
-            self.delivered += 1;
-            if self.window.is_some() {
-                // Record the latency both from the offer and from the first frame that was sent.
-                let route = &state.journey.route;
-                let sent_at = route.hops.first().map_or(route.offered_at, |hop| hop.sent_at);
-                self.latency.record(latency_ns, now.0 - sent_at.0);
-            }
+        if self.window.is_some() && self.is_measured(route.offered_at) {
+            // Record the latency both from the offer and from the first frame that was sent.
+            let sent_at = route.hops.first().map_or(route.offered_at, |hop| hop.sent_at);
+            self.latency.record(latency_ns, now.0 - sent_at.0);
+            self.met_in_window.extend(&met);
+        }
+        if let Some(record) = self.record(message) {
+            let class = class.unwrap_or(record.class);
+            *record = MessageRecord { class, ended_at: now, fault, met, ..std::mem::take(record) };
         }
         Some(latency_ns)
     }
 
-    /// Counts the messages that were refused or lost, and have not been delivered since.
-    pub fn count_failed(&self, offered_before: SimTime, only_refusals: bool) -> u64 {
-        let has_failed =
-            |state: &&Undelivered| if only_refusals { state.refusal.is_some() } else { state.has_failed };
-        let failed = self.undelivered.values().filter(has_failed);
-        failed.filter(|state| state.journey.route.offered_at < offered_before).count() as u64
+    /// Withdraws a delivery that was only presumed, which needs the log. The histograms keep its latency.
+    pub fn retract(&mut self, message: MessageId, failure: Failure) {
+        let Some(record) = self.record(message).filter(|record| record.times_acted > 0) else { return };
+        record.times_acted = 0;
+        let MessageRecord { from, to, offered_at, ended_at, .. } = *record;
+        self.series.retract(ended_at, ended_at.0 - offered_at.0);
+        self.completed -= u64::from(self.is_measured(ended_at));
+        let journey = Journey::new(Route::new(offered_at, from, to, Lane(0)));
+        self.undelivered.get_or_insert_with(message, || journey).fail(failure, None, &self.effects.causes);
     }
 
-    /// Counts the messages that were refused and never delivered, by the last reason given. `is_counted` takes the
-    /// time of a message's offer.
-    fn refusals_by_reason(&self, is_counted: impl Fn(SimTime) -> bool) -> BTreeMap<&'static str, u64> {
-        let mut refusals = BTreeMap::new();
-        let counted = self.undelivered.values().filter(|state| is_counted(state.journey.route.offered_at));
-        for reason in counted.filter_map(|state| state.refusal) {
-            *refusals.entry(reason).or_default() += 1;
+    /// Counts the messages that are undelivered at the end of the run.
+    pub fn conclude(&mut self, outcome: &mut Outcome) {
+        let undelivered = std::mem::take(&mut self.undelivered);
+        let mut losses = BTreeMap::new();
+        for (message, journey @ Journey { route, .. }) in undelivered.iter() {
+            let mut setback = journey.conclusion(&self.effects.causes);
+            setback.met.extend(setback.fault);
+            self.effects.never_delivered(message, route, &setback);
+            let Setback { failure, fault, at: ended_at, met } = setback;
+            self.series.never_delivered(route.offered_at, failure.kind);
+            *losses.entry(failure.loss).or_default() += 1;
+            let counts = self.counts_at(route.offered_at);
+            counts.undelivered += 1;
+            if failure.kind == FailureKind::Refused {
+                *counts.refused.entry(failure.reason).or_default() += 1;
+            }
+            if self.is_measured(route.offered_at) {
+                self.met_in_window.extend(&met);
+            }
+            if let Some(record) = self.record(message) {
+                let failure = Some(Box::new(failure));
+                *record = MessageRecord { ended_at, failure, fault, met, ..std::mem::take(record) };
+            }
         }
-        refusals
+        // The monitor of a third-party protection may have counted its messages itself.
+        if outcome.intended == 0 {
+            outcome.intended = self.counts.iter().map(|counts| counts.offered).sum();
+            outcome.dispatched = outcome.intended - undelivered.len() as u64;
+            outcome.losses = losses;
+        }
+        if let Some(log) = &mut self.log {
+            let Causes { spans, now, .. } = &self.effects.causes;
+            log.faults = spans.iter().map(|(_, period)| (period.kind, period.span(*now))).collect();
+        }
     }
 
     /// The length of the measured time. `run_end` is inside the window if the run was stopped early.
@@ -211,11 +235,11 @@ impl Messages {
 
     /// The metrics of a run that ended at `end`.
     pub fn figures(&mut self, end: SimTime) -> Vec<(&'static str, Figure)> {
-        let refusals = self.refusals_by_reason(|at| self.is_measured(at));
+        let [warmup, Counts { offered, undelivered, refused }, _] = std::mem::take(&mut self.counts);
         let throughput = [
-            ("offered", self.offered),
-            ("delivered", self.delivered),
-            ("refused", refusals.values().sum()),
+            ("offered", offered),
+            ("delivered", offered - undelivered),
+            ("refused", refused.values().sum()),
             ("completed", self.completed),
             ("window-us", self.window_us(end)),
         ];
@@ -226,25 +250,19 @@ impl Messages {
             (PEAK_BACKLOG, Figure::new("Peak backlog", "", row_of_maxima(&["peak"], &[self.peak_backlog]))),
             (
                 REFUSED_MESSAGES,
-                Figure::new("Refused messages, by reason", "messages", Shape::Counts(refusals)),
+                Figure::new("Refused messages, by reason", "messages", Shape::Counts(refused)),
             ),
         ];
-        if self.offered_in_warmup > 0 {
-            let undelivered =
-                self.undelivered.values().filter(|state| self.is_warmup(state.journey.route.offered_at));
-            let counts = [("offered", self.offered_in_warmup), ("undelivered", undelivered.count() as u64)];
+        if warmup.offered > 0 {
+            let counts = [("offered", warmup.offered), ("undelivered", warmup.undelivered)];
             figures.push((WARMUP, Figure::new("Warm-up", "messages", Shape::Counts(counts.into()))));
-            let refusals = Shape::Counts(self.refusals_by_reason(|at| self.is_warmup(at)));
+            let refusals = Shape::Counts(warmup.refused);
             figures.push((WARMUP_REFUSALS, Figure::new("Refused in the warm-up", "messages", refusals)));
         }
         if self.window.is_some() {
             let latency =
                 Shape::Latency([("traffic", std::mem::take(&mut self.latency))].into_iter().collect());
             figures.push((STEADY_LATENCY, Figure::new("Latency after the warm-up", "messages", latency)));
-        }
-        for (message, state) in &self.undelivered {
-            self.series.never_delivered(state.journey.route.offered_at, state.cause());
-            self.effects.never_delivered(*message, &state.journey);
         }
         self.series.change_backlog(end, self.backlog, self.backlog);
         figures.extend(std::mem::take(&mut self.series).figures());

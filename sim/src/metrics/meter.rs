@@ -3,12 +3,11 @@
 //! The [`Meter`] accounts for the events that mean the same in every protection, and then passes each event
 //! to the protection's [`Instrument`]. At the end of the run, it adds the metrics to the outcome.
 
-use super::effects::Failure;
 use super::gauge::{self, Gauge};
 use super::messages::{Messages, Settled};
 use super::outages::Outages;
 use super::slices::Slices;
-use super::{FOOTPRINT, Instrument, Metrics, UnseenRecovery};
+use super::{FOOTPRINT, Failure, FailureKind, Instrument, Metrics, UnseenRecovery};
 use crate::figures::{ByName, Figure, Shape};
 use crate::ledger::causes::{Causes, Route};
 use crate::ledger::event::Event;
@@ -26,7 +25,7 @@ const DISK_SPACE: Gauge = Gauge::new("disk-space", "disk space", "bytes");
 /// Feeds the events of a run to an instrument.
 pub(crate) struct Meter {
     instrument: Box<dyn Instrument>,
-    metrics: Metrics,
+    pub metrics: Metrics,
 }
 
 impl Meter {
@@ -35,11 +34,14 @@ impl Meter {
         mut instrument: Box<dyn Instrument>,
         plan: &Arc<Plan>,
         window: Option<Range<SimTime>>,
+        lanes: &'static [&'static str],
     ) -> Self {
         let slices = Slices::for_plan(plan);
         let mut metrics = Metrics {
             now: SimTime(0),
             slices,
+            lanes,
+            routine_reasons: Vec::new(),
             messages: Messages::new(Causes::new(plan, slices.width_ns()), window, slices),
             gauges: ByName::default(),
             settings: ByName::default(),
@@ -61,14 +63,23 @@ impl Meter {
         std::iter::from_fn(|| metrics.messages.settled.pop())
     }
 
+    /// See [`Instrument::observation`].
+    pub fn observe(&mut self, now: SimTime, node: NodeId, value: &dyn std::any::Any) {
+        self.metrics_at(now);
+        self.instrument.observation(node, value, &mut self.metrics);
+    }
+
     /// The number of offered messages that are not yet delivered, refused or lost.
     pub const fn backlog(&self) -> u64 {
         self.metrics.messages.backlog
     }
 
-    /// See [`Messages::count_failed`].
+    /// Counts the messages that were refused or lost, and have not been delivered since.
     pub fn count_failed(&self, offered_before: SimTime, only_refusals: bool) -> u64 {
-        self.metrics.messages.count_failed(offered_before, only_refusals)
+        let journeys = self.metrics.messages.undelivered.values();
+        let old = journeys.filter(|journey| journey.route.offered_at < offered_before);
+        let kinds = old.filter_map(|journey| Some(journey.setback.as_ref()?.failure.kind));
+        kinds.filter(|kind| !only_refusals || *kind == FailureKind::Refused).count() as u64
     }
 
     /// The metrics, for a report between two events.
@@ -87,9 +98,10 @@ impl Meter {
         (&mut effects.outages, &effects.causes)
     }
 
-    /// See [`Messages::in_flight_since`].
+    /// When a message was offered, unless it has settled.
     pub fn in_flight_since(&self, message: MessageId) -> Option<SimTime> {
-        self.metrics.messages.in_flight_since(message)
+        let journey = self.metrics.messages.undelivered.get(message)?;
+        journey.setback.is_none().then_some(journey.route.offered_at)
     }
 
     /// Records the space that a node's files occupy.
@@ -134,7 +146,8 @@ fn record_common_event(metrics: &mut Metrics, now: SimTime, event: &Event<'_>) {
     metrics.causes().event(now, event);
     match *event {
         Event::Intended { message, node, to, lane } => {
-            metrics.messages.offer(now, message, Route::new(now, node, to, lane))
+            let class = metrics.lanes.get(usize::from(lane.0)).unwrap_or(&"traffic");
+            metrics.messages.offer(message, Route::new(now, node, to, lane), class)
         }
         Event::FrameSent { message: Some(message), from, to, channel, .. } => {
             if let Some((journey, _)) = metrics.messages.journey(message) {

@@ -10,12 +10,16 @@
 mod capacity;
 mod effects;
 mod gauge;
+#[doc(hidden)]
+mod journey;
 #[cfg(any(feature = "streams", feature = "guard"))]
 pub(crate) mod leases;
 pub(crate) mod lower_bounds;
 mod messages;
 mod meter;
 mod percentiles;
+#[doc(hidden)]
+mod record;
 mod samples;
 mod series;
 pub(crate) mod slices;
@@ -36,19 +40,26 @@ pub use capacity::{RECOVERY, UTILISATION};
 pub use effects::{EFFECT_PREFIX, FaultEffect, LOCKOUT, OTHER_CAUSES, lockout_ns};
 pub(crate) use effects::{UnseenRecovery, adopt_recoveries, outages};
 pub use gauge::Gauge;
+pub(crate) use journey::WITHHELD;
 #[doc(hidden)]
 pub use lower_bounds::LOWER_BOUNDS;
 pub(crate) use messages::Settled;
 pub(crate) use meter::Meter;
 pub use slices::MAX_SLICES;
+#[doc(hidden)]
+pub use {
+    crate::ledger::causes::FULL_DISK,
+    journey::{Failure, FailureKind},
+    record::{MessageLog, MessageRecord},
+};
 
 use crate::figures::{ByName, Cell, Figure, LimitUse, Shape};
 use crate::ledger::causes::{Causes, Route};
 use crate::ledger::event::Event;
+use crate::ledger::loss::LossCause;
 use crate::ledger::spans::PeriodId;
 use crate::plan::Key;
 use crate::units::{MessageId, NodeId, SimTime};
-use effects::Failure;
 use gauge::Readings;
 use messages::Messages;
 use slices::Slices;
@@ -60,7 +71,7 @@ pub const THROUGHPUT: &str = "throughput";
 pub const BACKLOG: &str = "backlog";
 /// A table with one cell: the maximum number of messages in flight.
 pub const PEAK_BACKLOG: &str = "peak-backlog";
-/// Counts of the window's refused messages, by the last reason given.
+/// Counts of the window's refused messages, by reason.
 pub const REFUSED_MESSAGES: &str = "refused-messages";
 /// Counts of the messages that were `offered` before the window, and of those among them that were `undelivered`. Only runs
 /// with a warm-up have it.
@@ -90,6 +101,12 @@ pub const FLOOD: &str = "flood";
 /// The kind of a [`FaultEffect`] in which a node's full custody refuses mail.
 #[doc(hidden)]
 pub const CUSTODY_STALL: &str = "custody-stall";
+/// The reason of a message whose batch failed because the store had used up its budget.
+#[doc(hidden)]
+pub const OVER_BUDGET: &str = "over-budget";
+/// The class of held mail, whose latency includes the time spent at carriers.
+#[doc(hidden)]
+pub const MAIL_CLASS: &str = "mail";
 /// A table with one cell: the most accounts that any flood had.
 #[doc(hidden)]
 pub const LARGEST_FLOOD: &str = "groundhog-largest-flood";
@@ -112,6 +129,10 @@ pub trait Instrument: Send {
     /// Called for every event. Messages that are offered, not sent or lost on a link are already accounted for.
     fn event(&mut self, event: &Event<'_>, metrics: &mut Metrics);
 
+    /// Called for a value that `node` shows without recording an event.
+    #[doc(hidden)]
+    fn observation(&mut self, _node: NodeId, _value: &dyn std::any::Any, _metrics: &mut Metrics) {}
+
     /// Adds the instrument's own metrics at the end of the run.
     fn finish(&mut self, _figures: &mut ByName<Figure>) {}
 }
@@ -120,7 +141,10 @@ pub trait Instrument: Send {
 pub struct Metrics {
     now: SimTime,
     slices: Slices,
-    messages: Messages,
+    lanes: &'static [&'static str],
+    pub(crate) messages: Messages,
+    /// The reasons for which a program refuses a copy in the normal course of a delivery.
+    pub(crate) routine_reasons: Vec<&'static str>,
     gauges: ByName<Readings>,
     /// A [`SETTING`] metric for each limit that differs from production.
     settings: ByName<Figure>,
@@ -152,16 +176,17 @@ impl Metrics {
 
     /// Records a refusal, with a reason in kebab case. A later delivery overrides it.
     pub fn refused(&mut self, message: MessageId, reason: &'static str) {
-        self.messages.fail(self.now, message, Failure::Refused(reason));
+        let is_routine = self.routine_reasons.contains(&reason);
+        self.fail(message, Failure { is_routine, ..Failure::refusal(LossCause::REFUSED, reason) });
     }
 
     /// Records that a message was lost without being refused. A later delivery overrides it.
     pub fn lost(&mut self, message: MessageId) {
-        self.lost_because(message, "lost");
+        self.fail(message, Failure::of_loss(LossCause::new(0, 0, "lost")));
     }
 
-    pub(crate) fn lost_because(&mut self, message: MessageId, reason: &'static str) {
-        self.messages.fail(self.now, message, Failure::Lost(reason));
+    pub(crate) fn fail(&mut self, message: MessageId, failure: Failure) {
+        self.messages.fail(self.now, message, failure);
     }
 
     pub(crate) const fn causes(&mut self) -> &mut Causes {
@@ -181,17 +206,15 @@ impl Metrics {
         }
     }
 
-    /// Declares a reason for which a copy is refused in the normal course of a delivery.
-    pub(crate) fn declare_routine(&mut self, reason: &'static str) {
-        self.messages.effects.routine_reasons.push(reason);
-    }
-
     /// Records that a message goes to carriers, because its receiver is absent.
     #[cfg(feature = "streams")]
     pub(crate) fn became_mail(&mut self, message: MessageId) {
         if let Some((journey, causes)) = self.messages.journey(message) {
             journey.route.is_mail = true;
             journey.diverted_by = journey.diverted_by.or_else(|| causes.absence(journey.route.receiver));
+            if let Some(record) = self.messages.record(message) {
+                record.class = MAIL_CLASS;
+            }
         }
     }
 
@@ -203,13 +226,16 @@ impl Metrics {
     }
 
     pub(crate) fn is_undelivered(&self, message: MessageId) -> bool {
-        self.messages.is_undelivered(message)
+        self.messages.undelivered.contains_key(message)
     }
 
     /// Records that a delivered message is acted on again, if `find` names a fault for that.
-    pub(crate) fn duplicated(&mut self, find: impl FnOnce(&Causes) -> Option<PeriodId>) {
+    pub(crate) fn duplicated(&mut self, message: MessageId, find: impl FnOnce(&Causes) -> Option<PeriodId>) {
         if let Some(fault) = find(self.causes()) {
             self.messages.effects.duplicate(fault);
+            if let Some(record) = self.messages.record(message) {
+                record.duplicated_by.push(fault);
+            }
         }
     }
 

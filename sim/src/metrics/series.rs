@@ -3,6 +3,7 @@
 //! A message is *offered*, or *intended*, when the workload asks a node to send it. A protection can divide
 //! its messages into classes, which then get series of their own.
 
+use super::journey::FailureKind;
 use super::percentiles::PercentileSeries;
 use super::samples::LatencySamples;
 use super::slices::Slices;
@@ -13,14 +14,6 @@ use crate::units::SimTime;
 
 /// The latency percentiles that have a time series.
 const PERCENTILES: [&str; 3] = ["p50", "p90", "p99"];
-
-/// Why a message was never delivered.
-#[derive(Clone, Copy)]
-pub(super) enum UndeliveredCause {
-    Refused,
-    Lost,
-    InFlight,
-}
 
 /// The number of deliveries and their longest latency, in each slice.
 #[derive(Default)]
@@ -41,7 +34,7 @@ impl DeliverySeries {
 pub(super) struct MessageSeries {
     slices: Slices,
     offered: Vec<u64>,
-    /// One series for each [`UndeliveredCause`]. A message is counted at the time of the offer.
+    /// The refused, the lost or unsent, and the waiting messages, each at the time of its offer.
     undelivered: [Vec<u64>; 3],
     delivered: DeliverySeries,
     /// The sum of the latencies in each slice, for the mean. Latencies of days add up to more than 64 bits.
@@ -87,8 +80,19 @@ impl MessageSeries {
     }
 
     /// Counts a message that is still undelivered at the end of the run.
-    pub fn never_delivered(&mut self, offered_at: SimTime, cause: UndeliveredCause) {
-        *self.slices.entry(&mut self.undelivered[cause as usize], offered_at) += 1;
+    pub fn never_delivered(&mut self, offered_at: SimTime, kind: FailureKind) {
+        let [refused, lost, in_flight] = &mut self.undelivered;
+        let series = match kind {
+            FailureKind::Refused => refused,
+            FailureKind::Lost | FailureKind::Unsent => lost,
+            FailureKind::Waiting => in_flight,
+        };
+        *self.slices.entry(series, offered_at) += 1;
+    }
+
+    pub fn retract(&mut self, delivered_at: SimTime, latency_ns: u64) {
+        *self.slices.entry(&mut self.delivered.count, delivered_at) -= 1;
+        self.total_latency_ns[self.slices.index(delivered_at)] -= u128::from(latency_ns);
     }
 
     /// Builds the metrics over all messages, and those by class if there are classes.

@@ -1,31 +1,27 @@
 //! The [`Monitor`] of a program, which receives every event of a run.
 //!
-//! It passes the events to the program's invariants, tracks whether each message was delivered or lost, and
-//! at the end builds the run's [`Outcome`] with its latency and refusal metrics.
+//! It passes the events to the program's invariants, and at the end builds the run's [`Outcome`] with
+//! its latency and refusal metrics.
 
 use super::attacks::forgeries::{Forgery, ForgeryStage};
 use super::drills;
 use super::invariants::is_declaration;
+use super::metrics::ProgramInstrument;
 use super::prelude::*;
-use super::service_events::Finding;
 use super::tested_topics::{TestedTopics, TopicReport};
 use crate::invariants::View;
 use crate::invariants::checker::Checkers;
 use crate::latency::Latency;
 use crate::ledger::Monitor;
-use crate::ledger::deliveries::{DeliveryStatus, StatusIndex, StatusTable};
-use crate::ledger::loss::LossCause;
 use crate::ledger::paged_map::PagedMap;
 use crate::ledger::totals::RunTotals;
+use crate::metrics::Instrument;
 use crate::outcome::{Outcome, Violation};
 use crate::sorted::SortedSet;
-use crate::units::{ActionId, REPLAYED};
+use crate::units::ActionId;
 use std::any::Any;
 use std::mem::take;
 use std::sync::Arc;
-
-/// No event has this cause, so it can share the number of a refusal.
-const NO_EFFECT: LossCause = LossCause::new(6, 8, "no-effect");
 
 pub(super) struct ProgramMonitor {
     plan: Arc<Plan>,
@@ -34,9 +30,8 @@ pub(super) struct ProgramMonitor {
     /// the timeline.
     unreported: Vec<Violation>,
     totals: RunTotals,
-    /// Whether each message has been delivered, or why it was lost.
-    statuses: PagedMap<MessageId, StatusIndex>,
-    status_table: StatusTable,
+    /// The messages that have a latency.
+    timed: PagedMap<MessageId, ()>,
     /// The messages that are neither decided nor lost. This reuses the bookkeeping of the [`Explained`]
     /// invariant, and runs whether or not that invariant is selected.
     backlog: Explained,
@@ -62,8 +57,7 @@ impl ProgramMonitor {
             checkers: Checkers::new(invariants),
             unreported: Vec::new(),
             totals: RunTotals::default(),
-            statuses: PagedMap::default(),
-            status_table: StatusTable::default(),
+            timed: PagedMap::default(),
             backlog: Explained::default(),
             refusals_by_reason: BTreeMap::new(),
             latency: Latency::default(),
@@ -72,32 +66,20 @@ impl ProgramMonitor {
         }
     }
 
-    fn record_loss(&mut self, message: MessageId, cause: LossCause) {
-        if let Some(status) = self.statuses.get_mut(message) {
-            self.status_table.update(status, |status| status.lose(cause));
-        }
-    }
-
     /// Updates the counts if the event is a node's decision about a packet.
     fn count_decision(&mut self, at: SimTime, event: &Event<'_>) {
         match event.seen::<NodeEvent>() {
             Some(NodeEvent::Acted { message, intended_ns, sent_ns, .. }) => {
                 self.totals.arrived += 1;
-                let status = self.statuses.get_mut(message);
-                let is_first_delivery =
-                    status.is_some_and(|status| self.status_table.update(status, DeliveryStatus::dispatch));
+                let is_first_delivery = self.timed.insert(message, ()).is_none();
                 if is_first_delivery && !self.drills.contains(&message.action) {
                     let SimTime(now_ns) = at;
                     self.latency.record(now_ns - intended_ns, now_ns - sent_ns);
                 }
             }
-            Some(NodeEvent::Refused { message, copy, why, .. }) => {
+            Some(NodeEvent::Refused { why, .. }) => {
                 self.totals.arrived += 1;
                 *self.refusals_by_reason.entry(why).or_default() += 1;
-                // Refusing an attacker's replay loses no message.
-                if copy != REPLAYED {
-                    self.record_loss(message, LossCause::REFUSED);
-                }
             }
             Some(_) => {}
             None => {
@@ -105,20 +87,17 @@ impl ProgramMonitor {
                 if let Some(Forgery { stage: ForgeryStage::Refused(why), .. }) = event.seen() {
                     *self.refusals_by_reason.entry(why).or_default() += 1;
                 }
-                // The response of a service counted as a delivery only until the effects were known.
-                if let Some(Finding { message, fact, .. }) = event.seen()
-                    && fact.is_absence()
-                    && let Some(status) = self.statuses.get_mut(message)
-                    && self.status_table.get(*status) == DeliveryStatus::Dispatched
-                {
-                    self.status_table.update(status, |status| *status = DeliveryStatus::Lost(NO_EFFECT));
-                }
             }
         }
     }
 }
 
 impl Monitor for ProgramMonitor {
+    fn instrument(&self) -> Option<Box<dyn Any>> {
+        let instrument: Box<dyn Instrument> = Box::new(ProgramInstrument { custom: None });
+        Some(Box::new(instrument))
+    }
+
     fn backlog(&self) -> u64 {
         self.backlog.unresolved()
     }
@@ -129,15 +108,7 @@ impl Monitor for ProgramMonitor {
         if let Some(tested_topics) = &mut self.tested_topics {
             tested_topics.event(event);
         }
-        match *event {
-            Event::Intended { message, .. } => {
-                let status = self.statuses.get_or_default(message);
-                self.status_table.update(status, |status| *status = DeliveryStatus::Unexplained);
-            }
-            Event::NotSent { message, cause, .. }
-            | Event::FrameLost { message: Some(message), cause, .. } => self.record_loss(message, cause),
-            _ => self.count_decision(at, event),
-        }
+        self.count_decision(at, event);
         self.checkers.event(event, &(at, view), violations);
         if !self.unreported.is_empty() {
             violations.append(&mut self.unreported);
@@ -162,8 +133,7 @@ impl Monitor for ProgramMonitor {
         violations: &mut Vec<Violation>,
     ) -> Outcome {
         violations.append(&mut self.unreported);
-        let statuses = self.statuses.values().map(|status| self.status_table.get(*status));
-        let mut outcome = self.totals.finish(at, statuses);
+        let mut outcome = self.totals.finish(at);
         // These two metrics come first in reports.
         let latency = Shape::Latency([("packet", take(&mut self.latency))].into_iter().collect());
         outcome.figures.shift_insert(0, "latency", Figure::new("Latency", "messages", latency));

@@ -2,13 +2,17 @@
 
 use super::Packet;
 use super::prelude::*;
+use super::service_events::{Fact, Finding};
 use crate::figures::ByName;
 use crate::ledger::loss::LossCause;
 use crate::ledger::spans::{Attack, Site};
-use crate::metrics::{Instrument, Metrics};
+use crate::metrics::{Failure, Instrument, Metrics};
 use crate::plan::LinkFault;
 use crate::world::World;
 use crate::world::network::REPLAYED;
+
+/// No event has this cause, so it can share the number of a refusal.
+const NO_EFFECT: LossCause = LossCause::new(6, 8, "no-effect");
 
 /// Reports a program's decisions as deliveries and refusals, and runs the program's `custom` instrument, if
 /// it has one.
@@ -18,8 +22,11 @@ pub(super) struct ProgramInstrument {
 
 impl Instrument for ProgramInstrument {
     fn begin(&mut self, metrics: &mut Metrics) {
-        metrics.declare_routine(super::CHALLENGE);
-        metrics.declare_routine(super::WITHHELD);
+        metrics.routine_reasons.push(super::CHALLENGE);
+        // The delivery to a service may have to be retracted.
+        if metrics.causes().plan.protection.is_external() {
+            metrics.messages.log.get_or_insert_default();
+        }
         if let Some(custom) = &mut self.custom {
             custom.begin(metrics);
         }
@@ -34,9 +41,16 @@ impl Instrument for ProgramInstrument {
             }
             _ => {}
         }
-        // The sender has withheld the message.
-        if let Event::NotSent { message, cause: LossCause::REFUSED, .. } = *event {
-            metrics.refused(message, super::WITHHELD);
+        // The response of a service counted as one delivery only until the effects were known.
+        if let Some(Finding { message, fact, .. }) = event.seen() {
+            if fact.is_absence() {
+                metrics.messages.retract(message, Failure::of_loss(NO_EFFECT));
+            } else if let Fact::Repeated(effects) = fact
+                && let Some(record) = metrics.messages.record(message)
+                && record.times_acted > 0
+            {
+                record.times_acted = effects;
+            }
         }
         if let Some(custom) = &mut self.custom {
             custom.event(event, metrics);
@@ -64,7 +78,7 @@ pub(super) fn count_duplicate(world: &mut World, node: NodeId, packet: &Packet) 
         }
         return;
     }
-    metrics.duplicated(|causes| {
+    metrics.duplicated(packet.id(), |causes| {
         if packet.copy == REPLAYED {
             causes.spans.latest(Site::Node(node), Attack::REPLAY.kind)
         } else if restart.is_some() && !causes.node(node).delivered_since_stop.contains(&packet.id()) {

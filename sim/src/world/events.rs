@@ -61,12 +61,15 @@ impl World {
         self.record(&Event::Seen { event });
     }
 
-    /// Shows a value to the checkers without recording an event.
+    /// Shows a value to the checkers and the instrument without recording an event.
     pub(crate) fn observe(&mut self, node: NodeId, value: &dyn Any) {
         if !self.ended {
             let view = DiskView::new(&self.disks, &self.nodes, &self.store_root)
                 .with_fault_record(&self.link_delays, &self.explanations);
             self.ledger.observe(self.timeline.now(), node, value, &view);
+            if let Some(meter) = &mut self.meter {
+                meter.observe(self.timeline.now(), node, value);
+            }
         }
     }
 }

@@ -5,6 +5,7 @@ use super::view::DiskView;
 use super::{World, footprint};
 use crate::ledger::effects::Explanation;
 use crate::ledger::totals::cryptography_figure;
+use crate::metrics::MET_TRAFFIC;
 use crate::outcome::{Cut, Outcome, Violation};
 use crate::sorted::SharedSort;
 use crate::units::NodeId;
@@ -27,7 +28,9 @@ impl World {
         // End-of-run checks would misjudge a run that stopped with work in progress.
         let is_complete = cut.is_none() && !self.is_abandoned;
         let mut outcome = Outcome { cut, ..self.ledger.finish(self.timeline.now(), &view, is_complete) };
-        if let Some(causes) = self.causes() {
+        if let Some(metrics) = self.metrics() {
+            metrics.messages.conclude(&mut outcome);
+            let causes = metrics.causes();
             outcome.fault_spans = causes.spans.of_planned_faults(causes.now);
         }
         // Omit the faults that began but never had an effect.
@@ -67,13 +70,24 @@ impl World {
                 causes.node_mut(node).has_left = has_left;
             }
         }
-        if let Some(meter) = self.meter.take() {
+        if let Some(mut meter) = self.meter.take() {
+            self.message_log = meter.metrics.messages.log.take();
+            if let Some(figure) = self.capacity.exposure(&self.plan, &meter, &self.faults.without_effect) {
+                outcome.figures.insert(MET_TRAFFIC, figure);
+            }
             self.unseen_recoveries =
                 meter.finish(outcome, &self.faults.without_effect, |memory_per_record| {
                     footprint::metric(&self.disks, &self.store_root, memory_per_record)
                 });
         }
-        self.capacity.finish(&self.plan, self.timeline.now(), &self.faults.without_effect, outcome);
+        self.capacity.finish(&self.plan, self.timeline.now(), outcome);
+    }
+
+    /// Keeps the record of each message. Call it before the first is offered.
+    pub(crate) fn keep_message_log(&mut self) {
+        if let Some(metrics) = self.metrics() {
+            metrics.messages.log.get_or_insert_default();
+        }
     }
 
     /// Explains each violation of the run's outcome.

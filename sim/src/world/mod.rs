@@ -170,6 +170,8 @@ pub struct World {
     aftermath: Aftermath,
     /// What a second run could probe. It is filled when the outcome is taken.
     pub(crate) unseen_recoveries: Vec<UnseenRecovery>,
+    /// Set at the end of a run that keeps it.
+    pub(crate) message_log: Option<crate::metrics::MessageLog>,
     /// Whether the run ended with work in progress, which is then not a violation.
     is_abandoned: bool,
     /// The latest time given to [`World::await_until`].

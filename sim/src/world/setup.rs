@@ -53,12 +53,15 @@ impl World {
             plan.protection.set_up(&plan, &selected_invariants)?;
         let nodes = plan.nodes.iter().map(|node| NodeState::new(node, executor::add_node(&executor)));
         let nodes = nodes.collect();
-        let ledger = Ledger::new(readers, unhashed, sink);
         // An instrument measures the throughput and latency of a protection's messages. A protection without
         // one does not support steady traffic.
         let instrument = plan.protection.instrument(&plan);
         let pacer = if instrument.is_some() { Pacer::new(&plan) } else { Pacer::default() };
-        let meter = instrument.map(|instrument| Meter::new(instrument, &plan, pacer.window.clone()));
+        // A protection that wraps a built-in one may have its monitor without its instrument.
+        let instrument = instrument.or_else(|| Some(*readers.monitor.instrument()?.downcast().ok()?));
+        let lanes = readers.names.lanes;
+        let meter = instrument.map(|instrument| Meter::new(instrument, &plan, pacer.window.clone(), lanes));
+        let ledger = Ledger::new(readers, unhashed, sink);
         let audits_resources = plan.protection.vocabulary().invariants.contains(&RESOURCES)
             && selected_invariants.takes(RESOURCES.id, RESOURCES.kind);
         let world = Arc::new_cyclic(|shared| {
@@ -94,6 +97,7 @@ impl World {
                 drain: None,
                 aftermath: Aftermath::of(&plan, &selected_invariants),
                 unseen_recoveries: Vec::new(),
+                message_log: None,
                 is_abandoned: false,
                 progress_at: SimTime(0),
                 last_arrival_due: SimTime(0),

@@ -6,6 +6,7 @@
 
 mod disk;
 mod filter;
+mod message;
 mod pattern;
 mod printer;
 
@@ -51,6 +52,10 @@ pub struct Arguments {
     /// the >); repeatable
     #[arg(long, value_name = "STREAM", value_parser = pattern::parse_stream_pattern)]
     pub stream: Vec<StreamPattern>,
+    /// Follow one message, such as 1#70, from its offer to its outcome. Any name that a listing gives it works too
+    #[arg(long, value_name = "ID",
+        conflicts_with_all = ["node", "stream", "around", "within", "last", "invariant", "columns", "json", "disk", "at"])]
+    pub message: Option<String>,
     /// Show only events around this simulated time.
     #[arg(long, value_name = "SECONDS", value_parser = parse_simulated_us)]
     pub around: Option<u64>,
@@ -132,7 +137,8 @@ impl Arguments {
     /// external program if there is one. `streams` replaces `--stream`, so that the caller can expand
     /// abbreviated classes.
     fn repeat_command(&self, streams: &[StreamPattern]) -> String {
-        const REPEATED_OPTIONS: [&str; 11] = [
+        const REPEATED_OPTIONS: &[&str] = &[
+            "message",
             "node",
             "around",
             "within",
@@ -148,7 +154,7 @@ impl Arguments {
         let streams = streams.iter().map(|stream| format!(" --stream '{stream}'"));
         with_program(
             command(["replay", &self.plan])
-                + &passed_options(&REPEATED_OPTIONS)
+                + &passed_options(REPEATED_OPTIONS)
                 + &streams.collect::<String>(),
         )
     }
@@ -169,6 +175,10 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         return disk::main(arguments, &plan, &run_settings, folder);
     }
     let repeat = arguments.repeat_command(&arguments.stream);
+    if let Some(name) = &arguments.message {
+        let follow = || message::follow(name, &plan, &run_settings, arguments.all);
+        return exit_on_interrupt_within(arguments.memory_bytes, &repeat, follow)?;
+    }
     let replay_result = exit_on_interrupt_within(arguments.memory_bytes, &repeat, || {
         replay(arguments, &plan, &run_settings)
     })?;

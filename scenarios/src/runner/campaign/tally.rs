@@ -79,7 +79,7 @@ pub struct Tally {
     pub by_target: Vec<TargetResults>,
     /// The plan and outcome, if the command has a single run.
     pub single_run: Option<(Plan, Outcome)>,
-    /// The recording of that run, if it is of an external program.
+    /// The recording of that run, if it is of an external program or gets a report.
     pub single_recording: Option<Arc<Recording>>,
     /// Whether to fill `single_run`.
     pub(super) keep_single_run: bool,

@@ -138,8 +138,6 @@ pub struct OtherResults {
     run_time_before_resume: Duration,
     /// The output folders of failing seeds. Keeping them here keeps them locked against other commands.
     locked_folders: BTreeMap<PathBuf, RunFolder>,
-    /// The content of `trace.json`, which lists the events of a single run. `None` if there are too many.
-    trace: Option<String>,
     /// The HTML report of each failing run, by target and seed.
     report_paths: BTreeMap<(usize, u64), PathBuf>,
     /// The subjects of the failures that were printed when they were found.

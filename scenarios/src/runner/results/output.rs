@@ -171,8 +171,8 @@ impl Results<'_> {
         if !must_write {
             return Ok(());
         }
-        let trace = self.other_results().trace.take();
-        self.write_run_report((plan, outcome), ONLY_TARGET, failures, trace.as_deref())
+        let recording = self.tally().single_recording.clone();
+        self.write_run_report((plan, outcome), ONLY_TARGET, failures, recording.as_deref())
     }
 
     /// Rewrites reports that may say PASSED although a later write failed.

@@ -11,15 +11,18 @@ use super::{Results, causes};
 use crate::runner::campaign::monitor::Monitor;
 use crate::runner::diagnosis;
 use crate::runner::explanation::Explanation;
+use crate::runner::recording::Recording;
 use crate::support::Result;
+use crate::support::external::with_program;
+use crate::support::invocation::{self, passed_options};
 use crate::support::print::text;
-use crate::support::simulate::{RunSettings, gather};
+use crate::support::simulate::RunSettings;
 use crate::support::target;
-use groundhog_reports::{Additions, Failure, Report, Run, ScenarioFacts, Totals, Trace, write_with};
-use groundhog_sim::outcome::Outcome;
+use groundhog_reports::{Additions, Failure, PLAN, Report, Run, ScenarioFacts, Totals, Trace, write_with};
 use groundhog_sim::plan::Plan;
-use groundhog_sim::run::RunError;
+use groundhog_sim::units::MessageId;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 /// The maximum number of per-seed reports.
@@ -53,18 +56,19 @@ impl Results<'_> {
         let causes = causes::group_by_cause(&self.tally().by_target, None);
         for cause in causes.iter().rev().take(MAX_RUN_REPORTS) {
             let plan = self.plan(cause);
-            let outcome = match self.recording(cause) {
-                Some(recording) => Ok((recording.outcome.clone(), recording.trace.clone())),
-                None => monitor
-                    .track_run(WORKER, cause.target, cause.seed, || run_with_trace(&plan, run_settings)),
+            let recording = match self.recording(cause) {
+                Some(recording) => Ok(recording),
+                None => monitor.track_run(WORKER, cause.target, cause.seed, || {
+                    Recording::of(&plan, run_settings).map(Arc::new)
+                }),
             };
             // An interrupted rerun differs from the original run.
             if monitor.is_stopped() || run_settings.stop.load(Ordering::Relaxed) {
                 break;
             }
-            let written = outcome.map_err(Into::into).and_then(|(outcome, trace)| {
+            let written = recording.map_err(Into::into).and_then(|recording| {
                 let failures = vec![self.failure(cause, &self.tally(), &self.other_results())];
-                self.write_run_report((&plan, &outcome), cause.target, failures, trace.as_deref())
+                self.write_run_report((&plan, &recording.outcome), cause.target, failures, Some(&recording))
             });
             self.other_results().write_errors.record(written);
         }
@@ -77,17 +81,15 @@ impl Results<'_> {
         if !will_write_report {
             return;
         }
-        let recording = self.tally().single_recording.clone();
         if events > Trace::MOST_EVENTS {
             text::err(format_args!("note: trace.json is not written: {}\n", Trace::why_omitted(events)));
-        } else if let Some(recording) = recording {
-            self.other_results().trace = recording.trace.clone();
-        } else if !monitor.is_stopped() {
-            let rerun = monitor.track_run(WORKER, 0, plan.seed, || run_with_trace(plan, run_settings));
-            self.other_results().trace = match rerun {
-                Ok((_, trace)) if !monitor.is_stopped() => trace,
-                _ => None,
-            };
+        } else if !plan.protection.is_external() && !monitor.is_stopped() {
+            let rerun = monitor.track_run(WORKER, 0, plan.seed, || Recording::of(plan, run_settings));
+            if let Ok(recording) = rerun
+                && !monitor.is_stopped()
+            {
+                self.tally().single_recording = Some(Arc::new(recording));
+            }
         }
     }
 
@@ -155,7 +157,7 @@ impl Results<'_> {
         run: Run<'_>,
         target: usize,
         failures: Vec<Failure>,
-        trace: Option<&str>,
+        recording: Option<&Recording>,
     ) -> Result<()> {
         let (plan, outcome) = run;
         let is_nondeterministic =
@@ -169,26 +171,29 @@ impl Results<'_> {
         // The command of one seed leaves out the requirements.
         let has_requirements = self.is_single_run && !self.other_results().requirements.is_empty();
         let command = if has_requirements { &self.repeat_all_command } else { &repeat };
+        let trace = recording.and_then(|recording| recording.trace.as_deref());
         let report = Report { command, run: Some(run), trace, ..self.report(&contents) };
         let timelines = self.other_results().timelines();
         // Requirements are judged over all seeds.
         let requirements =
             if has_requirements { self.other_results().requirements.clone() } else { Vec::new() };
         let shrunk_invariants = self.shrunk_invariants();
+        let folder = self.folder(plan)?;
+        let follow = |message: MessageId| {
+            let path = folder.join(PLAN);
+            let words = ["replay", &path.to_string_lossy(), "--message", &message.to_string()];
+            with_program(invocation::command(words) + &passed_options(&["max-polls"]))
+        };
         let mut additions = Additions::default();
+        if let Some(recording) = recording {
+            additions.messages = Some((&recording.messages, &follow));
+        }
         additions.shrunk_invariants = &shrunk_invariants;
         additions.timelines = &timelines;
         additions.requirements = &requirements;
         // An interim report would omit the chart and histogram files.
-        let report_path = write_with(&self.folder(plan)?, &report, &additions, false)?;
+        let report_path = write_with(&folder, &report, &additions, false)?;
         self.other_results().report_paths.insert((target, plan.seed), report_path);
         Ok(())
     }
-}
-
-/// Reruns a plan to record its trace. A run with too many events has none.
-fn run_with_trace(plan: &Plan, run_settings: &RunSettings) -> Result<(Outcome, Option<String>), RunError> {
-    let (outcome, trace) = gather(plan, run_settings, Trace::default(), Trace::take)?;
-    let trace = trace.finish(plan, &outcome);
-    Ok((outcome, trace))
 }

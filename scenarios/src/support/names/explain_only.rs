@@ -9,6 +9,7 @@ use clap::ValueEnum;
 use groundhog_reports::count;
 use groundhog_sim::invariants::About;
 use groundhog_sim::latency::{LADDER, Percentile};
+use groundhog_sim::metrics::{Failure, FailureKind};
 use groundhog_sim::plan::script::{self, Omitted};
 use groundhog_sim::protection;
 use std::collections::BTreeMap;
@@ -42,6 +43,18 @@ pub fn all_terms() -> Vec<Term> {
         .chain(reported_percentiles.map(percentile_term))
         .chain(command_terms())
         .collect()
+}
+
+/// What the reason of a failure means in a protection. The refusals of a third party have no definitions.
+pub fn meaning_of_failure(protection: &str, failure: &Failure) -> Option<&'static str> {
+    let categories: &[&str] = match protection {
+        _ if failure.kind != FailureKind::Refused => &["cause of loss", "mail", "refusal"],
+        "streams" => &["verdict", "refusal", "mail", "cause of loss"],
+        "guard" => &["reason of a guard", "metric"],
+        "registry" | "receipts" => &["answer of judge", "refusal", "metric"],
+        _ => &[],
+    };
+    categories.iter().find_map(|category| GLOSSARY[*category].get(failure.reason)).map(String::as_str)
 }
 
 fn glossary_terms() -> impl Iterator<Item = Term> {

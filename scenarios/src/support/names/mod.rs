@@ -11,7 +11,7 @@ mod tests;
 mod topics;
 
 pub use coverage::{coverage_due, swarm_target};
-pub use explain_only::all_terms;
+pub use explain_only::{all_terms, meaning_of_failure};
 pub use topics::all;
 
 use clap::ValueEnum;

@@ -44,7 +44,7 @@ fn with_only(plan: &Value, kept: &str) -> Value {
 }
 
 /// The scenarios of which `all` runs every seed.
-fn quick_scenarios() -> BTreeSet<String> {
+pub(super) fn quick_scenarios() -> BTreeSet<String> {
     let files = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/catalogue")).unwrap();
     files
         .map(|file| file.unwrap().path())

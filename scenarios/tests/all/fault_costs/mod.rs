@@ -1,6 +1,8 @@
 //! Compares the reported costs of faults with what became of each message in the same plan without them.
 
 mod catalogue;
+mod follow;
+mod messages_csv;
 mod output;
 mod small_plans;
 

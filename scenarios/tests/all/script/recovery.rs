@@ -103,7 +103,7 @@ fn a_store_that_is_over_its_budget() {
     let keys = "config = { store_budget_bytes = 2000, transaction_lifetime_ms = '20s' }";
     let flood = "do = 'flood', at_us = '1s', node = 1, to = 0, count = 10, every_us = '20ms'";
     let line = "run test.toml --require lockout.longest>15s";
-    Scripted::new(keys, &[UNHARMED, flood, SEND]).assert(line, exit::SUCCESS, "and batches failed");
+    Scripted::new(keys, &[UNHARMED, flood, SEND]).assert(line, exit::SUCCESS, "over-budget");
 }
 
 #[test]

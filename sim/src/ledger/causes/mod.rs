@@ -27,8 +27,8 @@ use std::sync::Arc;
 /// The kind of a stop that no fault explains, such as a node's exit after an error of its own.
 const RESTART: &str = "restart";
 
-/// A node cannot start for lack of space, and no flood has taken that space.
-const FULL_DISK: Attack = Attack::new("full-disk", Lifetime::Instant);
+/// The kind of a fault in which a store fails for lack of space, and no flood has taken that space.
+pub const FULL_DISK: &str = "full-disk";
 
 /// Two nodes close their connection, and open it again later.
 pub(crate) const RECONNECT: Attack = Attack::new("reconnect", Lifetime::Instant);
@@ -107,7 +107,7 @@ impl Causes {
         self.now = now;
         match *event {
             Event::Died { node, fault, .. } => self.stop_node(node, fault),
-            Event::OpenFailed { node, .. } => self.node_mut(node).stopping = self.open_failure(node),
+            Event::OpenFailed { node, .. } => self.node_mut(node).stopping = self.store_failure(node),
             Event::DiskAnswered { node, error: Some(DiskErrorKind::NoSpace), injected: false, .. } => {
                 self.node_mut(node).lacks_space = true;
             }
@@ -135,19 +135,14 @@ impl Causes {
     }
 
     /// Why a store fails now. If no fault has failed a call, it is because of what the store holds.
-    fn store_failure(&self, node: NodeId) -> Option<PeriodId> {
+    fn store_failure(&mut self, node: NodeId) -> Option<PeriodId> {
         let state = self.node(node);
-        state.failed_call.or(if state.lacks_space { state.stored_flood } else { state.latest_damage })
-    }
-
-    /// Why a node has failed to start. If its disk is full, that is not the fault of its previous stop.
-    fn open_failure(&mut self, node: NodeId) -> Option<PeriodId> {
-        let failure = self.store_failure(node);
-        if failure.is_some() || !self.node(node).lacks_space {
-            return failure;
+        if !state.lacks_space {
+            return state.failed_call.or(state.latest_damage);
         }
         let site = Site::Node(node);
-        Some(self.spans.latest(site, FULL_DISK.kind).unwrap_or_else(|| self.attack(FULL_DISK, site)))
+        let known = state.failed_call.or(state.stored_flood).or(self.spans.latest(site, FULL_DISK));
+        Some(known.unwrap_or_else(|| self.attack(Attack::new(FULL_DISK, Lifetime::Instant), site)))
     }
 
     fn stop_node(&mut self, node: NodeId, fault: Option<FaultId>) {

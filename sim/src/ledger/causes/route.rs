@@ -1,6 +1,7 @@
 //! Where a message has been, and which faults it has met there.
 
-use crate::ledger::spans::{FaultSpans, PeriodId, Site};
+use super::Causes;
+use crate::ledger::spans::{Lifetime, PeriodId, Periods, Site};
 use crate::units::{Lane, NodeId, SimTime};
 use smallvec::SmallVec;
 
@@ -43,17 +44,18 @@ impl Route {
         }
     }
 
-    /// Adds the faults that the message has met so far to `met`. Every message depends on the `server`.
-    pub fn add_met(&self, spans: &FaultSpans, server: Option<NodeId>, met: &mut SmallVec<[PeriodId; 4]>) {
+    /// The faults that the message has met so far. Every message depends on the server.
+    pub fn met(&self, causes: &Causes) -> Periods {
+        let mut met = Periods::new();
         let mut visit = |site, sender, channel| {
-            spans.visit(site, self.offered_at, |id, period| {
+            causes.spans.visit(site, self.offered_at, |id, period| {
                 if period.struck_at.is_some() && period.applies_to(sender, channel) && !met.contains(&id) {
                     met.push(id);
                 }
             });
         };
         let relays = self.hops.iter().map(|hop| hop.to).filter(|node| *node != self.receiver);
-        for node in [self.sender, self.receiver].into_iter().chain(server).chain(relays) {
+        for node in [self.sender, self.receiver].into_iter().chain(causes.server).chain(relays) {
             visit(Site::Node(node), self.sender, None);
         }
         if self.is_mail {
@@ -65,5 +67,15 @@ impl Route {
         for hop in &self.hops {
             visit(Site::link(hop.from, hop.to), hop.from, Some(hop.channel));
         }
+        met
+    }
+
+    /// What a restart has erased, or what a flood or damage has left, can fail a message long afterwards.
+    pub fn lingering(&self, causes: &Causes) -> impl Iterator<Item = PeriodId> {
+        [self.sender, self.receiver].into_iter().chain(causes.server).flat_map(|node| {
+            let is_flood = |id: &PeriodId| causes.spans.get(*id).lifetime == Lifetime::Flood;
+            let floods = causes.spans.latest_at(Site::Node(node)).filter(is_flood);
+            floods.chain(causes.node(node).stop).chain(causes.node(node).latest_damage)
+        })
     }
 }

@@ -138,6 +138,12 @@ pub trait Observation: Reported {
         &[]
     }
 
+    /// Whether the node discards a copy of a message in this event.
+    #[doc(hidden)]
+    fn is_refusal(&self) -> bool {
+        false
+    }
+
     /// Whether it may have committed an effect for those messages.
     #[doc(hidden)]
     fn may_be_effect(&self) -> bool {

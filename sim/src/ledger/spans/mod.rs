@@ -3,7 +3,7 @@
 
 mod period;
 
-pub(crate) use period::{Attack, CommonFault, Lifetime, Period, PeriodId, Site, counted_kind};
+pub(crate) use period::{Attack, CommonFault, Lifetime, Period, PeriodId, Periods, Site, counted_kind};
 
 use super::event::Event;
 use crate::outcome::FaultSpan;

@@ -1,5 +1,6 @@
 //! One fault or attack, with its place and its lifetime.
 
+use crate::figures::Span;
 use crate::plan::{Death, DiskFault, Fault, FaultDescription, FaultKind, LinkFault, Plan};
 use crate::units::{FaultId, NodeId, SimTime};
 
@@ -59,7 +60,9 @@ impl Attack {
 
 /// The index of a period among those of its run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct PeriodId(pub(super) u32);
+pub struct PeriodId(pub(crate) u32);
+
+pub(crate) type Periods = smallvec::SmallVec<[PeriodId; 4]>;
 
 /// The time in which one fault or attack was in effect.
 pub(crate) struct Period {
@@ -192,14 +195,16 @@ impl Period {
         is_hit && only_from.is_none_or(|from| from == sender)
     }
 
-    /// Such as `stalled channel 2, node 3->7`.
-    pub fn label(&self) -> String {
+    /// When it was in effect in a run that ended at `end`, with a label such as `stalled channel 2, node 3->7`.
+    pub fn span(&self, end: SimTime) -> Span {
         let kind = self.kind.replace('-', " ");
-        match (&self.planned, self.site) {
+        let label = match (&self.planned, self.site) {
             (Some(planned), _) => planned.description.label(),
             (None, Site::Node(node)) if self.parent.is_some() => format!("downtime ({kind}), {node}"),
             (None, Site::Node(node) | Site::Inbox(node)) => format!("{kind}, {node}"),
             (None, Site::Link(one, other)) => format!("{kind}, node {}<->{}", one.0, other.0),
-        }
+        };
+        let from = self.struck_at.unwrap_or(self.from);
+        Span { label, from, until: self.ended_at.unwrap_or(end).max(from) }
     }
 }

@@ -18,7 +18,9 @@ pub use fault_size::{FAULT_SIZES, FaultSize};
 pub(crate) use tolerance::LossLimit;
 pub use tolerance::{ENDED_EARLY, Tolerance};
 
+use super::Meter;
 use super::slices::Slices;
+use crate::figures::Figure;
 use crate::ledger::event::Event;
 use crate::ledger::mask::event_kinds;
 use crate::ledger::spans::FaultSpans;
@@ -26,7 +28,6 @@ use crate::outcome::Outcome;
 use crate::plan::Plan;
 use crate::sorted::SortedSet;
 use crate::units::{FaultId, NodeId, SimTime};
-use exposure::Exposure;
 use restarts::Restarts;
 use size_meter::SizeMeter;
 use std::ops::Range;
@@ -68,8 +69,6 @@ pub(crate) struct CapacityMeter {
 
 struct SteadyMeters {
     window: Range<SimTime>,
-    /// Counts the faults and bursts that affected the traffic.
-    exposure: Exposure,
     sizes: SizeMeter,
     /// Finds the lowest backlogs, which show overload.
     troughs: Troughs,
@@ -81,7 +80,6 @@ impl CapacityMeter {
     pub fn new(plan: &Plan, window: Option<Range<SimTime>>) -> Self {
         let steady = window.map(|window| SteadyMeters {
             window: window.clone(),
-            exposure: Exposure::new(plan, window.clone()),
             sizes: SizeMeter::new(plan, window.clone()),
             troughs: Troughs::new(window.clone()),
             utilisation: Utilisation::new(plan, window),
@@ -108,7 +106,6 @@ impl CapacityMeter {
         }
         self.restarts.event(now, event);
         let (Some(steady), Some(spans)) = (&mut self.steady, spans) else { return };
-        steady.exposure.event(now, event, spans, &|node, peer| clock_difference_ms(node, peer) > 0);
         steady.sizes.event(now, event, spans, &clock_difference_ms);
         if let Event::FrameSent { from, to, bytes, .. } = *event {
             steady.utilisation.use_link(now, from, to, bytes);
@@ -137,14 +134,14 @@ impl CapacityMeter {
         }
     }
 
-    /// Adds the metrics to `outcome`. `idle_faults` holds the disk faults that hit no operation.
-    pub fn finish(
-        &mut self,
-        plan: &Plan,
-        end: SimTime,
-        idle_faults: &SortedSet<FaultId>,
-        outcome: &mut Outcome,
-    ) {
+    /// The metric [`MET_TRAFFIC`]. `idle_faults` holds the disk faults that hit no operation.
+    pub fn exposure(&self, plan: &Plan, meter: &Meter, idle_faults: &SortedSet<FaultId>) -> Option<Figure> {
+        let SteadyMeters { sizes, window, .. } = self.steady.as_deref()?;
+        Some(exposure::figure(sizes.exposed.clone(), plan, meter, window, idle_faults))
+    }
+
+    /// Adds the other metrics to `outcome`.
+    pub fn finish(&mut self, plan: &Plan, end: SimTime, outcome: &mut Outcome) {
         let mut new_figures = Vec::new();
         if let Some(figure) = self.restarts.figure(end) {
             new_figures.push((RECOVERY, figure));
@@ -161,7 +158,6 @@ impl CapacityMeter {
             new_figures.extend(rising.map(|figure| (RISING_GAUGES, figure)));
             new_figures.extend(steady.utilisation.figures(plan));
             new_figures.push((BACKLOG_TROUGHS, steady.troughs.figure()));
-            new_figures.push((MET_TRAFFIC, steady.exposure.figure(plan, idle_faults)));
             new_figures.extend(steady.sizes.figure(&outcome.fault_spans).map(|figure| (FAULT_SIZES, figure)));
         }
         for (id, figure) in new_figures {

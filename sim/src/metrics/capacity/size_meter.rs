@@ -1,5 +1,6 @@
 //! Measures the faults and bursts of the measured time from the events of a run.
 
+use super::exposure::{self, BURST, FLOOD, REPLAY};
 use super::fault_size::{Quantity, Sizes};
 use crate::figures::Figure;
 use crate::ledger::event::Event;
@@ -10,6 +11,7 @@ use crate::plan::{Action, ClockFault, DiskFault, FaultKind, LinkFault, Plan};
 use crate::sorted::SortedMap;
 use crate::units::{ActionId, FaultId, FrameNumber, NodeId, REPLAYED, SimTime};
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 const US_PER_MS: u64 = 1_000;
@@ -20,6 +22,8 @@ type Direction = (NodeId, NodeId);
 /// The messages that a burst has offered in the measured time.
 #[derive(Default)]
 struct OfferedBurst {
+    /// Whether it begins in that time.
+    is_measured: bool,
     first_at: Option<SimTime>,
     messages: u64,
 }
@@ -42,6 +46,10 @@ pub(super) struct SizeMeter {
     latencies_us: SortedMap<Direction, u64>,
     delayed_frames: SortedMap<FrameNumber, DelayedFrame>,
     sizes: Sizes,
+    /// By node.
+    clock_errors: Vec<Vec<&'static str>>,
+    /// For [`exposure`]: the measured messages of bursts, and those between clocks that disagree.
+    pub exposed: BTreeMap<&'static str, u64>,
 }
 
 impl SizeMeter {
@@ -64,6 +72,8 @@ impl SizeMeter {
             latencies_us,
             delayed_frames: SortedMap::new(),
             sizes: Sizes::default(),
+            clock_errors: plan.nodes.iter().map(exposure::clock_errors).collect(),
+            exposed: plan.nodes.iter().flat_map(exposure::clock_errors).map(|kind| (kind, 0)).collect(),
         };
         meter.register_actions(plan);
         meter
@@ -80,15 +90,20 @@ impl SizeMeter {
             }
             let is_measured = self.window.contains(&SimTime::from_us(action.at_us));
             match action.act.fields().get("do").and_then(Value::as_str) {
-                Some("send") if is_measured => {
-                    self.sizes.plan(Quantity::BurstMessages, action.act.number("count"));
-                    self.bursts.insert(action.id, OfferedBurst::default());
+                Some("send") => {
+                    self.exposed.insert(BURST, 0);
+                    self.bursts.insert(action.id, OfferedBurst { is_measured, ..OfferedBurst::default() });
+                    if is_measured {
+                        self.sizes.plan(Quantity::BurstMessages, action.act.number("count"));
+                    }
                 }
+                Some("replay") => _ = self.exposed.insert(REPLAY, 0),
                 Some("reconnect") if is_measured => {
                     self.sizes.observe(Quantity::OtherLinkFault, action.act.number("after_us"));
                 }
                 // A flood counts even before the measured time, because the entries that it leaves remain.
                 Some("flood") => {
+                    self.exposed.insert(FLOOD, 0);
                     planned_flood += action.act.number("count");
                     due_flood += repetitions_before(action, self.window.end);
                 }
@@ -121,9 +136,15 @@ impl SizeMeter {
         match *event {
             Event::Intended { message, node, to, .. } if is_measured => {
                 if self.has_clock_errors {
-                    self.sizes.observe(Quantity::ClockDifference, clock_difference_ms(node, to) * US_PER_MS);
+                    let difference_ms = clock_difference_ms(node, to);
+                    self.sizes.observe(Quantity::ClockDifference, difference_ms * US_PER_MS);
+                    for kind in [node, to].iter().flat_map(|end| &self.clock_errors[end.index()]) {
+                        *self.exposed.entry(kind).or_default() += u64::from(difference_ms > 0);
+                    }
                 }
-                if let Some(burst) = self.bursts.get_mut(&message.action) {
+                let Some(burst) = self.bursts.get_mut(&message.action) else { return };
+                *self.exposed.entry(BURST).or_default() += 1;
+                if burst.is_measured {
                     burst.messages += 1;
                     self.sizes.observe(Quantity::BurstMessages, burst.messages);
                     self.sizes

@@ -14,9 +14,9 @@ pub use recoveries::{LOCKOUT, lockout_ns};
 pub(crate) use recoveries::{UnseenRecovery, adopt_recoveries};
 pub use summary::{EFFECT_PREFIX, FaultEffect, OTHER_CAUSES};
 
+use super::journey::{Failure, FailureKind, Journey, Setback};
 use crate::ledger::causes::{Causes, Route};
-use crate::ledger::loss::LossCause;
-use crate::ledger::spans::{Lifetime, Period, PeriodId, Site};
+use crate::ledger::spans::{Lifetime, Period, PeriodId, Periods};
 use crate::sorted::SortedMap;
 use crate::units::{MessageId, NodeId, SimTime};
 use outages::{Outages, is_probe};
@@ -24,68 +24,9 @@ use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
 
-/// The reason of a message that has neither arrived nor failed.
-const IN_FLIGHT: &str = "in-flight";
-
-/// How a copy of a message failed, with the reason.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Failure {
-    Refused(&'static str),
-    Lost(&'static str),
-    /// Its sender was down.
-    Unsent(&'static str),
-}
-
-impl Failure {
-    pub fn of_loss(cause: LossCause) -> Self {
-        match cause {
-            // A full lane is a capacity limit, so it counts as a refusal.
-            LossCause::LANE_FULL => Self::Refused(cause.id()),
-            LossCause::NOT_READY | LossCause::SENDER_CRASH => Self::Unsent(cause.id()),
-            _ => Self::Lost(cause.id()),
-        }
-    }
-
-    const fn reason(self) -> &'static str {
-        let (Self::Refused(reason) | Self::Lost(reason) | Self::Unsent(reason)) = self;
-        reason
-    }
-}
-
-/// The failure that kept a message from arriving in time. It is the first, because later copies mostly fail as its
-/// consequence: they are replays, or have expired.
-struct Setback {
-    failure: Failure,
-    fault: Option<PeriodId>,
-    /// The faults that the message had met by its latest failure.
-    met: SmallVec<[PeriodId; 4]>,
-}
-
-/// What has happened to an undelivered message.
-pub(super) struct Journey {
-    pub route: Route,
-    /// The fault behind the failure that is about to be recorded.
-    pub traced: Option<PeriodId>,
-    /// The fault because of which it became mail.
-    pub diverted_by: Option<PeriodId>,
-    setback: Option<Box<Setback>>,
-}
-
-impl Journey {
-    pub const fn new(route: Route) -> Self {
-        Self { route, traced: None, diverted_by: None, setback: None }
-    }
-
-    pub fn failed_by(&self) -> Option<PeriodId> {
-        self.setback.as_ref()?.fault
-    }
-}
-
 pub(super) struct FaultEffects {
     pub causes: Causes,
     pub outages: Outages,
-    /// The reasons for which a copy fails in the normal course of a delivery, so that a later failure decides.
-    pub routine_reasons: Vec<&'static str>,
     /// For each sender and receiver, when the newest of the delivered messages was offered.
     newest_delivered: FxHashMap<(NodeId, NodeId), SimTime>,
     costs: SortedMap<&'static str, FaultEffect>,
@@ -100,7 +41,6 @@ impl FaultEffects {
         Self {
             causes,
             outages: Outages::default(),
-            routine_reasons: vec![LossCause::LINK_LOSS.id(), LossCause::REFUSED.id()],
             newest_delivered: FxHashMap::default(),
             costs: SortedMap::new(),
             last_cost_at: FxHashMap::default(),
@@ -114,85 +54,56 @@ impl FaultEffects {
             // The sender has not been served since that fault.
             fault = fault.or_else(|| self.outages.current_fault(&journey.route));
         }
-        let is_decided = journey.setback.as_ref().is_some_and(|setback| {
-            setback.fault.is_some() || !self.routine_reasons.contains(&setback.failure.reason())
-        });
+        let setback = journey.fail(failure, fault, &self.causes);
         // A later copy shows that an outage goes on only if it fails as the first did.
-        let is_repeated = |setback: &Setback| setback.failure == failure && setback.fault == fault;
-        if !is_decided || journey.setback.as_deref().is_some_and(is_repeated) {
-            self.record_outage(message, &journey.route, failure, fault);
+        if setback.failure != failure || setback.fault != fault {
+            return;
         }
-        let setback =
-            journey.setback.get_or_insert_with(|| Box::new(Setback { failure, fault, met: SmallVec::new() }));
-        let Causes { spans, server, now, .. } = &self.causes;
-        if !is_decided {
-            setback.failure = failure;
-            setback.fault = fault;
-            if let Some(fault) = fault {
-                self.last_cost_at.insert(fault, *now);
-            }
-        } else if setback.failure == Failure::of_loss(LossCause::REFUSED) {
-            // The reason of a sender's refusal follows its event.
-            setback.failure = failure;
+        if let Some(fault) = fault {
+            let last_cost_at = self.last_cost_at.entry(fault).or_default();
+            *last_cost_at = setback.at.max(*last_cost_at);
         }
-        journey.route.add_met(spans, *server, &mut setback.met);
-        if setback.fault.is_none() {
-            // What a restart has erased, or what a flood or damage has left, can fail a message long afterwards.
-            for node in [journey.route.sender, journey.route.receiver].into_iter().chain(*server) {
-                let floods =
-                    spans.latest_at(Site::Node(node)).filter(|id| spans.get(*id).lifetime == Lifetime::Flood);
-                let state = self.causes.node(node);
-                setback.met.extend(floods.chain(state.stop).chain(state.latest_damage));
-            }
-            setback.met.sort_unstable();
-            setback.met.dedup();
+        let is_lockout = failure.kind == FailureKind::Refused && !failure.is_routine;
+        if fault.is_some() || (is_lockout && self.causes.plan.ending().probes_recovery) {
+            self.record_outage(message, &journey.route, fault);
         }
     }
 
-    fn record_outage(
-        &mut self,
-        message: MessageId,
-        route: &Route,
-        failure: Failure,
-        fault: Option<PeriodId>,
-    ) {
-        let is_refusal =
-            matches!(failure, Failure::Refused(reason) if !self.routine_reasons.contains(&reason));
-        let is_lockout =
-            (is_refusal || failure.reason() == "failed-batch") && self.causes.plan.ending().probes_recovery;
-        if (fault.is_some() || is_lockout)
-            && self.outages.fail(message, route, fault, &self.causes)
+    fn record_outage(&mut self, message: MessageId, route: &Route, fault: Option<PeriodId>) {
+        if self.outages.fail(message, route, fault, &self.causes)
             && let Some(fault) = fault
         {
             self.last_cost_at.insert(fault, self.causes.now);
         }
     }
 
-    /// Counts a message that is delivered now.
-    pub fn deliver(&mut self, message: MessageId, journey: &Journey) {
+    /// Counts a message that is delivered now. Returns the fault that made it late, and all that it met.
+    pub fn deliver(&mut self, message: MessageId, journey: &Journey) -> (Option<PeriodId>, Periods) {
         let route = &journey.route;
         self.outages.serve(route, &self.causes, |fault, at| {
             let last_cost_at = self.last_cost_at.entry(fault).or_default();
             *last_cost_at = at.max(*last_cost_at);
         });
         if is_probe(message) {
-            return;
+            return (None, Periods::new());
         }
         if self.causes.spans.is_empty() {
-            return self.causes.record_usual_latency(route);
+            self.causes.record_usual_latency(route);
+            return (None, Periods::new());
         }
         let newest = self.newest_delivered.entry((route.sender, route.receiver)).or_default();
         let is_overtaken = *newest > route.offered_at;
         *newest = route.offered_at.max(*newest);
 
-        let mut met = self.met_by(route);
+        let mut met = route.met(&self.causes);
+        let mut delayed_by = None;
         let holder = self.causes.holder(route);
         match journey.failed_by().or(holder).or(journey.diverted_by) {
             Some(fault) if self.causes.is_late(route) => {
                 if let Some(holder) = holder {
                     self.causes.hold_followers(route, holder);
                 }
-                met.push(fault);
+                delayed_by = Some(fault);
                 self.last_cost_at.insert(fault, self.causes.now);
                 let latency_ns = self.causes.now.0 - route.offered_at.0;
                 let effect = self.costs_of(fault);
@@ -203,7 +114,9 @@ impl FaultEffects {
             Some(_) => {}
             None => self.deliver_untraced(journey, &met),
         }
+        met.extend(delayed_by);
         self.count_by_kind(&met, |effect| &mut effect.met);
+        (delayed_by, met)
     }
 
     fn deliver_untraced(&mut self, journey: &Journey, met: &[PeriodId]) {
@@ -224,38 +137,22 @@ impl FaultEffects {
     }
 
     /// Counts a message that is undelivered at the end of the run.
-    pub fn never_delivered(&mut self, message: MessageId, journey: &Journey) {
-        let route = &journey.route;
-        let (failure, fault, mut met) = match &journey.setback {
-            Some(setback) => (Some(setback.failure), setback.fault, setback.met.clone()),
-            None if route.is_mail => {
-                let stall = self.causes.custody_stall(route.receiver);
-                (None, stall.or(journey.diverted_by), self.met_by(route))
-            }
-            None => (None, self.causes.delay(route), self.met_by(route)),
+    pub fn never_delivered(&mut self, message: MessageId, route: &Route, setback: &Setback) {
+        self.count_by_kind(&setback.met, |effect| &mut effect.met);
+        let Some(fault) = setback.fault else {
+            *self.other_causes.entry(setback.failure.reason).or_default() += 1;
+            return self.count_by_kind(&setback.met, |effect| &mut effect.untraced);
         };
-        met.extend(fault);
-        self.count_by_kind(&met, |effect| &mut effect.met);
-        let Some(fault) = fault else {
-            *self.other_causes.entry(failure.map_or(IN_FLIGHT, Failure::reason)).or_default() += 1;
-            return self.count_by_kind(&met, |effect| &mut effect.untraced);
-        };
-        if failure.is_none() && !is_probe(message) {
-            self.record_outage(message, route, Failure::Lost(IN_FLIGHT), Some(fault));
+        if setback.failure.kind == FailureKind::Waiting && !is_probe(message) {
+            self.record_outage(message, route, Some(fault));
         }
         let effect = self.costs_of(fault);
-        match failure {
-            Some(Failure::Refused(_)) => effect.refused += 1,
-            Some(Failure::Lost(_)) => effect.lost += 1,
-            Some(Failure::Unsent(_)) => effect.unsent += 1,
-            None => effect.waiting += 1,
+        match setback.failure.kind {
+            FailureKind::Refused => effect.refused += 1,
+            FailureKind::Lost => effect.lost += 1,
+            FailureKind::Unsent => effect.unsent += 1,
+            FailureKind::Waiting => effect.waiting += 1,
         }
-    }
-
-    fn met_by(&self, route: &Route) -> SmallVec<[PeriodId; 4]> {
-        let mut met = SmallVec::new();
-        route.add_met(&self.causes.spans, self.causes.server, &mut met);
-        met
     }
 
     fn costs_of(&mut self, fault: PeriodId) -> &mut FaultEffect {

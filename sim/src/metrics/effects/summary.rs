@@ -211,13 +211,11 @@ impl FaultEffects {
             if let (Some(from), Some(&until)) = (period.ended_at, last_cost_at.get(&id))
                 && from < until
             {
-                let label = format!("recovery from {}", period.label());
+                let label = format!("recovery from {}", period.span(until).label);
                 recovery_spans.entry(period.kind).or_default().push(Span { label, from, until });
             }
             effect.add_period(period, last_cost_at.get(&id).copied(), &causes);
-            let from = period.struck_at.unwrap_or(period.from);
-            let until = period.ended_at.unwrap_or(causes.now).max(from);
-            spans.entry(period.kind).or_default().push(Span { label: period.label(), from, until });
+            spans.entry(period.kind).or_default().push(period.span(causes.now));
         }
         let other_causes =
             Figure::new("Not delivered, and traced to no fault", "messages", Shape::Counts(other_causes));

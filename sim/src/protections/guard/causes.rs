@@ -5,6 +5,7 @@ use crate::ledger::causes::{Causes, Queue, Route};
 use crate::ledger::spans::PeriodId;
 use crate::units::{Life, NodeId};
 use groundhog_engine::commit::CommitError;
+use groundhog_engine::guard::limits::NotFresh;
 use groundhog_engine::guard::record::peer_key;
 use groundhog_engine::guard::{IssueError, Refusal, Refused};
 use groundhog_engine::store::name::record_name;
@@ -28,8 +29,8 @@ pub(super) fn of_refusal(
     let legacy_restart = |node| causes.node(node).stop.filter(|_| settings.is_legacy(node, Life(0)));
     match &refused.reason {
         Refusal::NotDurable(error) => of_commit_error(causes, receiver, error),
-        Refusal::NotFresh(_) if refused.reason.id() == "future" => causes.too_new(route.stamp(), receiver),
-        Refusal::NotFresh(_) => {
+        Refusal::NotFresh(NotFresh::Future { .. }) => causes.too_new(route.stamp(), receiver),
+        Refusal::NotFresh(NotFresh::Stale { .. }) => {
             let expiry = offered_at.plus_ns(settings.limits.max_age_ms.saturating_mul(1_000_000));
             causes.too_old(route, route.stamp(), expiry, receiver)
         }
@@ -42,7 +43,7 @@ pub(super) fn of_refusal(
             .or_else(|| legacy_restart(sender))
             .or(causes.node(sender).latest_damage)
             .or_else(|| causes.delay(route)),
-        _ => None,
+        Refusal::Own | Refusal::InvalidSignature(_) | Refusal::Full { .. } => None,
     }
 }
 

@@ -23,7 +23,7 @@ impl Instrument for RegistryInstrument {
         let entries = self.config.entry_limit() as u64;
         metrics.declare(HELD_IDS, entries);
         // A forged copy can precede a message.
-        metrics.declare_routine("invalid");
+        metrics.routine_reasons.push("invalid");
         metrics.limit_against(&REGISTRY.max_entries, entries, DEFAULT_MAX_ENTRIES as u64);
         metrics.limit_against(
             &REGISTRY.max_lifetime_s,

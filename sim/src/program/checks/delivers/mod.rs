@@ -22,7 +22,7 @@ use groundhog_engine::store::name::record_name;
 use std::any::Any;
 
 /// The refusal reason of a message that its sender [withholds](Peer::withhold).
-pub const WITHHELD: &str = "withheld";
+pub const WITHHELD: &str = crate::metrics::WITHHELD;
 
 /// A node may notice a past fault only when it next uses its disk, so this many restarts still belong to its
 /// recovery.

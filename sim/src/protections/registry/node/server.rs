@@ -16,7 +16,9 @@ use crate::sorted::SortedMap;
 use crate::units::{self, NodeId};
 use futures_util::future::OptionFuture;
 use groundhog_engine::host::Work;
-use groundhog_engine::registry::{Certificate, MessageId, Registry, RegistryConfig, Rejection, WhenRejected};
+use groundhog_engine::registry::{
+    Certificate, MessageId, NotReserved, Registry, RegistryConfig, Rejection, WhenRejected,
+};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -117,8 +119,10 @@ impl Application {
         };
         if let Some(packet) = take_packet() {
             self.record_check(&submission, message.id);
-            if packet.copy != units::REPLAYED {
-                self.peer.trace(workload_id, |causes, route| self.cause_of(answer, causes, route));
+            if packet.copy != units::REPLAYED
+                && let Some(Err(Rejection::NotReserved(refusal))) = returned
+            {
+                self.peer.trace(workload_id, |causes, route| self.cause_of(refusal, causes, route));
             }
             self.peer.refuse(packet, answer);
         }
@@ -126,11 +130,11 @@ impl Application {
     }
 
     /// The fault behind a refusal.
-    fn cause_of(&self, answer: &str, causes: &Causes, route: &Route) -> Option<PeriodId> {
+    fn cause_of(&self, refusal: NotReserved, causes: &Causes, route: &Route) -> Option<PeriodId> {
         const NS_PER_S: u64 = 1_000_000_000;
         let valid_for_s = self.config.valid_for_s;
-        match answer {
-            "expired" => {
+        match refusal {
+            NotReserved::Expired { .. } => {
                 // A message is valid until the end of its last second.
                 let expiry_s = route.offered_at.0 / NS_PER_S + valid_for_s + 1;
                 causes.too_old(
@@ -140,11 +144,13 @@ impl Application {
                     route.receiver,
                 )
             }
-            "too-far" if valid_for_s <= self.config.lifetime_limit_s() => {
+            NotReserved::TooFarAhead { .. } if valid_for_s <= self.config.lifetime_limit_s() => {
                 causes.too_new(route.stamp(), route.receiver)
             }
-            "old-certificate" => causes.delay(route),
-            _ => None,
+            NotReserved::OldCertificate { .. } => causes.delay(route),
+            NotReserved::TooFarAhead { .. }
+            | NotReserved::AlreadyReceived { .. }
+            | NotReserved::Full { .. } => None,
         }
     }
 

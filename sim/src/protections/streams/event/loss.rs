@@ -1,8 +1,8 @@
 //! The causes for which a message can be lost that are specific to streams.
 //!
 //! The arguments of [`LossCause::new`] are a unique number, a strength and the id in reports. If the copies
-//! of a message are lost for different causes, the strongest cause counts. Losses after admission are the
-//! strongest, because they make later copies replays. Refusals come next, then losses in transit.
+//! of a message are lost for different causes, the invariants judge the strongest. Losses after admission are
+//! the strongest, because they make later copies replays. Refusals come next, then losses in transit.
 
 use crate::ledger::loss::LossCause;
 

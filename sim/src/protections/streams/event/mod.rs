@@ -170,6 +170,25 @@ impl Observation for Observed {
         let Self::Dispatched { message, .. } = *self else { return None };
         message
     }
+
+    /// These events show only a stream and a sequence, which several messages can share.
+    fn mentioned(&self) -> &[MessageId] {
+        match self {
+            Self::Arrived { message, .. }
+            | Self::Answered { message, .. }
+            | Self::AdmissionAbandoned { message, .. }
+            | Self::Dispatched { message, .. }
+            | Self::Mail { message, .. } => message.as_slice(),
+            _ => &[],
+        }
+    }
+
+    fn is_refusal(&self) -> bool {
+        match self {
+            Self::Answered { answer, .. } => !answer.dispatches(),
+            _ => matches!(self, Self::Unverified { .. }),
+        }
+    }
 }
 
 /// The network knows a class only as the index of its lane.

@@ -1,14 +1,15 @@
 //! Finds the fault behind each refusal or loss that is specific to streams.
 
 use super::custody_causes::{CustodyCauses, loss_of_mail};
+use super::refusal::{Condition, Refused, Untimely};
 use crate::ledger::causes::{Causes, Queue, Route, Stamp};
 use crate::ledger::spans::{Lifetime, PeriodId, Site};
+use crate::ledger::totals::uncounted;
 use crate::metrics::Metrics;
 use crate::plan::Plan;
 use crate::protections::streams::event::Observed;
 use crate::protections::streams::event::link::LinkEvent;
 use crate::protections::streams::event::transaction::{Answer, MailGone, MailStep};
-use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 use crate::protections::streams::world::SET_UP_BEFORE_MS;
 use crate::protections::streams::world::attacks::{MAIL_FLOOD, SECOND_RUNTIME};
 use crate::protections::streams::{Act, Config};
@@ -16,7 +17,7 @@ use crate::sorted::SortedMap;
 use crate::units::{NodeId, SimTime};
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::name::record_name;
-use groundhog_engine::streams::key::{StreamKey, Table};
+use groundhog_engine::streams::key::Table;
 use groundhog_engine::streams::record::storage_key;
 use groundhog_engine::streams::window::VerdictKind;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -97,25 +98,6 @@ impl Tracer {
                     self.update_stored_flood(node, metrics);
                 }
             }
-            Observed::Answered { message: Some(message), node, record, answer, transaction, .. }
-                if !answer.dispatches() =>
-            {
-                metrics.trace(message, |causes, route| match answer {
-                    Answer::Verdict(verdict) => of_verdict(causes, route, verdict, &transaction.stream)
-                        .or_else(|| causes.damage(node, record)),
-                    Answer::FailedBatch => causes.node(node).failed_batch,
-                    Answer::Unscheduled => causes.absence(node),
-                    Answer::Refused("stream-unavailable") => causes.damage(node, record),
-                    Answer::Refused("stream-capacity-exceeded") => {
-                        self.hostile_entries.get_mut(&node)?.displace(record)
-                    }
-                    Answer::Refused(reason) => self.of_refusal(causes, route, node, reason),
-                });
-            }
-            Observed::ReserveAnswered { message, node, refusal: Some(reason), .. }
-            | Observed::Unverified { message: Some(message), node, reason, .. } => {
-                metrics.trace(message, |causes, route| self.of_refusal(causes, route, node, reason));
-            }
             Observed::Link { node, event: LinkEvent::Dropped { message: Some(message) }, .. } => {
                 metrics.trace(message, |causes, route| causes.holder_of(Queue::Handler(node, route.lane)));
             }
@@ -164,35 +146,68 @@ impl Tracer {
         }
     }
 
-    fn of_refusal(&self, causes: &Causes, route: &Route, node: NodeId, reason: &str) -> Option<PeriodId> {
+    /// Names the fault behind an error of the engine at `node`.
+    pub fn trace(&mut self, node: NodeId, refused: &Refused, metrics: &mut Metrics) {
+        if let Condition::FullCustody = refused.condition {
+            self.custody.begin_stall(node, metrics.causes());
+        }
+        metrics.trace(refused.message, |causes, route| {
+            let record = |table, stream| uncounted(|| record_name(&storage_key(table, &stream)));
+            let damage_at_either_end = |stream| {
+                let at_sender = causes.damage(route.sender, record(Table::Sender, stream));
+                at_sender.or_else(|| causes.damage(node, record(Table::Receiver, stream)))
+            };
+            match refused.condition {
+                Condition::UsedSequence(stream) => damage_at_either_end(stream),
+                // A message is overtaken if it is held, or if its sender restarts and skips the rest of its lease.
+                Condition::BelowWindow(stream) => causes
+                    .delay(route)
+                    .or_else(|| causes.stop_since(route.sender, route.offered_at))
+                    .or_else(|| damage_at_either_end(stream)),
+                Condition::UnusableRecord(table, stream) => causes.damage(node, record(table, stream)),
+                Condition::FullTable(stream) => {
+                    self.hostile_entries.get_mut(&node)?.displace(record(Table::Receiver, stream))
+                }
+                Condition::FullCustody => causes.custody_stall(node),
+                Condition::FailedBatch => causes.node(node).failed_batch,
+                Condition::Overloaded => causes.holder_of(Queue::Work(node)),
+                Condition::Stopping => causes.absence(node),
+                Condition::Untimely(untimely) => self.of_timestamp(causes, route, node, untimely),
+                Condition::Untraceable => None,
+            }
+        });
+    }
+
+    fn of_timestamp(
+        &self,
+        causes: &Causes,
+        route: &Route,
+        node: NodeId,
+        untimely: Untimely,
+    ) -> Option<PeriodId> {
         // A relay signs its hop, so a frame has up to two timestamps and delegations.
         let last_hop = route.hops.iter().rfind(|hop| hop.to == node && hop.from != route.sender);
         let mut stamps = std::iter::once(route.stamp())
             .chain(last_hop.map(|hop| Stamp { node: hop.from, at: hop.sent_at }));
-        match reason {
-            CUSTODY_FULL => causes.custody_stall(node),
-            "persistence" => causes.node(node).failed_batch,
-            "unscheduled" => causes.absence(node),
-            "overloaded" => causes.holder_of(Queue::Work(node)),
+        match untimely {
             // Without a valid delegation, it would not have passed with true clocks either.
             _ if stamps.clone().any(|stamp| self.delegation(&causes.plan, stamp).1 <= route.offered_at) => {
                 None
             }
-            "from-the-future" => stamps.find_map(|stamp| causes.too_new(stamp, node)),
-            "delegation-not-yet" => {
+            Untimely::EarlyTransaction => stamps.find_map(|stamp| causes.too_new(stamp, node)),
+            Untimely::EarlyDelegation => {
                 stamps.find_map(|stamp| causes.too_new(self.delegation(&causes.plan, stamp).0, node))
             }
-            "expired" | "spent" => {
+            Untimely::LateTransaction => {
                 let expiry =
                     route.offered_at.plus_ns(self.config.transaction_lifetime_ms.saturating_mul(NS_PER_MS));
                 stamps.find_map(|stamp| causes.too_old(route, stamp, expiry, node))
             }
-            "delegation-expired" => {
+            Untimely::LateDelegation => {
                 let delegations = stamps.map(|stamp| self.delegation(&causes.plan, stamp));
                 let (issue, expiry) = delegations.min_by_key(|(_, expiry)| *expiry)?;
                 causes.too_old(route, issue, expiry, node)
             }
-            _ => None,
         }
     }
 
@@ -215,14 +230,4 @@ fn rotations(plan: &Plan) -> SortedMap<NodeId, Vec<SimTime>> {
         }
     }
     rotations
-}
-
-/// Why a window takes a message that was never dispatched for an old one.
-fn of_verdict(causes: &Causes, route: &Route, verdict: VerdictKind, stream: &StreamKey) -> Option<PeriodId> {
-    // A message is overtaken if it is held, or if its sender restarts and skips the rest of its lease.
-    let overtaken = causes.delay(route).or_else(|| causes.stop_since(route.sender, route.offered_at));
-    if verdict == VerdictKind::Stale && overtaken.is_some() {
-        return overtaken;
-    }
-    causes.damage(route.sender, record_name(&storage_key(Table::Sender, stream)))
 }

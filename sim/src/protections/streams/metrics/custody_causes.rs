@@ -76,7 +76,7 @@ impl CustodyCauses {
         }
     }
 
-    fn begin_stall(&mut self, node: NodeId, causes: &mut Causes) {
+    pub fn begin_stall(&mut self, node: NodeId, causes: &mut Causes) {
         let custody = self.0.entry(node).or_default();
         causes.node_mut(node).custody_filled_by = custody.filled_by();
         if causes.custody_stall(node).is_none() {

@@ -5,17 +5,18 @@
 
 use super::NO_LATENCY;
 use super::causes::Tracer;
+use super::refusal::Refused;
 use crate::figures::{ByName, Figure, Shape};
 use crate::latency::Latency;
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
 use crate::metrics::leases::{LEASE, Leases};
 use crate::metrics::token_bucket::TokenBucket;
-use crate::metrics::{Gauge, Instrument, Metrics};
+use crate::metrics::{Failure, Gauge, Instrument, MAIL_CLASS, Metrics};
 use crate::protections::streams::Config;
 use crate::protections::streams::event::Observed;
-use crate::protections::streams::event::link::LinkEvent;
-use crate::protections::streams::event::transaction::{Answer, MailStep};
+use crate::protections::streams::event::link::{CHUNK_AFTER_COMPLETION, LinkEvent};
+use crate::protections::streams::event::transaction::{MailGone, MailStep};
 use crate::sorted::SortedMap;
 use crate::units::NodeId;
 use groundhog_engine::host::observe::CommitEvent;
@@ -23,15 +24,13 @@ use groundhog_engine::streams::Tuning;
 use groundhog_engine::streams::events::{Decision, EngineEvent};
 use groundhog_engine::streams::key::{Class, StreamKey};
 use groundhog_engine::streams::quota::QuotaCharge;
+use groundhog_engine::streams::window::VerdictKind;
 use std::any::Any;
 
 const SENDER_TABLE: Gauge = Gauge::new("sender-table", "sender table", "streams");
 const CONNECTION_SLOTS: Gauge = Gauge::new("connection-slots", "connection slots", "slots");
 const QUOTA_BURST: Gauge = Gauge::new("quota-messages", "quota burst", "messages");
 const QUOTA_BYTES: Gauge = Gauge::new("quota-bytes", "quota byte burst", "bytes");
-
-/// Held mail is reported as a class of its own, because its latency includes the time spent at carriers.
-const MAIL_CLASS: &str = "mail";
 
 /// The most bytes of memory that one stream uses, as the engine's memory test enforces.
 const MEMORY_PER_STREAM: u64 = 2_048;
@@ -80,30 +79,39 @@ impl StreamsInstrument {
                     self.mail_latency.record(latency_ns, latency_ns);
                 }
             }
-            Observed::Dispatched { message: Some(message), transaction, .. } => {
+            // The application counts any further dispatch, because its namespace may refuse that.
+            Observed::Dispatched { message: Some(message), transaction, .. }
+                if metrics.is_undelivered(message) =>
+            {
                 metrics.delivered_in_class(message, transaction.stream.class.id());
             }
-            Observed::Answered { message: Some(message), answer: Answer::Refused(reason), .. }
-            | Observed::ReserveAnswered { message, refusal: Some(reason), .. }
-            | Observed::Mail { message: Some(message), step: MailStep::HoldRefused { reason }, .. }
-            | Observed::Unverified { message: Some(message), reason, .. } => metrics.refused(message, reason),
-            // Any other answer that does not dispatch the message loses it.
-            Observed::Answered { message: Some(message), answer, .. } if !answer.dispatches() => {
-                let reason = match answer {
-                    Answer::Verdict(verdict) => verdict.id(),
-                    Answer::FailedBatch => LossCause::FAILED_BATCH.id(),
-                    _ => "unscheduled",
-                };
-                metrics.lost_because(message, reason);
+            Observed::Mail { message: Some(message), step: MailStep::HoldRefused { reason }, .. } => {
+                metrics.fail(message, Failure::refusal(LossCause::HOLD_REFUSED, reason))
             }
+            // An eviction from reassembly is no error of the engine, so it has only this event.
+            Observed::Unverified { message: Some(message), reason, .. } => {
+                metrics.fail(message, Failure::refusal(LossCause::UNVERIFIED, reason))
+            }
+            // An attacker's copy of the chunk has come first.
+            Observed::Link {
+                event: LinkEvent::Chunk { message: Some(message), outcome: CHUNK_AFTER_COMPLETION, .. },
+                ..
+            } => metrics.fail(message, Failure::refusal(LossCause::VERDICT, VerdictKind::Replay.id())),
             Observed::AdmissionAbandoned { message: Some(message), .. } => {
-                metrics.lost_because(message, LossCause::CALLER_GONE.id())
+                metrics.fail(message, Failure::of_loss(LossCause::CALLER_GONE))
             }
             Observed::Link { event: LinkEvent::Dropped { message: Some(message) }, .. } => {
-                metrics.lost_because(message, LossCause::DROP_AFTER_ADMISSION.id())
+                metrics.fail(message, Failure::of_loss(LossCause::DROP_AFTER_ADMISSION))
             }
             Observed::Mail { message: Some(message), step: MailStep::Gone { why }, .. } => {
-                metrics.lost_because(message, why.id())
+                let cause = match why {
+                    // The destination has deleted it without a dispatch or a refusal.
+                    MailGone::Fetched => LossCause::DROP_AFTER_ADMISSION,
+                    MailGone::PushedOut => LossCause::PUSHED_OUT,
+                    MailGone::Expired => LossCause::MAIL_EXPIRED,
+                    MailGone::LostEverywhere | MailGone::CarrierLost => LossCause::LOST_AT_CARRIERS,
+                };
+                metrics.fail(message, Failure { reason: why.id(), ..Failure::of_loss(cause) })
             }
             Observed::ConnectionAdmitted { node, .. } => {
                 metrics.update(CONNECTION_SLOTS, node, |slots| slots + 1)
@@ -192,6 +200,13 @@ impl Instrument for StreamsInstrument {
         {
             // The crash has reset the gauge, but the node has restored its table.
             metrics.set(SENDER_TABLE, *node, *streams);
+        }
+    }
+
+    fn observation(&mut self, node: NodeId, value: &dyn Any, metrics: &mut Metrics) {
+        if let Some(refused) = value.downcast_ref::<Refused>() {
+            self.tracer.trace(node, refused, metrics);
+            metrics.fail(refused.message, refused.failure);
         }
     }
 

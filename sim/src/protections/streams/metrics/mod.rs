@@ -12,6 +12,7 @@ mod latencies;
 mod limits;
 mod mail;
 mod missed_stalls;
+pub(super) mod refusal;
 mod usage;
 
 use super::invariants::prelude::*;
@@ -69,12 +70,16 @@ impl Collector {
 
     /// The outcome, without the results of the monitors.
     pub fn finish(&mut self, now: &Now<'_>) -> Outcome {
-        let Self { totals, spans, .. } = self;
-        let delivery_statuses = now.fates.endings().map(|(_, status)| status);
-        Outcome {
+        let mut outcome = Outcome {
             slice_ns: Slices::for_plan(&now.plan).width_ns(),
-            fault_spans: spans.finish(now.at),
-            ..totals.finish(now.at, delivery_statuses)
+            fault_spans: self.spans.finish(now.at),
+            ..self.totals.finish(now.at)
+        };
+        // Without an instrument, only the invariants have followed the messages.
+        if !self.is_in_world || now.plan.protection.instrument(&now.plan).is_none() {
+            (outcome.dispatched, outcome.losses) = now.fates.tally();
+            outcome.intended = outcome.dispatched + outcome.losses.values().sum::<u64>();
         }
+        outcome
     }
 }

@@ -14,10 +14,10 @@
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::deliveries::*;
 
-pub use crate::ledger::deliveries::{DeliveryStatus, STILL_HELD};
+pub use super::delivery_status::{DeliveryStatus, STILL_HELD};
 
+use super::delivery_status::{StatusIndex, StatusTable, tally};
 use super::prelude::*;
-use crate::ledger::deliveries::{StatusIndex, StatusTable, tally};
 use crate::ledger::paged_map::PagedMap;
 use crate::protections::streams::event::link::{CHUNK_AFTER_COMPLETION, CHUNK_COMPLETES};
 use crate::protections::streams::event::transaction::MailGone;

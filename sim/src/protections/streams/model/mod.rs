@@ -9,6 +9,7 @@
 
 pub mod batches;
 pub mod deliveries;
+mod delivery_status;
 pub mod fair_claim;
 pub mod interning;
 pub mod lifespan;

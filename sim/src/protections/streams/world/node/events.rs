@@ -4,6 +4,7 @@
 use super::Process;
 use crate::protections::streams::event::link::{CHUNK_AFTER_COMPLETION, CHUNK_COMPLETES};
 use crate::protections::streams::event::transaction::{Answer, Passage, Transaction};
+use crate::protections::streams::metrics::refusal::Refused;
 use crate::protections::streams::model::names::DigestKey;
 use crate::protections::streams::model::reference_quota::DueCharge;
 use crate::protections::streams::world::prelude::*;
@@ -12,7 +13,7 @@ use groundhog_engine::commit::CommitError;
 use groundhog_engine::store::name::record_name;
 use groundhog_engine::streams::chunks::Reassembled;
 use groundhog_engine::streams::key::Table;
-use groundhog_engine::streams::node::Step;
+use groundhog_engine::streams::node::{ReceiveError, Step};
 use groundhog_engine::streams::record::storage_key;
 use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::streams::window::VerdictKind;
@@ -62,6 +63,9 @@ impl Process {
                     record.unwrap_or_else(|| record_name(&storage_key(Table::Receiver, verified.stream())));
                 if let Err(error) = result {
                     self.check_refusal(verified, error);
+                    if let Some(message) = message {
+                        self.if_alive(|world| world.observe(node, &Refused::admission(message, error)));
+                    }
                 }
                 let answer = answer_of(result);
                 self.record(&Observed::Answered {
@@ -77,6 +81,15 @@ impl Process {
             Step::TimedOut => self.record(&Observed::AdmissionAbandoned { message, node, life, transaction }),
             other => unreachable!("{other:?} is not part of an admission"),
         }
+    }
+
+    /// Records that a frame or a mail has failed before its admission.
+    pub(super) fn record_rejection(&self, message: Option<MessageId>, error: &ReceiveError) {
+        let Self { node, life, .. } = *self;
+        if let Some(message) = message {
+            self.if_alive(|world| world.observe(node, &Refused::reception(message, error)));
+        }
+        self.record(&Observed::Unverified { message, node, life, reason: error.id() });
     }
 
     /// What an admission should cost. `streams/quota-charges` compares this with what the engine charges.

@@ -166,7 +166,7 @@ impl Application<MailId> for MailApplication<'_> {
     }
 
     fn observe(&self, mail_id: &mut MailId, step: Step<'_>) {
-        let Process { node, life, .. } = *self.process;
+        let node = self.process.node;
         let MailId { message, transaction } = *mail_id;
         if let Step::Admitting { introducer, connected, .. } = step {
             // Mail must be charged to the inbox, and must not count as arriving over an open connection.
@@ -186,7 +186,7 @@ impl Application<MailId> for MailApplication<'_> {
         // A rejected mail failed verification, so it never reaches admission or custody.
         if let Step::Rejected(error) = step {
             let reason = error.id();
-            self.process.record(&Observed::Unverified { message, node, life, reason });
+            self.process.record_rejection(message, error);
             self.process.if_alive(|world| world.record_mail(node, *mail_id, MailStep::NotTaken { reason }));
         } else {
             let admission =

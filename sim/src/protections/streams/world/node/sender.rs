@@ -10,15 +10,13 @@ use super::Process;
 use crate::ledger::totals::uncounted;
 use crate::plan::traffic;
 use crate::protections::streams::event::transaction::Transaction;
+use crate::protections::streams::metrics::refusal::Refused;
 use crate::protections::streams::workload::steady;
 use crate::protections::streams::world::prelude::*;
 use crate::protections::streams::world::workload::{SendJob, SignedMessage};
 use groundhog_engine::commit::CommitError;
-use groundhog_engine::store::name::record_name;
-use groundhog_engine::streams::key::Table;
 use groundhog_engine::streams::link_local::Epoch;
 use groundhog_engine::streams::message::MessageKind;
-use groundhog_engine::streams::record::storage_key;
 use groundhog_engine::streams::transaction::{Draft, Transaction as SignedTransaction, TransactionId};
 use groundhog_engine::streams::{Refusal, ReserveError, Reserving, StreamsConfig};
 use groundhog_engine::units::Sequence;
@@ -115,12 +113,7 @@ fn record_not_sent(process: &Process, job: &SendJob, cause: LossCause) {
 
 fn record_refusal(process: &Process, job: &SendJob, error: &ReserveError) {
     let Process { node, life, .. } = *process;
-    if let ReserveError::SequenceExhausted { stream, .. }
-    | ReserveError::Refused(Refusal::StreamUnavailable { stream, .. }) = error
-    {
-        let record = record_name(&storage_key(Table::Sender, stream));
-        process.if_alive(|world| world.trace(Some(job.message), |causes, _| causes.damage(node, record)));
-    }
+    process.if_alive(|world| world.observe(node, &Refused::reservation(job.message, error)));
     let refusal = Some(error.id());
     process.record(&Observed::ReserveAnswered { message: job.message, node, life, answer: None, refusal });
     let cause = match error {

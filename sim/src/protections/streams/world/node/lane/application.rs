@@ -67,13 +67,12 @@ impl Application<TrackedFrame> for SimLane<'_> {
 
     fn observe(&self, frame: &mut TrackedFrame, step: Step<'_>) {
         let process = self.process;
-        let Process { node, life, .. } = *process;
         let message = frame.inbound.message;
         self.check_step(frame, &step);
         match step {
             Step::Rejected(error) => {
                 self.check_rejection(&frame.inbound, error);
-                process.record(&Observed::Unverified { message, node, life, reason: error.id() })
+                process.record_rejection(message, error)
             }
             Step::Chunk { .. } => process.record_chunk(message, self.peer, step),
             Step::Admitting { message: verified, connected, .. } => {
@@ -131,10 +130,18 @@ impl SimLane<'_> {
                 .as_ref()
                 .is_some_and(|namespace| namespace.owns(verified.transaction().data()))
         };
-        if metrics.is_undelivered(message) || in_namespace() {
+        let is_undelivered = metrics.is_undelivered(message);
+        if (is_undelivered && !is_replay) || in_namespace() {
             return;
         }
-        metrics.duplicated(|causes| {
+        if let Some(record) = metrics.messages.record(message) {
+            record.times_acted += 1;
+        }
+        // An attacker's copy is no delivery, and makes the original a replay.
+        if is_undelivered {
+            return;
+        }
+        metrics.duplicated(message, |causes| {
             if is_replay {
                 causes.spans.latest(Site::Node(node), Attack::REPLAY.kind)
             } else {

@@ -1,13 +1,13 @@
-//! Delivery accounting for all protections: each message of the workload has exactly one [`DeliveryStatus`].
+//! What the invariants know of the delivery of a message. They share no state with the metrics.
 //!
 //! A message can have several copies, such as retries and duplicates. It is dispatched if any copy was.
 //! Otherwise its cause of loss is the one with the highest [`LossCause::strength`] among its copies.
 
-use super::loss::LossCause;
+use crate::ledger::loss::{self, LossCause};
 use std::collections::BTreeMap;
 
 /// The name under which held messages are listed among the losses.
-pub const STILL_HELD: &str = "still-held";
+pub const STILL_HELD: &str = loss::STILL_HELD;
 
 /// The result of a message if the run ended now.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -18,7 +18,6 @@ pub enum DeliveryStatus {
     /// Dispatched at least once.
     Dispatched,
     /// Another node stores it for its receiver.
-    #[cfg_attr(not(feature = "streams"), expect(dead_code, reason = "only streams holds messages"))]
     Held,
     /// Lost for this cause.
     Lost(LossCause),
@@ -53,7 +52,7 @@ pub(crate) fn tally(statuses: impl Iterator<Item = DeliveryStatus>) -> (u64, BTr
             DeliveryStatus::Dispatched => dispatched += 1,
             DeliveryStatus::Held => *losses.entry(STILL_HELD).or_default() += 1,
             DeliveryStatus::Lost(cause) => *losses.entry(cause.id()).or_default() += 1,
-            DeliveryStatus::Unexplained => *losses.entry("unexplained").or_default() += 1,
+            DeliveryStatus::Unexplained => *losses.entry(loss::UNEXPLAINED).or_default() += 1,
         }
     }
     (dispatched, losses)

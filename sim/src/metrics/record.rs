@@ -1,0 +1,47 @@
+//! The record of each message. A run keeps it only [on request](crate::run::run_recorded).
+
+use super::journey::Failure;
+use crate::figures::Span;
+use crate::ledger::paged_map::PagedMap;
+use crate::ledger::spans::{PeriodId, Periods};
+use crate::units::{MessageId, NodeId, SimTime};
+
+/// What became of one message.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct MessageRecord {
+    pub message: MessageId,
+    pub from: NodeId,
+    pub to: NodeId,
+    pub class: &'static str,
+    pub offered_at: SimTime,
+    /// When it was delivered or failed, or else the end of the run.
+    pub ended_at: SimTime,
+    /// `None` if it was delivered.
+    pub failure: Option<Box<Failure>>,
+    /// The fault that made it fail or arrive late.
+    pub fault: Option<PeriodId>,
+    pub met: Periods,
+    pub times_acted: u64,
+    /// The fault behind each further act that is traced to one.
+    pub duplicated_by: Periods,
+}
+
+/// The records of one run.
+#[derive(Debug, Default)]
+pub struct MessageLog {
+    pub(super) records: PagedMap<MessageId, MessageRecord>,
+    pub(super) faults: Vec<(&'static str, Span)>,
+}
+
+impl MessageLog {
+    /// In the order of their ids.
+    pub fn records(&self) -> impl Iterator<Item = &MessageRecord> {
+        self.records.iter().map(|(_, record)| record)
+    }
+
+    /// The kind under which the costs of a fault are counted, and when it was in effect.
+    pub fn fault(&self, id: PeriodId) -> &(&'static str, Span) {
+        &self.faults[id.0 as usize]
+    }
+}
