@@ -13,6 +13,7 @@ use groundhog_sim::metrics::{
     BACKLOG_TROUGHS, FAULT_SIZES, FOOTPRINT, FaultEffect, LARGEST_FLOOD, LOCKOUT, LOWER_BOUNDS, MET_TRAFFIC,
     OTHER_CAUSES, RECOVERY, RISING_GAUGES, STEADY_LATENCY, WARMUP, WARMUP_REFUSALS, lockout_ns,
 };
+use groundhog_sim::program::Survey;
 use hdrhistogram::Histogram;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -146,7 +147,7 @@ fn metric_section(id: &'static str, total: &FigureTotal) -> Option<Section> {
         }
     };
     let is_latency_or_table = matches!(figure.shape, Shape::Latency(_) | Shape::Table { .. });
-    let is_verbose_only = [ATTACKERS, FOOTPRINT, RECOVERY].contains(&id);
+    let is_verbose_only = [ATTACKERS, FOOTPRINT, RECOVERY, Survey::METRIC].contains(&id);
     let is_shown_by_default = is_latency_or_table && !is_verbose_only;
     // That note says why there are none, and a total can have one seed's note and another's stalls.
     let note = if id == CUSTODY_STALLS { "" } else { figure.note };
@@ -156,7 +157,7 @@ fn metric_section(id: &'static str, total: &FigureTotal) -> Option<Section> {
 /// Whether a metric is a built-in table with a single row, which is shown without its key column. The
 /// built-in `RECOVERY` has no unit, so a table with that id and a unit is another metric.
 fn is_single_row_table(id: &str, unit: &str) -> bool {
-    id == FOOTPRINT || (id == RECOVERY && unit.is_empty())
+    id == FOOTPRINT || ([RECOVERY, Survey::METRIC].contains(&id) && unit.is_empty())
 }
 
 fn format_cell(cell: &Cell) -> String {

@@ -8,7 +8,7 @@
 
 use crate::cli::corpus::Folders;
 use crate::runner::campaign::Campaign;
-use crate::runner::campaign::monitor::{Limits, Monitor};
+use crate::runner::campaign::monitor::{Limits, Monitor, Reason};
 use crate::runner::campaign::series::Seeds;
 use crate::runner::campaign::tally::Tally;
 use crate::runner::corpus::{self, Corpus};
@@ -34,8 +34,9 @@ use groundhog_sim::plan::Plan;
 use groundhog_sim::protection::detected_by;
 use groundhog_sim::run::Nondeterminism;
 use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 #[derive(Args)]
 #[command(arg = crate::runner::options::shrink_for())]
@@ -181,6 +182,11 @@ fn is_minimal_case(target: &Target) -> bool {
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
+    main_with_survey(arguments, None)
+}
+
+/// With a `survey_budget`, also surveys the external program, unless only a single seed is run.
+pub fn main_with_survey(arguments: &Arguments, survey_budget: Option<u64>) -> Result<Exit> {
     let targets = arguments.targets()?;
     let seeds = arguments.seed_range();
     // Archive old results first, so that they cannot be mistaken for this run's.
@@ -245,9 +251,24 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         progress.finish();
         if cut_short { monitor.reason() } else { None }
     };
-    let stop_reason = monitor.enforce_limits(&on_forced_exit, || {
+    let mut stop_reason = monitor.enforce_limits(&on_forced_exit, || {
         monitor.run_until(deadline, campaign_stop, &on_forced_exit, run_all)
     });
+
+    if let Some(budget) = survey_budget
+        && !is_single_run
+        && stop_reason.is_none()
+    {
+        // The survey has its own monitor, so that exceeding a limit ends only the survey.
+        let survey_monitor = Monitor::new(arguments.limits);
+        let stop = Arc::new(AtomicBool::new(false));
+        let end = Instant::now() + arguments.limits.run_time.min(YEAR);
+        survey_monitor.enforce_limits(&on_forced_exit, || {
+            survey_monitor
+                .run_until(end, &stop, &on_forced_exit, || results.survey(seeds.first, budget, &stop));
+        });
+        stop_reason = survey_monitor.reason().filter(|reason| *reason == Reason::Interrupted);
+    }
 
     let met_requirements = results.check_requirements(&arguments.require, &campaign.targets);
     if stop_reason.is_none() && arguments.should_shrink(&campaign.targets) {

@@ -161,6 +161,11 @@ fn measure_reproduction(shrunk: &mut Shrunk, run_settings: &RunSettings) -> Resu
     {
         explanation.test_cause_of_unfinished(&shrunk.plan, shrunk.violation.invariant, run_settings);
     }
+    if let Some(explanation) = &mut reproduction.explanation
+        && !signals::is_interrupted()
+    {
+        explanation.test_forgetting(&shrunk.plan, run_settings);
+    }
     Ok(reproduction)
 }
 

@@ -6,7 +6,8 @@ use crate::outcome::Outcome;
 /// For each metric that is only a lower bound, by its name in a requirement, the number of runs in which it is one.
 pub const LOWER_BOUNDS: &str = "groundhog-lower-bounds";
 
-pub(crate) fn figure(metrics: &[&'static str]) -> Figure {
+/// The figure [`LOWER_BOUNDS`] of one run.
+pub fn figure(metrics: &[&'static str]) -> Figure {
     let counts = metrics.iter().map(|metric| (*metric, 1));
     Figure::new("Durations that are lower bounds", "runs", Shape::Counts(counts.collect()))
 }

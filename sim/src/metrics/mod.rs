@@ -14,7 +14,8 @@ mod gauge;
 mod journey;
 #[cfg(any(feature = "streams", feature = "guard"))]
 pub(crate) mod leases;
-pub(crate) mod lower_bounds;
+#[doc(hidden)]
+pub mod lower_bounds;
 mod messages;
 mod meter;
 mod percentiles;

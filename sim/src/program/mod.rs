@@ -24,6 +24,7 @@ mod record_damage;
 pub(crate) mod service;
 pub(crate) mod service_events;
 pub(crate) mod settle_time;
+pub(crate) mod survey;
 pub(crate) mod tested_topics;
 mod transport;
 mod work;
@@ -41,6 +42,7 @@ pub use event::NodeEvent;
 pub use guarantee::GUARANTEE_SECTION;
 pub use invariants::{Found, Judge, judged};
 pub use peer::{CHALLENGE, Peer};
+pub use survey::Survey;
 pub(crate) use transport::drills;
 pub use work::{ControlMessage, Message, Packet, Work};
 #[cfg(feature = "external")]

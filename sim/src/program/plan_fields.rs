@@ -15,6 +15,10 @@ pub(crate) struct PlanFields {
     /// then wait for a node that is starting.
     #[serde(skip_serializing_if = "is_default")]
     pub instant_boots: bool,
+    /// Makes the timers of an idle external program fire ever more rarely until the faults end. They start again
+    /// at their own pace at this time.
+    #[serde(skip_serializing_if = "is_default")]
+    pub coarse_timers_from_us: Option<u64>,
     /// The node that runs the server of an external program.
     #[serde(skip_serializing_if = "is_default")]
     pub server: Option<NodeId>,

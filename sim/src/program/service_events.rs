@@ -8,13 +8,11 @@ use std::any::Any;
 use std::fmt;
 
 // These identify the kinds of event in the fingerprint.
-#[cfg_attr(not(feature = "external"), expect(dead_code, reason = "only external programs are services"))]
 const RESPONSE_KIND: u8 = 80;
 const FINDING_KIND: u8 = 81;
 
 /// A service has responded to a request.
 #[derive(Clone, Copy, Debug)]
-#[cfg_attr(not(feature = "external"), expect(dead_code, reason = "only external programs are services"))]
 pub(crate) struct Response {
     pub message: MessageId,
     pub node: NodeId,

@@ -17,6 +17,7 @@ pub use vocabulary::{Detectors, Vocabulary};
 
 use crate::invariants::{InvariantSelection, View};
 use crate::ledger::Readers;
+use crate::ledger::event::Event;
 use crate::ledger::mask::EventMask;
 use crate::metrics::Instrument;
 use crate::plan::cycles::{Cycle, Load};
@@ -57,6 +58,13 @@ pub trait Protection: Send + Sync + 'static {
 
     /// Its scenario keys, plan fields, invariants and bugs.
     fn vocabulary(&self) -> &Vocabulary;
+
+    /// Estimates the CPU time behind an event, in packets, for the budget of a survey. Real time would make the
+    /// result depend on the machine.
+    #[doc(hidden)]
+    fn work_of(&self, event: &Event<'_>) -> u64 {
+        u64::from(matches!(event, Event::Intended { .. }))
+    }
 
     /// Whether its nodes are real processes. Their runs are slow, and the bytes that they write may differ
     /// between runs. Shrinking therefore tries fewer schedules, and sweeps sample disk images.

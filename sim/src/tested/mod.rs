@@ -43,6 +43,9 @@ const REORDERING_DEPTH: &str = "reordering-depth";
 /// The id of the metric that counts runs by the longest time for which a request was held.
 const HOLD_LENGTH: &str = "hold-length";
 
+/// The id of the metric that holds the result of a survey.
+pub(crate) const SURVEY: &str = "remembers";
+
 /// The replay distance from which a replay counts as [`Topic::LongRuns`].
 pub(crate) const LONG_RUN_MESSAGES: u64 = 1_000;
 
@@ -116,6 +119,9 @@ pub struct Tested {
     /// The longest time for which a request was held before another replica got a copy.
     #[serde(default)]
     hold_ms: Option<u32>,
+    /// Whether a survey has measured the limits in time and in packets, which replaces the hints about them.
+    #[serde(skip)]
+    is_surveyed: bool,
 }
 
 impl Tested {
@@ -166,6 +172,7 @@ impl Tested {
             replay_age_ms: read_greatest(REPLAY_AGE),
             reordering_depth: read_greatest(REORDERING_DEPTH),
             hold_ms: read_greatest(HOLD_LENGTH),
+            is_surveyed: find_figure(SURVEY).is_some(),
         };
         // 0.1.4 never looked for loss, and counted altered replays that it sent to a service unaltered.
         if tested.is_service() && tested.reordering_depth.is_none() {
@@ -182,6 +189,7 @@ impl Tested {
         self.replay_age_ms = self.replay_age_ms.max(more.replay_age_ms);
         self.reordering_depth = self.reordering_depth.max(more.reordering_depth);
         self.hold_ms = self.hold_ms.max(more.hold_ms);
+        self.is_surveyed |= more.is_surveyed;
         for (sums, counts) in [(&mut self.tried, &more.tried), (&mut self.unavailable, &more.unavailable)] {
             for (topic, count) in counts {
                 *sums.entry(*topic).or_default() += count;
@@ -262,6 +270,7 @@ impl Tested {
     fn is_untried(&self, topic: Topic) -> bool {
         let was_tried = |topic| self.tried.get(&topic).is_some_and(|count| *count > 0);
         match topic {
+            Topic::LongRuns | Topic::LongerRuns | Topic::LaterReplays if self.is_surveyed => false,
             // Each of these takes the place of another topic once that has been tried.
             Topic::LongerRuns => was_tried(Topic::LongRuns),
             Topic::LaterReplays => self.replay_age_ms.is_some(),

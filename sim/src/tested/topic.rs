@@ -39,6 +39,10 @@ topics! {
     Loss = "loss", "loss of acknowledged events";
     Durability = "durability", "durability, because no power failure was followed by a replay";
     Crashes = "crashes", "replays after a crash";
+    RealClock = "real-clock", "expiry and clock faults in code that reads the system's clocks";
+    IgnoredClock = "ignored-clock", "expiry and clock faults in a process that ignores the simulated clocks, as static and Go executables do";
+    BlockingForgeries = "blocking-forgeries", "whether a forgery blocks genuine packets, because refusals after forgeries were excused";
+    BlockingCopies = "blocking-copies", "whether a refused copy blocks its original, because copies were refused for a declared reason";
     Retries = "retries", "retries of accepted messages";
     LateRetries = "late-retries", "retries after minutes or days, when ids may have expired";
     Races = "races", "one packet at two replicas at the same time";
@@ -47,16 +51,12 @@ topics! {
     LostReplies = "lost-replies", "lost replies of the server";
     LongOutages = "long-outages", "refused connections until a replica gives up";
     ClientTimeouts = "client-timeouts", "timeouts of calls to the server";
-    RealClock = "real-clock", "expiry and clock faults in code that reads the system's clocks";
-    IgnoredClock = "ignored-clock", "expiry and clock faults in a process that ignores the simulated clocks, as static and Go executables do";
     LaterReplays = "later-replays", "later replays";
     LongerHolds = "longer-holds", "a request that pauses until its lock has expired";
     SharedKeys = "shared-keys", "two callers with one key";
     SharedObjects = "shared-objects", "several events about one object";
     Signatures = "signatures", "signatures and forged packets";
     Forgeries = "forgeries", "forged packets";
-    BlockingForgeries = "blocking-forgeries", "whether a forgery blocks genuine packets, because refusals after forgeries were excused";
-    BlockingCopies = "blocking-copies", "whether a refused copy blocks its original, because copies were refused for a declared reason";
     AlteredReplays = "altered-replays", "altered replays";
     DiskErrors = "disk-errors", "disk errors";
     DroppedPages = "dropped-pages", "the pages that a failed fsync drops";

@@ -17,6 +17,7 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 use groundhog_reports::Exit;
 use groundhog_sim::external::{ExternalProgram, NOT_TESTED_WITHOUT_TRACE, SetupError, protection};
+use groundhog_sim::program::Survey;
 use options::ProgramOptions;
 use scenarios::{SERVER_SCENARIOS, TRACED_SCENARIOS, UNTRACED_SCENARIOS, default_name};
 use std::ffi::OsString;
@@ -72,6 +73,19 @@ const CPU_ASSUMPTION: &str = "Only the program's file operations are timed. Its 
 pub struct Arguments {
     #[command(flatten)]
     run: run::Arguments,
+    /// Do not measure what the program remembers after the seeds
+    #[arg(long)]
+    no_survey: bool,
+    /// Work that the survey may spend on newer packets. A packet counts 1, a file operation 2, a call to a
+    /// server 5, and an HTTP request 10
+    #[arg(
+        long,
+        value_name = "N",
+        default_value_t = Survey::DEFAULT_BUDGET,
+        value_parser = clap::value_parser!(u64).range(1..=10_000_000),
+        conflicts_with_all = ["no_survey", "seed"]
+    )]
+    survey_budget: u64,
     // Declared only for the parser. `install` reads these options, as it does for the other commands.
     #[command(flatten)]
     _program: ProgramOptions,
@@ -183,5 +197,6 @@ pub fn install(mut matches: &ArgMatches) -> Result<()> {
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    run::main(&arguments.run)
+    let survey_budget = if arguments.no_survey { None } else { Some(arguments.survey_budget) };
+    run::main_with_survey(&arguments.run, survey_budget)
 }

@@ -20,10 +20,11 @@ use groundhog_sim::external::{Diagnosis, Investigation, SmallCases};
 use groundhog_sim::ledger::event::Event;
 use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::Violation;
-use groundhog_sim::plan::Plan;
+use groundhog_sim::plan::{Action, Plan};
 use groundhog_sim::protection;
 use groundhog_sim::run::RunError;
 use groundhog_sim::units::NodeId;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -161,6 +162,7 @@ impl Evidence {
             description,
             plan: sentences,
             actions: first_action..first_action + plan.actions.len(),
+            largest_burst: largest_burst(plan),
             settings,
             cause,
             first_violation,
@@ -182,6 +184,8 @@ pub struct Explanation {
     pub plan: Vec<String>,
     /// The indices of the actions in `plan`, unless it is empty.
     actions: Range<usize>,
+    /// The index among those actions of the burst with the most messages.
+    largest_burst: Option<usize>,
     /// The settings of a minimal case that differ from the defaults. Shrinking keeps only those that the
     /// failure needs.
     pub settings: Vec<String>,
@@ -258,6 +262,14 @@ impl Explanation {
             .push("shrinking stopped before it had tested which faults of the plan are needed".to_owned());
     }
 
+    /// Begins the cause with the expiry or the eviction of the id, if experiments with an external program show one.
+    pub fn test_forgetting(&mut self, plan: &Plan, run_settings: &RunSettings) {
+        let Some(diagnosis) = &self.diagnosis else { return };
+        if let Some(sentence) = diagnosis.test_forgetting(plan, &run_settings.stop) {
+            self.cause.insert(0, sentence);
+        }
+    }
+
     /// Where shrinking should start.
     pub const fn hints(&self) -> &Hints {
         &self.small_cases.hints
@@ -285,14 +297,15 @@ impl Explanation {
             // Only actions are left out, so that every fault is listed.
             let mut lines = self.plan.clone();
             if !self.actions.is_empty() {
-                lines.splice(self.actions.clone(), [truncated_lines(&self.plan[self.actions.clone()])]);
+                let actions = truncated_lines(&self.plan[self.actions.clone()], self.largest_burst);
+                lines.splice(self.actions.clone(), [actions]);
             }
             details.push((Failure::PLAN, lines.join("\n")));
         }
         if !self.settings.is_empty() {
             details.push((SETTINGS, self.settings.join(", ")));
         }
-        details.push((Failure::CAUSE, truncated_lines(&self.cause)));
+        details.push((Failure::CAUSE, truncated_lines(&self.cause, None)));
         if let Some((invariant, description)) = &self.first_violation {
             details.push((FIRST_VIOLATED, format!("{invariant}: {description}")));
         }
@@ -345,11 +358,41 @@ pub fn describe_violation(violation: &Violation) -> String {
     if context.is_empty() { message.clone() } else { format!("{message} ({})", context.join(", ")) }
 }
 
-/// One sentence per line, up to [`MAX_SENTENCES`].
-fn truncated_lines(sentences: &[String]) -> String {
+/// The index of the first of the largest bursts, among the actions in order of time.
+fn largest_burst(plan: &Plan) -> Option<usize> {
+    let order = |action: &Action| (action.at_us, action.id);
+    let bursts = plan.actions.iter().map(|action| (action.act.number("count"), Reverse(order(action))));
+    let (_, Reverse(largest)) = bursts.max().filter(|(messages, _)| *messages > 1)?;
+    Some(plan.actions.iter().filter(|action| order(action) < largest).count())
+}
+
+/// One sentence per line, up to [`MAX_SENTENCES`]. The sentence at the index `kept` is among them.
+fn truncated_lines(sentences: &[String], kept: Option<usize>) -> String {
     let mut lines: Vec<String> = sentences.iter().take(MAX_SENTENCES).cloned().collect();
+    if let Some(index @ MAX_SENTENCES..) = kept {
+        lines[MAX_SENTENCES - 1].clone_from(&sentences[index]);
+    }
     if sentences.len() > MAX_SENTENCES {
         lines.push(format!("and {} more", sentences.len() - MAX_SENTENCES));
     }
     lines.join("\n")
+}
+
+#[cfg(all(test, feature = "builtin"))]
+mod tests {
+    use super::*;
+    use groundhog_sim::plan::Entry;
+
+    #[test]
+    fn a_shortened_plan_keeps_its_largest_burst() {
+        let mut plan = crate::support::target::find("registry-full", &[]).unwrap()[0].plan(0, &[]);
+        let first = plan.actions[0].clone();
+        let burst = |at_us| {
+            let count = if at_us == 15 { 9_000 } else { 2 };
+            Action { at_us, act: Entry::of(&serde_json::json!({ "count": count })), ..first.clone() }
+        };
+        plan.actions = (0..20).rev().map(burst).collect();
+        let sentences: Vec<String> = (0..20).map(|at_us| format!("at {at_us}")).collect();
+        assert!(truncated_lines(&sentences, largest_burst(&plan)).ends_with("at 10\nat 15\nand 8 more"));
+    }
 }

@@ -24,6 +24,7 @@ mod reruns;
 pub mod run_identity;
 pub mod saved;
 mod statistics;
+mod survey;
 mod unfinished;
 mod unmatched;
 
@@ -117,6 +118,8 @@ pub struct OtherResults {
     failures: Vec<Failure>,
     /// The results of `--require`.
     requirements: Vec<RequirementResult>,
+    /// The lines that report the survey of an external program.
+    survey_summary: String,
     /// The result of shrinking each cause.
     minimal: MinimalCases,
     /// What an external program lost in the crashes before each violation.

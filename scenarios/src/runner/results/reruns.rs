@@ -18,7 +18,9 @@ use crate::support::invocation::{self, passed_options};
 use crate::support::print::text;
 use crate::support::simulate::RunSettings;
 use crate::support::target;
-use groundhog_reports::{Additions, Failure, PLAN, Report, Run, ScenarioFacts, Totals, Trace, write_with};
+use groundhog_reports::{
+    Additions, Exit, Failure, PLAN, Report, Run, ScenarioFacts, Totals, Trace, write_files, write_with,
+};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::MessageId;
 use std::collections::BTreeMap;
@@ -34,6 +36,7 @@ const WORKER: usize = 0;
 impl Results<'_> {
     /// Reruns the first failing seed of each cause with tracing, and writes its report.
     pub fn write_failure_reports(&self, run_settings: &RunSettings, monitor: &Monitor) {
+        self.save_aborted_plans();
         // Causes are sorted with the most severe last.
         for cause in self.causes().iter().rev().take_while(|_| !monitor.is_stopped()) {
             self.explain_unshrunk(cause, run_settings, monitor);
@@ -46,6 +49,26 @@ impl Results<'_> {
             self.trace_single_run(&plan, events, run_settings, monitor);
         } else {
             self.write_report_per_cause(run_settings, monitor);
+        }
+    }
+
+    /// Saves the plans in which an external program hung or could not be simulated.
+    fn save_aborted_plans(&self) {
+        if !self.tally().has_aborted_program() || !self.writes_failures() {
+            return;
+        }
+        for (index, target) in self.targets.iter().enumerate() {
+            let Some((seed, failure)) = self.tally().by_target[index].failed.clone() else { continue };
+            if failure.exit != Exit::Incomplete || target.as_scenario().is_none() {
+                continue;
+            }
+            let plan = target.plan(seed, self.bugs);
+            let written = self.folder(&plan).and_then(|folder| {
+                write_files(&folder, &[(PLAN.to_owned(), plan.to_json())])?;
+                Ok(folder.join(PLAN).display().to_string())
+            });
+            let Some(path) = self.other_results().write_errors.record(written) else { continue };
+            self.tally().by_target[index].failed = Some((seed, failure.detail("saved plan", path)));
         }
     }
 
@@ -109,6 +132,7 @@ impl Results<'_> {
                 None => Explanation::best_effort(&self.plan(cause), cause.invariant, run_settings),
             }?;
             explanation.test_cause(cause.invariant, run_settings);
+            explanation.test_forgetting(&self.plan(cause), run_settings);
             Some(explanation)
         });
         if let Some(explanation) = explanation {

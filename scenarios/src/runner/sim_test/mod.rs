@@ -14,7 +14,7 @@ use crate::support::scenario_file::{self, Setting};
 use groundhog_reports::{Totals, adjustment_lines, count, counted, tested};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::{Plan, Scenario, generate, generate_swarm};
-use groundhog_sim::program::{Program, protected};
+use groundhog_sim::program::{Program, Survey, protected};
 use groundhog_sim::protection::Protected;
 use groundhog_sim::quantity::Unit;
 use groundhog_sim::run::{RunOptions, run};
@@ -23,6 +23,7 @@ use std::fmt::Display;
 use std::io::Write;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 const SEED_VARIABLE: &str = "GROUNDHOG_SEED";
@@ -166,12 +167,7 @@ impl SimTest {
     /// If a setting is invalid, an invariant is violated, a run does not finish, or no seed delivers a
     /// message. The first seed and any failing seed are run twice, and it is an error if the two runs differ.
     pub fn try_run(&self) -> Result<Totals, SimTestError> {
-        // The test's protection is not registered, so the parser is given it as the only one to choose from.
-        let scenario =
-            scenario_file::read_among(&[self.protection], "scenario", &self.scenario, &self.settings)
-                .map_err(SimTestError::invalid)?;
-        // Reject unknown bug ids before any seed runs.
-        self.protection.vocabulary().bugs(&self.bugs).map_err(SimTestError::invalid)?;
+        let scenario = self.read_scenario()?;
         let mut totals = Totals::new(&scenario.name);
         let result = self.seed_range()?.try_for_each(|seed| {
             self.run_seed(&self.plan(&scenario, seed), &mut totals).map_err(|error| error.at_seed(seed))
@@ -182,6 +178,27 @@ impl SimTest {
             return Err(SimTestError::nothing_delivered(&totals));
         }
         Ok(totals)
+    }
+
+    /// Measures for how long and through how many newer packets the program refuses a replay, and whether it does so
+    /// after a restart. The survey uses the configuration of the first seed, without its workload and faults.
+    ///
+    /// # Errors
+    /// If a setting is invalid.
+    pub fn survey(&self) -> Result<Survey, SimTestError> {
+        let base = self.plan(&self.read_scenario()?, *self.seed_range()?.start());
+        base.check().map_err(SimTestError::invalid)?;
+        Ok(Survey::run(&base, Survey::DEFAULT_BUDGET, &Arc::default()))
+    }
+
+    fn read_scenario(&self) -> Result<Scenario, SimTestError> {
+        // The test's protection is not registered, so the parser is given it as the only one to choose from.
+        let scenario =
+            scenario_file::read_among(&[self.protection], "scenario", &self.scenario, &self.settings)
+                .map_err(SimTestError::invalid)?;
+        // Reject unknown bug ids before any seed runs.
+        self.protection.vocabulary().bugs(&self.bugs).map_err(SimTestError::invalid)?;
+        Ok(scenario)
     }
 
     /// The seeds to run: the one in `GROUNDHOG_SEED` if that is set, and otherwise the configured range.

@@ -6,7 +6,6 @@ use super::escape::escape;
 use clap::ValueEnum;
 use groundhog_reports::Exit;
 use groundhog_sim::tested::{self, Untested};
-use groundhog_sim::words::counted;
 use serde::Serialize;
 use std::fmt::Display;
 use std::io::{IsTerminal, Write};
@@ -54,22 +53,36 @@ pub fn err(text: impl Display) {
     let _ = write!(std::io::stderr().lock(), "{}", escape(&text.to_string(), colour()));
 }
 
-/// Prints what the runs did not exercise. An entry is wrapped only on a terminal, so that `grep` finds all
-/// of it. Unless `is_verbose`, the fixed limits of `exec` are only counted.
+/// Wraps text only on a terminal, so that `grep` finds all of it.
+fn wrapped_on_terminal(text: &str, indent: usize) -> String {
+    if std::io::stdout().is_terminal() { wrapped(text, width(), indent) } else { text.to_owned() }
+}
+
+/// Lays out the lines of `text` like those of `not tested`, with a label before the first.
+pub fn labelled(mut label: &str, text: &str) -> String {
+    let indent = tested::LABEL.len();
+    let mut lines = String::new();
+    for line in text.lines() {
+        lines += &format!("{label:indent$}{}\n", wrapped_on_terminal(line, indent + 2));
+        label = "";
+    }
+    lines
+}
+
+/// Prints what the runs did not exercise. Unless `is_verbose`, the less important topics and the fixed limits of
+/// `exec` are only counted.
 pub fn not_tested(topics: &[Untested], is_verbose: bool) {
-    let (shown, limits): (Vec<Untested>, Vec<Untested>) =
-        topics.iter().cloned().partition(|topic| is_verbose || !topic.is_fixed_limit);
-    let is_terminal = std::io::stdout().is_terminal();
-    let wrap =
-        |text: &str, indent| if is_terminal { wrapped(text, width(), indent) } else { text.to_owned() };
-    out(&tested::listing(&shown, wrap));
-    if !limits.is_empty() {
-        out(&format!(
-            "{:LABEL_WIDTH$}and {} of exec (-v)\n",
-            "",
-            counted(limits.len() as u64, "fixed limit"),
-            LABEL_WIDTH = tested::LABEL.len()
-        ));
+    const MAX_LINES: usize = 6;
+    let mut shown = topics.to_vec();
+    if !is_verbose {
+        shown.retain(|topic| !topic.is_fixed_limit);
+        if topics.len() > MAX_LINES {
+            shown.truncate(MAX_LINES - 1);
+        }
+    }
+    out(&tested::listing(&shown, wrapped_on_terminal));
+    if shown.len() < topics.len() {
+        out(&labelled("", &format!("and {} more (-v)", topics.len() - shown.len())));
     }
 }
 

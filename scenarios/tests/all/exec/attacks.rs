@@ -115,7 +115,7 @@ fn a_forgery_that_blocks_a_packet_is_named_and_cannot_be_excused_silently() {
 fn the_distance_of_replays_is_reported_in_a_pass_and_in_a_failure() {
     let project = project();
     let text = project.assert_run(
-        &format!("{IN_MEMORY} --seed 5 -- python3 window.py correct"),
+        &format!("{IN_MEMORY} -v --seed 5 -- python3 window.py correct"),
         exit::SUCCESS,
         "newer messages (--set attacks.long_run_messages=3000)",
     );
@@ -150,7 +150,7 @@ fn attacks_that_need_a_declaration_are_described_as_conditional() {
 #[ignore = "needs strace"]
 fn a_pass_ends_with_what_it_did_not_test() {
     let project = Project::new();
-    let output = project.run("exec --seeds 2 --set crashes.power_per_mille=0 -- sh markers.sh nosync");
+    let output = project.run("exec --seeds 2 --set crashes.power_per_mille=0 -v -- sh markers.sh nosync");
     assert_exit(&output, exit::SUCCESS, "PASSED");
     let text = stdout(&output);
     let (_, untested) = text.split_once("\nnot tested   ").unwrap();

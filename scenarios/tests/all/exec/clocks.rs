@@ -140,7 +140,7 @@ fn real_work_takes_no_simulated_time() {
 #[test]
 #[ignore = "needs strace and python3"]
 fn a_wait_in_real_time_is_reported() {
-    let line = format!("{ONE_PACKET} -- python3 expiring.py time 310 blocks");
+    let line = format!("{ONE_PACKET} -v -- python3 expiring.py time 310 blocks");
     project().assert_run(&line, exit::SUCCESS, "waited for something in real time");
 }
 
@@ -151,7 +151,7 @@ fn waits_and_timers_give_the_same_results_as_on_linux() {
     compile(&project, &["deadlines.c", "-pthread", "-o", "dynamic"]);
     let mut native = Command::new(project.path("dynamic"));
     assert!(native.arg(project.path("native.txt")).stdin(Stdio::null()).status().unwrap().success());
-    let line = format!("{ONE_PACKET} --allow simulated.txt -- ./dynamic simulated.txt");
+    let line = format!("{ONE_PACKET} -v --allow simulated.txt -- ./dynamic simulated.txt");
     let text = project.assert_run(&line, exit::SUCCESS, "PASSED");
     assert!(!text.contains("simulated clocks") && !text.contains("something in real time"), "{text}");
     let read = |name| std::fs::read_to_string(project.path(name)).unwrap();

@@ -30,10 +30,10 @@ fn a_script_strikes_an_external_program() {
     let project = Project::new().with_file("test.toml", scenario);
     let search = "run test.toml --seeds 4 --no-shrink -- python3 table.py unflushed";
     project.assert_run(search, exit::FAILED, "program/acted-once");
-    project.assert_run("run test.toml --out passed -- python3 table.py rename", exit::SUCCESS, "--set");
+    project.assert_run("run test.toml --out passed -v -- python3 table.py rename", exit::SUCCESS, "--set");
     // A plan takes no settings.
     let text = project.assert_run(
-        "run passed/plan.json -- python3 table.py rename",
+        "run passed/plan.json -v -- python3 table.py rename",
         exit::SUCCESS,
         "a scenario with",
     );

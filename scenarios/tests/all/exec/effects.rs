@@ -173,7 +173,7 @@ fn a_forgery_must_have_no_effect_and_block_nothing() {
     let signature = "signature = { hmac = 'sha256', key = 'key', of = '{id}', encoding = 'hex' }";
     let project = project(&format!("request = 'POST /{{signature}}/{{id}}'\n{signature}\n{BY_FILE}"));
     let options = "--set attacks.forgeries=6 --no-shrink";
-    let text = project.assert_run(&exec(&format!("{options} --seed 0"), ""), exit::SUCCESS, "PASSED");
+    let text = project.assert_run(&exec(&format!("-v {options} --seed 0"), ""), exit::SUCCESS, "PASSED");
     let (summary, not_tested) = text.split_once("not tested").expect("a list");
     assert!(summary.contains("forgery") && !not_tested.contains("forge"), "{text}");
     project.assert_run(&exec(options, "trusts"), exit::FAILED, "FAILED program/authentic");
@@ -216,7 +216,7 @@ fn project_with_server() -> Project {
 #[test]
 #[ignore = "needs strace and python3"]
 fn a_retry_at_another_replica_does_not_end_a_stall() {
-    let run = format!("exec --scenario few.toml --seed 0 --set server.stall_ms=3m {WITH_SERVER} waits");
+    let run = format!("exec --scenario few.toml -v --seed 0 --set server.stall_ms=3m {WITH_SERVER} waits");
     project_with_server().assert_run(&run, exit::SUCCESS, "still waiting when the stall reached its limit");
 }
 

@@ -49,7 +49,7 @@ fn only_the_log_tells_a_cached_answer_from_an_act() {
 #[test]
 #[ignore = "needs strace and node"]
 fn a_signature_and_an_unsigned_field_enable_their_attacks() {
-    let run = format!("{RUN} --no-shrink {SERVICE}");
+    let run = format!("{RUN} -v --no-shrink {SERVICE}");
     let text =
         project(BY_LOG).assert_run(&run, exit::SUCCESS, "loss of acknowledged events (add `acknowledged`");
     assert!(

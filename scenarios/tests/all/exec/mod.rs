@@ -23,6 +23,7 @@ mod remedies;
 mod secrets;
 mod shared_server;
 mod starts;
+mod survey;
 mod system_calls;
 mod test_suites;
 mod workers;
@@ -68,6 +69,8 @@ impl Project {
     fn command(&self, line: &str) -> Command {
         let words = shlex::split(line).unwrap();
         let words = words.iter().map(String::as_str).flat_map(|word| match word {
+            // A survey takes longer than most tests, so a test must ask for it.
+            "exec" if line.starts_with("exec ") && !line.contains("-survey") => vec![word, "--no-survey"],
             // Skipping site packages shortens each start.
             "python3" => vec![word, "-S"],
             // The default timeout would make the tests depend on the machine's speed.

@@ -104,7 +104,7 @@ fn clients_may_connect_for_each_call_and_may_retry() {
     let project = project();
     for (server, client) in [("greets", "greeted per-call"), (NO_MODE, "retries")] {
         let text = project.assert_run(
-            &format!("{RUN} --check {}", with_server(server, client)),
+            &format!("{RUN} -v --check {}", with_server(server, client)),
             exit::SUCCESS,
             "PASSED",
         );
@@ -141,7 +141,7 @@ fn a_stall_lasts_until_the_last_error_handler_has_run() {
     }
     // The timeout of another connection does not show that the request would give up.
     for (seed, client) in [(OUTAGE, "retries"), (SILENCE, "checks-health")] {
-        let endless = format!("{STALL} {seed} {}", with_server(NO_MODE, client));
+        let endless = format!("{STALL} -v {seed} {}", with_server(NO_MODE, client));
         project.assert_run(&endless, exit::SUCCESS, "still waiting when the stall reached its limit");
     }
 }

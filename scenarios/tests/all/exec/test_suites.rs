@@ -11,7 +11,7 @@ const MANUAL: &str = include_str!("../../../../docs/exec.md");
 const SHORT_EXEC: &str = concat!(
     "#!/bin/sh\ncommand=$1\nshift\nexec '",
     env!("CARGO_BIN_EXE_groundhog"),
-    "' \"$command\" --seeds 1 --no-shrink --answer-timeout 2m \"$@\"\n"
+    "' \"$command\" --seeds 1 --no-shrink --no-survey --answer-timeout 2m \"$@\"\n"
 );
 
 /// The first code block in `language` of the section on test suites.

@@ -5,6 +5,7 @@
 
 mod abilities;
 mod designs;
+mod survey;
 
 use crate::common::single_spaced;
 use designs::Cache;

@@ -18,6 +18,7 @@ use crate::external::process::Process;
 use crate::external::process::stderr::mentions_certificate;
 use crate::external::system::port::Ports;
 use crate::program::Peer;
+use crate::program::plan_fields::PlanFields;
 use crate::program::tested_topics::TopicReport;
 use crate::tested::Topic;
 use crate::units::Life;
@@ -56,6 +57,7 @@ pub struct Boot {
     pub mirror: Mirror,
     pub config: Config,
     role: Role,
+    coarse_timers_from_us: Option<u64>,
     pub is_ready: bool,
     /// Whether this boot follows a crash, or the gate has refused or broken one of its connections. Either
     /// can explain why the process exits before it is ready.
@@ -70,6 +72,9 @@ impl Boot {
         Self {
             mirror: Mirror::new(peer.clone()),
             config: peer.config(),
+            coarse_timers_from_us: with_world(&peer, |world| {
+                PlanFields::of(&world.plan).coarse_timers_from_us
+            }),
             has_met_fault: follows_crash,
             peer,
             role,
@@ -167,6 +172,22 @@ impl Boot {
     /// The node's monotonic clock.
     pub fn elapsed(&self) -> Duration {
         Duration::from_nanos(self.peer.host().monotonic_now().0)
+    }
+
+    /// The shortest jump of an idle process in the plan of a survey, and zero in any other. It does not start again
+    /// with each request, so a week of polling takes a few hundred turns.
+    pub fn shortest_coarse_jump(&self) -> Duration {
+        const WAITING_DIVISOR: u64 = 2;
+        const ELAPSED_DIVISOR: u64 = 16;
+        let Some(from_us) = self.coarse_timers_from_us else { return Duration::ZERO };
+        with_world(&self.peer, |world| {
+            let now_us = world.now().as_us();
+            if now_us < from_us {
+                return Duration::from_micros((from_us - now_us).min(now_us / WAITING_DIVISOR));
+            }
+            let remaining_us = world.plan.quiesce_us.saturating_sub(now_us);
+            Duration::from_micros(remaining_us.min((now_us - from_us) / ELAPSED_DIVISOR))
+        })
     }
 
     /// Updates the clocks of the process. Returns the time until its next deadline.

@@ -9,9 +9,11 @@ use crate::outcome::Outcome;
 use crate::plan::Action;
 use crate::program::attacks::Attack;
 use crate::program::prelude::*;
+use crate::program::survey::cause::describe_forgetting;
 use crate::units::FaultId;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 /// The requests that a violation is about.
 #[derive(Clone, Copy, Debug)]
@@ -122,6 +124,17 @@ impl Diagnosis {
             "no race or fault is needed: {} got the copy after {} had answered",
             second.node, earlier.node
         ))
+    }
+
+    /// Runs small experiments, and returns a sentence if they show that the id expired or was evicted.
+    #[doc(hidden)]
+    pub fn test_forgetting(&self, plan: &Plan, stop: &Arc<AtomicBool>) -> Option<String> {
+        let incident = self.incident?;
+        if incident.is_overlap() || self.blames_race_or_fault() {
+            return None;
+        }
+        let age_us = incident.violating.at.as_us().checked_sub(incident.earlier?.asked_at.as_us())?;
+        describe_forgetting(plan, age_us, self.usual_request_us, stop)
     }
 
     /// A sentence with the simulated date, if a rejected certificate may be the cause.

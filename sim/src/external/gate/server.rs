@@ -77,6 +77,7 @@ impl Server {
         loop {
             let allowed_jump = with_peer_gate(&self.boot.peer, |gate| gate.shortest_server_jump());
             let shortest_jump = pace::shortest_idle_jump(self.boot.elapsed() - called_at).max(allowed_jump);
+            let shortest_jump = shortest_jump.max(self.boot.shortest_coarse_jump());
             let until_timer = self.boot.update_clock()?.map(|until_timer| until_timer.max(shortest_jump));
             let input = mailbox::receive_within(&self.boot.peer, until_timer, |gate| &mut gate.calls).await;
             with_peer_gate(&self.boot.peer, Gate::record_server_busy);

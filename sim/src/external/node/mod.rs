@@ -24,8 +24,9 @@ use crate::external::system::port::{Port, Ports};
 use crate::program::plan_fields::PlanFields;
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Abilities, Peer};
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::tested::Topic;
+use crate::units::MessageId;
 use crate::world::World;
 use crate::world::run_state::Part;
 use disk_errors::DiskErrors;
@@ -63,6 +64,8 @@ struct ProgramNode {
     /// The requests in progress, by their numbers.
     pending: SortedMap<u64, Pending>,
     request_count: u64,
+    /// The messages that this boot has decided in JSON lines.
+    decided: SortedSet<MessageId>,
     /// When the program last answered, on the clock of [`Self::elapsed`].
     answered_at: Duration,
     /// The length of the waits that took no simulated time.
@@ -82,6 +85,7 @@ pub async fn run(peer: Peer, has_server: bool) {
         is_instant: with_world(&peer, |world| PlanFields::of(&world.plan).instant_boots),
         pending: SortedMap::new(),
         request_count: 0,
+        decided: SortedSet::new(),
         answered_at: Duration::ZERO,
         ran_ahead: Duration::ZERO,
         has_timed_out: false,

@@ -261,7 +261,12 @@ impl ProgramNode {
         match self.finish_request(number) {
             Some(Task::Open) => self.become_ready(Opened::parse(line)?)?,
             Some(Task::Number(outgoing)) => self.send_numbered(outgoing, Numbered::parse(line)?)?,
-            Some(Task::Decide(packet)) => self.decide(packet, Decision::parse(line)?),
+            Some(Task::Decide(packet)) => {
+                if packet.is_authentic() {
+                    self.decided.insert(packet.id());
+                }
+                self.decide(packet, Decision::parse(line)?);
+            }
             Some(Task::Respond(_)) | None => {
                 return Err(format!("the answer {} is for no request in progress", excerpt(line)).into());
             }

@@ -18,6 +18,10 @@ use crate::world::World;
 
 const NO_ANSWER_ADVICE: &str = "end each answer with a newline and flush it, or raise --answer-timeout";
 
+/// A program that has answered before knows how to flush.
+const HANG_ADVICE: &str =
+    "it has answered earlier requests, so look for a deadlock, or raise --answer-timeout";
+
 enum Output {
     Answer(Vec<u8>),
     Service(ServiceOutput),
@@ -168,7 +172,13 @@ impl ProgramNode {
             return Ok("the service listens only on ::1; make it listen on 127.0.0.1:{listen}".to_owned());
         }
         let (problem, advice) = match (&self.service, &oldest.task) {
-            (None, _) => (format!("the program did not answer {}", oldest.text), NO_ANSWER_ADVICE),
+            (None, Task::Decide(packet)) if packet.is_authentic() && self.decided.contains(&packet.id()) => {
+                (format!("the program did not answer the duplicate {}", oldest.text), HANG_ADVICE)
+            }
+            (None, _) => {
+                let advice = if self.decided.is_empty() { NO_ANSWER_ADVICE } else { HANG_ADVICE };
+                (format!("the program did not answer {}", oldest.text), advice)
+            }
             (Some(_), Task::Open) => (
                 "the service did not accept connections on 127.0.0.1:{listen} and become idle".to_owned(),
                 "if it is only slow, raise --answer-timeout, or else pass {listen} to it as its TCP port",

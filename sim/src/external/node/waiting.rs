@@ -146,6 +146,7 @@ impl ProgramNode {
                     pace::shortest_resting_jump(idle)
                 }
             });
+            let shortest_jump = shortest_jump.max(self.boot.shortest_coarse_jump());
             if let (Some(replica), Some(_)) = (&self.replica, &self.service) {
                 replica.set_idle_jump(shortest_jump);
             }

@@ -4,6 +4,7 @@
 //! that every program has. [`Supervised`] wraps the result to add what real processes and a shared server
 //! need.
 
+mod cost;
 mod crash_times;
 mod disk_errors;
 mod replays;
@@ -107,6 +108,10 @@ struct Supervised {
 impl Protection for Supervised {
     fn is_external(&self) -> bool {
         true
+    }
+
+    fn work_of(&self, event: &Event<'_>) -> u64 {
+        cost::work_of(event)
     }
 
     fn entry_kinds(&self) -> Vec<&'static EntryKind> {

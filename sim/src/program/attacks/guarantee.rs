@@ -38,7 +38,7 @@ const ROUND_DURATIONS: [(u64, &[u64]); 3] = [
 const NEAR_ROUND_US: (u64, u64) = (50_000, 500_000);
 
 /// The round durations that are shorter than a horizon, in ascending order.
-pub(super) fn round_durations_us(horizon_us: u64) -> impl Iterator<Item = u64> {
+pub(in crate::program) fn round_durations_us(horizon_us: u64) -> impl Iterator<Item = u64> {
     let all =
         ROUND_DURATIONS.iter().flat_map(|(unit_us, counts)| counts.iter().map(move |count| count * unit_us));
     all.take_while(move |duration_us| *duration_us < horizon_us)

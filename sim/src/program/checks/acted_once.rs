@@ -32,6 +32,8 @@ pub struct ActedOnce {
     has_repeated_in_one_boot: bool,
     /// Whether any node has tried to use its disk.
     uses_files: bool,
+    /// Whether any clock has been wrong. A restart may then not be enough to make a node accept a replay.
+    has_wrong_clock: bool,
 }
 
 /// An observation that a program has written to a file, and crashed before that reached the simulated disk.
@@ -147,7 +149,7 @@ impl ActedOnce {
         }
         let is_in_memory =
             self.server.is_none() && !self.uses_files && found.view.disk_operations(earlier.node) == 0;
-        if is_in_memory && earlier.node == node && !self.has_repeated_in_one_boot {
+        if is_in_memory && earlier.node == node && !self.has_repeated_in_one_boot && !self.has_wrong_clock {
             text += "; if it forgets at a restart by design, set guarantee.restarts=forget";
         }
         // The violation is at this node, but its cause is whatever made the earlier node forget its act.
@@ -185,6 +187,7 @@ impl Judge for ActedOnce {
     fn begin(&mut self, plan: &Plan) {
         self.guarantee = Guarantee::of(plan);
         self.server = plan.protection.server(plan);
+        self.has_wrong_clock = !plan.initial_clock_faults().is_empty();
     }
 
     fn observation(&mut self, _: NodeId, value: &dyn Any, _: &mut Found<'_>) {
@@ -202,6 +205,7 @@ impl Judge for ActedOnce {
                 }
             }
             Event::DiskAnswered { .. } => self.uses_files = true,
+            Event::ClockSet { .. } => self.has_wrong_clock = true,
             Event::FrameDelivered { message: Some(message), to, .. } => {
                 let arrival = Arrival { at: found.at, disk_operations: found.view.disk_operations(to) };
                 self.arrivals.entry((to, message)).or_insert(arrival);

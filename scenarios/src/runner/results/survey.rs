@@ -1,0 +1,73 @@
+//! Surveys an external program after its seeds, and adds the result to the metrics and the summary.
+
+use super::Results;
+use crate::support::Result;
+use crate::support::external::with_program;
+use crate::support::invocation::{command, passed_options};
+use crate::support::print::text;
+use groundhog_reports::{FigureTotal, count, write_files};
+use groundhog_sim::figures::Shape;
+use groundhog_sim::metrics::{LOWER_BOUNDS, lower_bounds};
+use groundhog_sim::plan::Plan;
+use groundhog_sim::program::Survey;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+impl Results<'_> {
+    /// Surveys the program with the configuration of `seed`, unless the seeds could not run it. Nothing here can
+    /// fail the command.
+    pub fn survey(&self, seed: u64, budget: u64, stop: &Arc<AtomicBool>) {
+        let is_runnable = !self.tally().has_aborted_program();
+        let has_delivered = self.tally().by_target[0].totals.dispatched > 0;
+        if !is_runnable || !has_delivered || self.is_unmatched() {
+            return;
+        }
+        let base = self.targets[0].plan(seed, self.bugs);
+        let survey = Survey::run(&base, budget, stop);
+        self.add_survey_metric(&survey);
+        let mut description = survey.to_string();
+        if stop.load(Ordering::Relaxed) {
+            description += "\nthe survey was stopped by --watchdog, --max-memory or a signal";
+        } else if survey.is_budget_spent() {
+            description += &format!("\nmore packets would exceed the --survey-budget of {}", count(budget));
+        }
+        if !survey.plans().is_empty() && (survey.has_findings() || self.out.is_some()) {
+            description += &match self.write_survey_plans(&survey, &base) {
+                Ok(files) => format!("\nplans for `replay`: {files}"),
+                Err(error) => format!("\nthe plans were not written: {error}"),
+            };
+        }
+        let mut summary = text::labelled(Survey::METRIC, &description);
+        let settings = survey.suggested_settings();
+        if !settings.is_empty() {
+            let mut line = command(["exec", "--no-survey"]) + &passed_options(&["scenario", "set"]);
+            for (key, value) in settings {
+                line += &format!(" --set {key}={value}");
+            }
+            // A wrapped command could not be pasted.
+            summary += &format!("test it      {}\n", with_program(line));
+        }
+        self.other_results().survey_summary = summary;
+    }
+
+    fn add_survey_metric(&self, survey: &Survey) {
+        let (figure, lower_bounds) = survey.metric();
+        let total = |figure| FigureTotal { figure, seed: None };
+        let figures = &mut self.tally().by_target[0].totals.figures;
+        figures.insert(Survey::METRIC, total(figure));
+        let known = figures.entry(LOWER_BOUNDS).or_insert_with(|| total(lower_bounds::figure(&[])));
+        if let Shape::Counts(runs) = &mut known.figure.shape {
+            runs.extend(lower_bounds.into_iter().map(|metric| (metric, 1)));
+        }
+    }
+
+    /// Returns the names of the files and their folder.
+    fn write_survey_plans(&self, survey: &Survey, base: &Plan) -> Result<String> {
+        let folder = self.folder_with_prefix("survey-", base)?;
+        let files: Vec<(String, String)> =
+            survey.plans().into_iter().map(|(name, plan)| (format!("{name}.json"), plan.to_json())).collect();
+        write_files(&folder, &files)?;
+        let names: Vec<&str> = files.iter().map(|(name, _)| name.as_str()).collect();
+        Ok(format!("{} in {}", names.join(", "), folder.display()))
+    }
+}

@@ -1,0 +1,46 @@
+"""An in-memory table of ids. Usage: forgets.py MODE...
+
+fresh: refuses timestamps that are more than 30 s off.
+expires: drops ids after 30 s, but only when it adds one.
+evicts: keeps the latest 20 ids.
+clears: drops all ids once it has more than 20.
+sheds: refuses new packets once it has 20 ids.
+cutoff: refuses what was stamped before its start.
+hangs: never answers a duplicate.
+"""
+
+import json
+import signal
+import sys
+
+MODES: list[str] = sys.argv[1:]
+LIMIT_MS: int = 30_000
+CAPACITY: int = 20
+added_ms: dict[str, int] = {}
+started_ms: int = json.loads(input())["at_ms"]
+
+
+def refusal(key: str, stamp_ms: int, now_ms: int) -> str | None:
+    if "fresh" in MODES and abs(now_ms - stamp_ms) > LIMIT_MS:
+        return "stale"
+    if "cutoff" in MODES and stamp_ms < started_ms:
+        return "early"
+    if key in added_ms:
+        if "hangs" in MODES:
+            signal.pause()
+        return "replay"
+    if "sheds" in MODES and len(added_ms) == CAPACITY:
+        return "full"
+    added_ms[key] = now_ms
+    if "clears" in MODES and len(added_ms) > CAPACITY:
+        added_ms.clear()
+    for old, at_ms in list(added_ms.items()):
+        if ("expires" in MODES and now_ms - at_ms > LIMIT_MS) or ("evicts" in MODES and len(added_ms) > CAPACITY):
+            del added_ms[old]
+    return None
+
+
+print(json.dumps({"ready": True, "expected_refusals": ["early"]}), flush=True)
+for packet in map(json.loads, sys.stdin):
+    reason = refusal(packet["id"], packet["stamp_ms"], packet["at_ms"])
+    print(json.dumps({"verdict": "refuse", "reason": reason} if reason else {"verdict": "accept"}), flush=True)

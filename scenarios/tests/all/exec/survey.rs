@@ -1,0 +1,92 @@
+//! The survey after the seeds, and the causes and the advice for a program that forgets.
+
+use super::Project;
+use crate::common::{exit, single_spaced};
+
+const RUN: &str = "exec --no-trace --no-shrink --scenario few.toml --seeds 1";
+const FEW: &str = "format = 1\nname = 'few'\nnodes = 2\ncrashes.power_per_mille = 0\n\
+    load = { bursts = 1, after_quiesce_bursts = 0, messages = 2 }";
+
+fn project() -> Project {
+    Project::new().with_file("few.toml", FEW).with_file("forgets.py", include_str!("forgets.py"))
+}
+
+fn exec(options: &str, modes: &str) -> String {
+    format!("{RUN} {options} -- python3 forgets.py {modes}")
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn each_limit_is_reported_without_failing_the_command() {
+    for (modes, finding, advice) in [
+        (
+            "expires",
+            "for 30 s, through at least 50 newer packets, but not across a restart",
+            "horizon_ms=28s",
+        ),
+        ("fresh expires", "after 33 s from a sender whose clock leads by 28 s", "restarts=forget"),
+        (
+            "fresh evicts",
+            "after 20 newer packets, while its timestamp is still fresh",
+            "long_run_messages=22",
+        ),
+        ("clears", "it accepts a replay after 19 newer packets", "long_run_messages=10"),
+        ("sheds", "refuses new packets once it has accepted 20 (full)", "capacity.json"),
+    ] {
+        let text = project().assert_run(&exec("--survey-budget 50", modes), exit::SUCCESS, finding);
+        assert!(text.contains(advice), "{text}");
+        let (_, untested) = text.split_once("not tested").unwrap();
+        assert!(untested.lines().nth(5).unwrap().ends_with("more (-v)"), "{text}");
+    }
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_result_can_be_required_and_replayed() {
+    let project = project();
+    let options = "-v --survey-budget 5 --require 'remembers.time>=1m' --require 'remembers.packets>=5'";
+    let text = project.assert_run(&exec(options, "expires"), exit::METRIC_MISSED, "remembers.time is 30");
+    assert!(text.contains("met remembers.packets>=5"), "{text}");
+    let replay = "replay out/survey-few-0/time.json --no-trace -- python3 forgets.py expires";
+    project.assert_run(replay, exit::FAILED, "program/acted-once");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_survey_replaces_the_hints_about_ages_and_long_runs() {
+    for (option, is_surveyed) in [("--survey-budget 5", true), ("--no-survey", false)] {
+        let text = project().assert_run(&exec(&format!("-v {option}"), ""), exit::SUCCESS, "PASSED");
+        assert_eq!(text.contains("remembers    for at least 7 days"), is_surveyed, "{text}");
+        assert_eq!(text.contains("ids may have expired"), !is_surveyed, "{text}");
+        assert_eq!(text.contains("newer message"), !is_surveyed, "{text}");
+    }
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_cause_tells_expiry_from_eviction() {
+    for (options, mode, cause) in [
+        ("--set guarantee.horizon_ms=1m", "expires", "the id expired"),
+        ("--set load.messages=30", "evicts", "the id was evicted"),
+    ] {
+        project().assert_run(&exec(options, mode), exit::FAILED, cause);
+    }
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn forgetting_is_not_suggested_if_a_plain_restart_is_safe() {
+    let line = "exec --no-trace --no-shrink --survey-budget 5 --set clocks.step_ms=-1000 -- python3 forgets.py cutoff";
+    let text = project().assert_run(line, exit::FAILED, "and across a restart");
+    assert!(text.contains("program/acted-once") && !text.contains("restarts=forget"), "{text}");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_hang_names_its_request_and_saves_its_plan() {
+    let project = project();
+    let line = exec("--answer-timeout 5s", "hangs");
+    let text = project.assert_run(&line, exit::INCOMPLETE, "did not answer the duplicate");
+    assert!(!single_spaced(&text).contains("flush it"), "{text}");
+    assert!(project.path("out/few-0/plan.json").exists());
+}
