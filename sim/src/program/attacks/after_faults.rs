@@ -22,6 +22,79 @@ const HORIZON_ROUNDS: u64 = 4;
 /// Such a message is replayed just before its horizon ends. The margin is the horizon divided by this.
 const HORIZON_MARGIN_DIVISOR: u64 = 32;
 
+/// What follows the workload of replicas, in this order. Each stage waits until the earlier ones have ended.
+#[derive(Clone, Copy)]
+enum Stage {
+    Stall,
+    ProbeAfterStall,
+    Holds,
+}
+
+/// Adds the actions of the stages. A plan orders its actions only by time, so each stage has its own microsecond.
+struct Schedule {
+    start_us: u64,
+}
+
+impl Schedule {
+    fn after_workload(draft: &Draft) -> Self {
+        Self { start_us: after_last_action_us(draft) }
+    }
+
+    fn add(&self, draft: &mut Draft, stage: Stage, node: NodeId, attack: &Attack) {
+        add_before_end(draft, self.start_us + stage as u64, node, attack);
+    }
+}
+
+/// How a seed makes a request wait for a reply. Such a wait costs many turns, so each seed has only one kind.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LongWait {
+    SilentStall,
+    Holds,
+}
+
+impl LongWait {
+    const ALL: [Self; 2] = [Self::SilentStall, Self::Holds];
+
+    const fn stall_manner(self) -> StallManner {
+        match self {
+            Self::SilentStall => StallManner::Silence,
+            Self::Holds => StallManner::Outage,
+        }
+    }
+}
+
+/// The long wait of a seed, and the index of the server that it stalls. Consecutive seeds try every combination.
+fn variant_of(seed: u64, server_count: usize) -> (LongWait, usize) {
+    let variants: Vec<(LongWait, usize)> =
+        (0..server_count).flat_map(|server_index| LongWait::ALL.map(|wait| (wait, server_index))).collect();
+    variants[(seed % variants.len() as u64) as usize]
+}
+
+/// The first time after the faults and all actions so far.
+fn after_last_action_us(draft: &Draft) -> u64 {
+    let ends_us = draft.actions.iter().map(|action| {
+        action.at_us.saturating_add(action.act.number("count").saturating_mul(action.act.number("every_us")))
+    });
+    ends_us.max().unwrap_or(0).max(draft.chaos_us) + 1
+}
+
+/// Adds an action, and lengthens the run if it would end first.
+fn add_before_end(draft: &mut Draft, at_us: u64, node: NodeId, attack: &Attack) {
+    add_action(draft, at_us, node, attack);
+    draft.end_us = draft.end_us.max(at_us + 1);
+}
+
+/// One sender and its receiver, for each node that has links.
+fn routes(draft: &Draft) -> Vec<(NodeId, NodeId)> {
+    let receivers: SortedSet<NodeId> = draft.links.iter().flat_map(|link| [link.a, link.b]).collect();
+    // A receiver may refuse the packets of a sender whose clock is wrong.
+    let route_to = |&to: &NodeId| {
+        let mut senders = draft.neighbours(to).into_iter();
+        Some((senders.find(|sender| draft.skewed_sender != Some(*sender))?, to))
+    };
+    receivers.iter().filter_map(route_to).collect()
+}
+
 /// Lets the crashes be repeated if the program turns out to be too slow for their times.
 pub fn add_late_crashes(draft: &mut Draft) {
     let has_crash = draft.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Crash { .. }));
@@ -31,7 +104,7 @@ pub fn add_late_crashes(draft: &mut Draft) {
     }
 }
 
-/// Probes every replica when the faults end, and then stalls one and holds requests. Call this last.
+/// Probes every replica when the faults end, and then stalls one and holds requests. Call this after the workload.
 /// `timeout` is how long a sender waits for an answer, if that is known.
 pub fn add_drills(draft: &mut Draft, server_count: usize, timeout: Option<Duration>) {
     if draft.server.is_none() {
@@ -43,54 +116,45 @@ pub fn add_drills(draft: &mut Draft, server_count: usize, timeout: Option<Durati
     }
     let recovery_ms = sample_key(draft, &SERVER.recovery_ms);
     draft.own.change(|fields: &mut PlanFields| fields.recovery_ms = recovery_ms);
-    let replicas: SortedSet<NodeId> = draft.links.iter().flat_map(|link| [link.a, link.b]).collect();
-    // A receiver may refuse the packets of a sender whose clock is wrong.
-    let route_to = |&to: &NodeId| {
-        let mut senders = draft.neighbours(to).into_iter();
-        Some((senders.find(|sender| draft.skewed_sender != Some(*sender))?, to))
-    };
-    let routes: Vec<(NodeId, NodeId)> = replicas.iter().filter_map(route_to).collect();
-    let add_probe = |draft: &mut Draft, at_us, (from, to)| {
-        if recovery_ms > 0 {
-            add_action(draft, at_us, from, &Attack::Probe { to });
+    let routes = routes(draft);
+    let has_probes = recovery_ms > 0;
+    if has_probes {
+        for &(from, to) in &routes {
+            add_action(draft, draft.chaos_us, from, &Attack::Probe { to });
         }
-    };
-    for route in &routes {
-        add_probe(draft, draft.chaos_us, *route);
     }
-    let ends_us = draft.actions.iter().map(|action| {
-        action.at_us.saturating_add(action.act.number("count").saturating_mul(action.act.number("every_us")))
-    });
-    let at_us = ends_us.max().unwrap_or(0).max(draft.chaos_us) + 1;
+    let schedule = Schedule::after_workload(draft);
+    let (long_wait, server_index) = variant_of(draft.seed, server_count);
     let is_group = guarantee_of(draft).scope == Scope::Group;
     let (_, most_races) = draft.scenario.distribution(&SERVER.races).bounds();
     let has_races = most_races > 0 && is_group;
-    if has_races {
-        holds::generate(draft, at_us + 2, &routes, timeout);
+    if has_races
+        && long_wait == LongWait::Holds
+        && let Some((from, hold)) = holds::sample(draft, &routes, timeout)
+    {
+        schedule.add(draft, Stage::Holds, from, &Attack::Hold(hold));
     }
     let stall_ms = sample_key(draft, &SERVER.stall_ms);
-    let Some(&(from, to)) = draft.dice(SERVER.stall_ms.path, 1).pick(&routes).filter(|_| stall_ms > 0) else {
+    if stall_ms == 0 {
+        return;
+    }
+    let Some(&(from, to)) = draft.dice(SERVER.stall_ms.path, 1).pick(&routes) else {
         return;
     };
     // A slow replica may have a backlog during every other race, but a probe finds it idle.
     if has_races {
         for &(sender, receiver) in routes.iter().filter(|route| **route != (from, to)) {
-            add_action(draft, at_us, sender, &Attack::Race { to: receiver, target: sender, after_calls: 0 });
+            let race = Attack::Race { to: receiver, target: sender, after_calls: 0 };
+            schedule.add(draft, Stage::Stall, sender, &race);
         }
     }
-    // Any two consecutive seeds try both manners.
-    let manner = if draft.seed.is_multiple_of(2) { StallManner::Silence } else { StallManner::Outage };
-    // Each pair of seeds stalls the next server.
-    let server_index = (draft.seed / 2 % server_count as u64) as usize;
     let target = if is_group { from } else { to };
-    add_action(
-        draft,
-        at_us,
-        from,
-        &Attack::Stall { to, target, manner, limit_us: stall_ms * 1_000, server_index },
-    );
-    add_probe(draft, at_us + 1, (from, to));
-    draft.end_us = draft.end_us.max(at_us + 2);
+    let manner = long_wait.stall_manner();
+    let stall = Attack::Stall { to, target, manner, limit_us: stall_ms * 1_000, server_index };
+    schedule.add(draft, Stage::Stall, from, &stall);
+    if has_probes {
+        schedule.add(draft, Stage::ProbeAfterStall, from, &Attack::Probe { to });
+    }
 }
 
 /// After the workload, repeatedly sends one message and replays it just within `guarantee.horizon_ms`. This

@@ -6,7 +6,7 @@
 
 #![cfg_attr(not(feature = "external"), expect(dead_code, reason = "only external programs share a server"))]
 
-use super::{Attack, races};
+use super::races;
 use crate::plan::Draft;
 use crate::plan::keys::program::{MAX_DRILL_MS, SERVER};
 use crate::program::checks::ServerAccess;
@@ -14,7 +14,6 @@ use crate::program::event::NodeEvent;
 use crate::program::tested_topics::TopicReport;
 use crate::program::transport::{self, Transport, drills, late_crashes};
 use crate::program::work::Packet;
-use crate::program::workload::add_action;
 use crate::units::{MessageId, NodeId, SimTime};
 use crate::words::{nth, time};
 use crate::world::World;
@@ -78,17 +77,12 @@ impl Hold {
     }
 }
 
-/// Adds holds on one of `routes`.
-pub(super) fn generate(
-    draft: &mut Draft,
-    at_us: u64,
+/// Samples the holds on one of `routes`, and returns them with their sender. `None` if no request may wait long enough.
+pub(super) fn sample(
+    draft: &Draft,
     routes: &[(NodeId, NodeId)],
     timeout: Option<Duration>,
-) {
-    // Even seeds have the long wait of a silent stall instead.
-    if draft.seed.is_multiple_of(2) {
-        return;
-    }
+) -> Option<(NodeId, Hold)> {
     let mut dice = draft.dice("holds", 0);
     let delay_us: u64 = draft.roll(&SERVER.delay_us, &mut dice);
     let mut limit_us = timeout.map_or(0, |timeout| timeout.as_micros() as u64);
@@ -104,13 +98,11 @@ pub(super) fn generate(
     if delay_us >= SHORTEST_LIMIT_US {
         draft.report_adjustment(&SERVER.delay_us, delay_us, limit_us, remedy);
     }
-    if limit_us >= SHORTEST_LIMIT_US
-        && let Some(&(from, to)) = dice.pick(routes)
-    {
-        let hold = Hold { to, target: from, first_call: 1, last_call: MAX_CALLS, limit_us };
-        add_action(draft, at_us, from, &Attack::Hold(hold));
-        draft.end_us = draft.end_us.max(at_us + 1);
+    if limit_us < SHORTEST_LIMIT_US {
+        return None;
     }
+    let &(from, to) = dice.pick(routes)?;
+    Some((from, Hold { to, target: from, first_call: 1, last_call: MAX_CALLS, limit_us }))
 }
 
 /// One message of a [`Hold`].
