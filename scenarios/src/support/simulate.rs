@@ -92,7 +92,7 @@ pub fn simulate(plan: &Plan, run_settings: &RunSettings) -> Result<Outcome, RunE
     }
 }
 
-fn run_options(run_settings: &RunSettings, sink: Option<Sink>) -> RunOptions {
+pub fn run_options(run_settings: &RunSettings, sink: Option<Sink>) -> RunOptions {
     let ledger =
         LedgerOptions { invariants: run_settings.invariants.selection(), sink, ..Default::default() };
     let RunSettings { max_polls: poll_budget, stop, reached_us, plant, .. } = run_settings.clone();

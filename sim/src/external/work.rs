@@ -1,7 +1,8 @@
 //! Aims crashes and lost replies at *background work*: what a service does for an event after its answer.
 //!
-//! A plan cannot know when a worker runs, so these faults count its *steps* instead of time. They stay armed
-//! after the other faults have ended, and strike one after another while effects are still to be counted.
+//! A plan cannot know when a worker runs, so these faults count its *steps* instead of time. They strike one
+//! after another while effects are still to be counted. In a plan with [`Attack::Jobs`], each waits until that action
+//! *releases* it.
 //!
 //! A step is a file operation, or a server call that names a message or writes, made by a node that has no
 //! request in progress. Idle polls are therefore no steps. To leave out logs and the start of a worker too, the
@@ -11,6 +12,7 @@ use crate::external::boot::event::{ProgramEvent, Step};
 use crate::external::files::operation::Operation;
 use crate::ledger::event::Event;
 use crate::plan::{Death, Entry, FaultDescription};
+use crate::program::attacks::Attack;
 use crate::program::drills;
 use crate::program::tested_topics::TopicReport;
 use crate::sorted::SortedSet;
@@ -80,12 +82,16 @@ pub struct Observed {
     pub has_worker: bool,
     /// When the latest of these faults struck.
     pub struck_at: Option<SimTime>,
+    /// The steps that have counted towards a fault.
+    pub steps: u64,
 }
 
 #[derive(Default)]
 struct Work {
     /// The faults that have not struck, each with its index in the plan.
     armed: VecDeque<(usize, WorkFault)>,
+    /// The faults that wait to be released.
+    withheld: VecDeque<(usize, WorkFault)>,
     is_expected: bool,
     /// The nodes whose steps count.
     working: SortedSet<NodeId>,
@@ -98,7 +104,23 @@ fn state(world: &World) -> Part<Work> {
 
 pub fn arm(world: &mut World, index: usize, fault: WorkFault) {
     world.detach_fault(index);
-    state(world).with(|work| work.armed.push_back((index, fault)));
+    let has_jobs =
+        world.plan.actions.iter().any(|action| matches!(action.act.read(), Ok(Attack::Jobs { .. })));
+    state(world).with(|work| {
+        let queue = if has_jobs { &mut work.withheld } else { &mut work.armed };
+        queue.push_back((index, fault));
+    });
+}
+
+/// Whether a released fault has yet to strike.
+pub fn is_armed(world: &World) -> bool {
+    state(world).with(|work| !work.armed.is_empty())
+}
+
+/// Releases the next fault in place of any that has not struck. Returns false if none is left.
+pub fn release_next(world: &World) -> bool {
+    state(world).with(|work| work.armed = work.withheld.pop_front().into_iter().collect());
+    is_armed(world)
 }
 
 /// Sets whether effects are still to be counted.
@@ -166,6 +188,7 @@ impl Work {
         let is_call = matches!(activity, Activity::Call { .. });
         let next =
             self.armed.iter().position(|(_, fault)| is_call || matches!(fault, WorkFault::Crash { .. }))?;
+        self.observed.steps += 1;
         let skip = self.armed[next].1.skip_mut();
         if *skip > 0 {
             *skip -= 1;

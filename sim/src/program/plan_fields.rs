@@ -38,6 +38,9 @@ pub(crate) struct PlanFields {
     /// Whether an effect that comes in that time is no violation.
     #[serde(skip_serializing_if = "is_default")]
     pub may_be_late: bool,
+    /// Whether a worker is watched for repeated effects only for `recovery_ms`, without `overtime_ms`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub watches_briefly: bool,
     /// Whether a message that is due waits until its sending node is ready. The senders of an HTTP service are not
     /// really part of it.
     #[serde(skip_serializing_if = "is_default")]

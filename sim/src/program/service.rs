@@ -8,7 +8,7 @@ use super::attacks::forgeries::{Forgery, ForgeryStage, SignatureDefect};
 use super::attacks::history;
 use super::guarantee::{Guarantee, Restarts, Scope};
 use super::service_events::{Fact, Finding, Response};
-use super::transport::{self, Transport, Verdict, arrivals, replays};
+use super::transport::{self, Transport, Verdict, arrivals, drills, replays};
 use super::work::{Message, Packet, Sent, Tampering, Work};
 use crate::plan::Plan;
 use crate::units::{FrameNumber, MessageId, NodeId, REPLAYED};
@@ -137,6 +137,28 @@ pub(crate) fn is_queued(world: &mut World, node: NodeId, message: MessageId) -> 
 pub(crate) fn take_armed_retry(world: &mut World, packet: &Packet) -> Option<u64> {
     let retries = &mut world.protection_state_mut::<Transport>().retries;
     retries.take_armed(packet.sender(), packet.receiver())
+}
+
+/// Whether no drill or hold is due, and no packet is in flight.
+pub(crate) fn have_attacks_ended(world: &World) -> bool {
+    drills::have_ended(world)
+        && world.protection_state::<Transport>().holds.unfinished_work() == 0
+        && world.last_arrival_due() < world.now()
+}
+
+/// Sends a new message for the action at `index`, and disarms the attacks that would copy it.
+pub(crate) fn send_once(world: &mut World, index: u32, ordinal: u32, to: NodeId) {
+    let transport = world.protection_state_mut::<Transport>();
+    transport.races.clear();
+    transport.retries.armed.clear();
+    transport.tamperings.clear();
+    transport::offer_single_message(world, index, ordinal, to);
+}
+
+/// Replays a packet to its receiver as soon as attackers may go on.
+pub(crate) fn replay_when_counted(world: &mut World, packet: &Packet) {
+    world.protection_state_mut::<Transport>().held_copies.push((packet.receiver(), packet.extra_copy()));
+    replays::release_copies(world);
 }
 
 /// Makes the attackers wait, or lets them go on.

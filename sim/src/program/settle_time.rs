@@ -29,6 +29,7 @@ fn bursts(plan: &Plan) -> impl Iterator<Item = (&Action, Burst)> {
         // the run is extended until they have ended.
         ParsedAction::Drill { .. }
         | ParsedAction::Hold(_)
+        | ParsedAction::Jobs { .. }
         | ParsedAction::LateCrashes
         | ParsedAction::ReplayAccepted(_)
         | ParsedAction::Restore(_) => None,

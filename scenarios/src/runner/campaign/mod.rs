@@ -9,6 +9,7 @@
 
 pub mod check;
 pub mod executable;
+mod first_contact;
 pub mod monitor;
 pub mod pool;
 pub mod series;

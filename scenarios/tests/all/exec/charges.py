@@ -6,6 +6,7 @@ orphans          The same, and answers 409 for an id that has no charge.
 charges-first    Commits the charge before the id.
 forgets          Does not read its charges when it starts.
 refuses          Answers 409 to a duplicate.
+silent           Closes the connection of a duplicate.
 recharges        Logs its last charge again when it starts.
 later            Charges five seconds after its response.
 late             Charges 90 seconds after its response.
@@ -114,4 +115,6 @@ while True:
             client.sendall(b"HTTP/1.0 200 OK\r\n\r\n" + "\n".join(stored["charges"]).encode())
         elif words:
             _, signature, event = words[1].split("/")
+            if mode == "silent" and event in stored["charges"]:
+                continue
             client.sendall(f"HTTP/1.0 {decide(event, signature)} Done\r\n\r\n".encode())

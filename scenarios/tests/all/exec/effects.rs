@@ -1,7 +1,7 @@
 //! The effects of an HTTP service, and senders that retry. `charges.py` lists its modes.
 
 use super::Project;
-use crate::common::{exit, single_spaced};
+use crate::common::{assert_exit, exit, single_spaced};
 use serde_json::{Value, json};
 
 const SCENARIO: &str = "format = 1\nname = 'few'\nnodes = 2\ntime = { chaos_ms = 40, settle_ms = 100 }\n\
@@ -103,6 +103,9 @@ fn a_sender_that_gives_up_has_its_effects_counted() {
     project.assert_run(&run, exit::FAILED, "had its effect, but status-409 is not in `acknowledged`");
     let text = project.assert_run(&exec("--seed 0 --no-shrink", "broken"), exit::FAILED, "| no such table");
     assert!(text.contains("exec/acknowledged") && !text.contains("never matched"), "{text}");
+    assert!(text.contains("no request was accepted") && !text.contains("recovery_ms"), "{text}");
+    let run = exec("--seed 0 --no-shrink", "silent");
+    project.assert_run(&run, exit::FAILED, "a duplicate must be acknowledged again");
 }
 
 #[test]
@@ -232,4 +235,33 @@ fn a_call_after_the_response_notices_that_its_connection_breaks() {
     plan["faults"] = json!([{"id": 0, "at": {"time_us": arrival_us - 1}, "kind": "outage", "node": 1, "until_us": 30_000}]);
     let project = project.with_file("plan.json", &plan.to_string());
     project.assert_run(&format!("run plan.json --no-shrink {WITH_SERVER}"), exit::SUCCESS, "PASSED");
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_server_that_does_not_recover_has_its_own_log_shown() {
+    let server = "import os, sys\nif os.listdir():\n    sys.exit('cannot ' + 'recover')\n".to_owned()
+        + include_str!("id_server.py");
+    let scenario = "format = 1\nname = 'script'\nnodes = 2\nscript = [\n\
+        { do = 'send', at_us = '10ms', node = 0, to = 1, count = 2, every_us = '500ms' },\n\
+        { do = 'power-failure', at_us = '100ms', node = 2 },\n]";
+    let project = project_with_server()
+        .with_file(
+            "hook.toml",
+            &format!("request = 'POST /{{id}}'\n{BY_LOG}\nacknowledged = 200\ntimeout = '200ms'"),
+        )
+        .with_file("id_server.py", &server)
+        .with_file("script.toml", scenario);
+    let run = format!("run script.toml --no-shrink --set server.recovery_ms=200ms {WITH_SERVER} waits");
+    project.assert_run(&run, exit::FAILED, "| cannot recover");
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn the_watchdog_names_the_phase_and_the_remedy() {
+    let project = project(BY_FILE).with_file("charges.py", "while True: pass");
+    let output = project.command(&exec("--watchdog 3s", "")).output().unwrap();
+    let text = single_spaced(&assert_exit(&output, exit::INCOMPLETE, ""));
+    assert!(text.contains("t=0.000000 s of simulated time it was starting a node"), "{text}");
+    assert!(text.contains("raise --watchdog"), "{text}");
 }

@@ -89,3 +89,29 @@ fn a_timeout_includes_connecting() {
     let run = exec("--seed 0 --no-shrink --set crashes.at_operation=0", "");
     project.assert_run(&run, exit::FAILED, "requests of this run timed out");
 }
+
+#[test]
+#[ignore = "needs strace, python3 and redis-server"]
+fn a_spare_job_hides_no_loss_and_the_cause_follows_the_id_of_the_job() {
+    let project = project("acted.command = 'redis-cli -p {port} smembers charges'")
+        .with_file("service.py", include_str!("job_queue.py"));
+    // Every message of the workload is duplicated.
+    let run = format!(
+        "exec --scenario few.toml --seed 0 --no-shrink --set crashes.at_operation=0 --set server.lost_replies=1 \
+         --set load.after_quiesce_bursts=0 --set exec.overlaps=40 --set attacks.retries=0 --set server.redelivery_ms=1s \
+         {SERVER} --http hook.toml -- python3 service.py {{listen}} {{port}}"
+    );
+    let text = single_spaced(&project.assert_run(&run, exit::FAILED, "outside a request: `\"LPOP\""));
+    assert!(text.contains("exec/not-lost") && text.contains("` is lost"), "{text}");
+}
+
+#[test]
+#[ignore = "needs strace, python3 and sqlite3"]
+fn only_some_seeds_watch_a_worker_for_hours() {
+    let project = project(SQLITE);
+    for (seed, is_long) in [(1, true), (2, false)] {
+        let run = exec(&format!("--seed {seed}"), "sqlite atomic finishes-last 1 9999");
+        let text = single_spaced(&project.assert_run(&run, exit::SUCCESS, "PASSED"));
+        assert_eq!(text.contains("simulated 7,"), is_long, "{text}");
+    }
+}

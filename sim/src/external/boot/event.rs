@@ -100,6 +100,12 @@ pub struct Chunk {
     pub commands: Vec<(MessageId, String)>,
     /// Whether it shares a word with `acted.command`, such as the name of a table.
     pub names_effects: bool,
+    /// If it is SQL: the statement without its long lists.
+    pub statement: Option<String>,
+    /// Whether it is a call that only sets up its connection.
+    pub is_login: bool,
+    /// Its words that look like random ids, such as that of a job.
+    pub random_ids: Vec<String>,
 }
 
 /// A replica's wait for a reply, which one of its timers has ended.

@@ -15,7 +15,7 @@ use crate::external::command::settings::Config;
 use crate::external::command::{ExternalProgram, Role};
 use crate::external::preload::clock::ClockReading;
 use crate::external::process::Process;
-use crate::external::process::stderr::mentions_certificate;
+use crate::external::process::stderr::{join_abort_reason, mentions_certificate};
 use crate::external::system::port::Ports;
 use crate::program::Peer;
 use crate::program::plan_fields::PlanFields;
@@ -105,6 +105,7 @@ impl Boot {
     /// that, for the `not tested` line of the summary.
     pub fn become_ready(&mut self) -> Result<(), String> {
         self.is_ready = true;
+        self.with_session(|session| session.exit_log = None);
         self.with_process(Process::finish_starting)?;
         if ExternalProgram::installed().is_some_and(|program| !program.has_simulated_clock()) {
             self.peer.observe(&TopicReport::Unavailable(Topic::RealClock));
@@ -161,6 +162,7 @@ impl Boot {
         let mut stderr = self.with_session(Session::stderr);
         // The servers share their standard error, so it does not show which one has exited.
         stderr.extend(server_name.map(|name| format!("[{name} exited]")));
+        self.with_session(|session| session.exit_log = Some(stderr.clone()));
         self.report(Step::Exited { status, was_ready: self.is_ready, excuse: self.excuse, stderr });
         self.peer.exit_and_restart("exited");
     }
@@ -214,12 +216,24 @@ impl Boot {
         self.peer.record_event(&ProgramEvent { node: self.peer.id(), life: self.peer.life(), step });
     }
 
-    /// Ends the run as INCOMPLETE, with the program's standard error appended to the cause.
+    /// Ends the run as INCOMPLETE, with the program's standard error appended to the cause. If its server is
+    /// down, the server's log says more.
     fn abort(&self, mut cause: String) {
         if mentions_certificate(&self.with_session(Session::stderr)) {
             cause = format!("{cause}; {}", self.config.certificate_advice());
         }
-        let cause = self.with_session(|session| session.append_stderr(cause));
+        let server_log = with_world(&self.peer, |world| {
+            let server =
+                world.plan.protection.server(&world.plan).filter(|server| *server != self.peer.id())?;
+            sessions::of(world, server).with(|session| session.exit_log.clone())
+        });
+        let cause = match server_log {
+            Some(log) => join_abort_reason(
+                &format!("the server has exited with the log below, and then {cause}"),
+                &log,
+            ),
+            None => self.with_session(|session| session.append_stderr(cause)),
+        };
         with_world(&self.peer, |world| world.abort(cause));
     }
 }

@@ -35,6 +35,8 @@ pub struct Session {
     /// What is needed to describe the writes that its crashes lose.
     pub losses: LossTracker,
     pub(super) unsaved_change: Option<Loss>,
+    /// Its standard error when it last exited, unless it has become ready since.
+    pub(super) exit_log: Option<Vec<String>>,
     pub(super) census: Census,
 }
 

@@ -121,6 +121,10 @@ impl Crash {
         Self { description, fault, interrupted, losses: Arc::default(), files: None }
     }
 
+    pub const fn is_planned(&self) -> bool {
+        self.fault.is_some()
+    }
+
     fn rank(&self, first_request: Option<&FirstRequest>) -> CrashRank {
         let unmapped_losses = self.losses.iter().filter(|loss| !loss.is_mapped);
         let closest_loss =

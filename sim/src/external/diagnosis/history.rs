@@ -161,6 +161,16 @@ impl History {
         cause::describe_crashes(self.crashes_since(earlier), is_traced().then_some(earlier))
     }
 
+    /// In the history of a shared server: explains why it has exited.
+    pub fn diagnose_server_exit(&self) -> Diagnosis {
+        let latest_fault = self.crashes.iter().rposition(Crash::is_planned).unwrap_or(0);
+        let mut diagnosis = cause::describe_crashes(&self.crashes[latest_fault..], None);
+        diagnosis
+            .crashes
+            .insert(0, "the server has exited and not recovered, and the stderr below is its log".to_owned());
+        Diagnosis { stderr: self.stderr.clone(), ..diagnosis }
+    }
+
     /// Describes one crash by what it lost. `number` counts the node's crashes from 0.
     pub fn describe_crash(&self, number: usize) -> Diagnosis {
         cause::describe_crashes(&self.crashes[number..=number], None)

@@ -10,8 +10,10 @@
 use super::acceptances::{causes_without_server_crash, describe_own_timeout, describe_repetition};
 use super::evidence::{Diagnosis, Incident};
 use super::history::History;
+use super::invariants::NoExit;
 use super::narrator::{self, Account};
 use super::record::{Crash, Decision, Record, ServerUse};
+use super::service_invariants::Acknowledged;
 use super::story::Story;
 use crate::external::boot::event::{ProgramEvent, Step};
 use crate::external::command::ExternalProgram;
@@ -19,9 +21,11 @@ use crate::external::command::request_file::{Acted, RequestFile};
 use crate::ledger::LedgerOptions;
 use crate::ledger::observer::Line;
 use crate::outcome::Violation;
+use crate::program::Delivers;
 use crate::program::drills::StallManner;
 use crate::program::prelude::*;
 use crate::program::service_events::Finding;
+use crate::recovery::READY;
 use crate::run::{RunOptions, run};
 use crate::sorted::SortedMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -34,6 +38,8 @@ pub struct Investigation {
     histories: SortedMap<NodeId, History>,
     record: Record,
     unmatched_sample: Vec<String>,
+    /// The explanation of the server's latest exit, unless a replica has accepted a message since.
+    server_exit: Option<Diagnosis>,
     /// The replica that was stalled, and since when.
     stall: Option<(NodeId, SimTime)>,
     /// The diagnosis of the first violation of each invariant.
@@ -74,6 +80,11 @@ impl Investigation {
         }
         if is_acceptance {
             self.record_at_server();
+            self.server_exit = None;
+        } else if let Some((node, Step::Exited { .. })) = ProgramEvent::node_and_step(line.event)
+            && Some(node) == self.record.server
+        {
+            self.server_exit = Some(self.histories[&node].diagnose_server_exit());
         }
         let event = ViolatingEvent { decision, is_acceptance, finding: line.event.seen() };
         for violation in line.broken {
@@ -216,6 +227,14 @@ impl Investigation {
         // A violation that is found at the end of the run has no line.
         let first_diagnosis = self.first_diagnoses.get(&violation.invariant).cloned();
         let mut diagnosis = first_diagnosis.unwrap_or_else(|| self.diagnosis_at_node(violation));
+        // No replica can work without its server, so a replica's log shows only the consequences.
+        let is_outage = [READY.id, NoExit::ID, Acknowledged::ID, Delivers::ID].contains(&violation.invariant);
+        if is_outage
+            && violation.node != self.record.server
+            && let Some(server_exit) = &self.server_exit
+        {
+            diagnosis = server_exit.clone();
+        }
         diagnosis.usual_request_us = self.record.usual_request_us();
         diagnosis.has_only_tls_handshakes = self.record.has_seen_tls && self.record.acceptances.is_empty();
         diagnosis.unmatched_sample.clone_from(&self.unmatched_sample);

@@ -3,6 +3,7 @@
 mod acceptances;
 mod cause;
 mod evidence;
+pub(super) mod first_contact;
 mod history;
 pub(super) mod invariants;
 mod investigation;

@@ -6,6 +6,7 @@ use super::evidence::{Diagnosis, Incident, SuspectCall};
 use super::record::{Acceptance, Call, Crash, Exit, Record, ServerUse};
 use super::story::{Handling, Story};
 use crate::external::command::ExternalProgram;
+use crate::external::command::request_file::NO_RESPONSE;
 use crate::external::node::http::{TIMED_OUT, provider};
 use crate::plan::Death;
 use crate::program::service_events::Fact;
@@ -84,9 +85,12 @@ pub fn explain_verdict(story: &Story<'_>, fact: Fact, is_log: bool) -> Account {
         sentences.insert(0, sentence);
         stderr.clone_from(&exit.stderr);
     }
+    let is_lost = matches!(fact, Fact::Lost { .. });
     let diagnosis = Diagnosis {
-        // These causes state facts, which hold with or without the faults.
-        has_evidence: !stderr.is_empty() || matches!(fact, Fact::NeverAcknowledged { has_effect: true, .. }),
+        // These causes state facts, so no run without the faults has to confirm them.
+        has_evidence: !stderr.is_empty()
+            || (is_lost && story.ends_with_lost_reply())
+            || matches!(fact, Fact::NeverAcknowledged { has_effect: true, .. }),
         crashes: sentences,
         stderr,
         incident: Some(incident),
@@ -99,7 +103,7 @@ pub fn explain_verdict(story: &Story<'_>, fact: Fact, is_log: bool) -> Account {
         ..Diagnosis::default()
     };
     let server_use = first.request.server_use.clone();
-    Account { diagnosis: with_story(diagnosis, story, interrupted), crash: blamed, server_use }
+    Account { diagnosis: with_story(diagnosis, story, interrupted, is_lost), crash: blamed, server_use }
 }
 
 /// Describes a process that `receiver` lacks. With a server, the worker of any replica may be the one that is missed.
@@ -247,11 +251,7 @@ fn explain_loss(
     }) {
         return advice("the service acknowledged the message although it had lost its server");
     }
-    let is_cut_off = |call: &Call| {
-        call.is_reply_lost
-            || story.record.crashes.iter().any(|crash| crash.node == call.node && crash.at >= call.at)
-    };
-    if story.background.last().is_some_and(is_cut_off) && !is_log {
+    if (story.ends_with_lost_reply() || story.fault_after_work().is_some()) && !is_log {
         return advice(
             "a fault followed the work of a worker, so look for a job that leaves its queue before its effect is committed",
         );
@@ -307,6 +307,12 @@ fn explain_refusals(
             || handling.request.answer() == Some(TIMED_OUT)
     });
     let may_mean_done = has_effect && (!is_cut_short || answers_duplicates_with(story.record, status));
+    if has_effect && status == NO_RESPONSE {
+        return advice(
+            "the message had its effect, but its retries got no response; a duplicate must be acknowledged again, \
+             because the first acknowledgement can be lost",
+        );
+    }
     if may_mean_done {
         sentences.push(format!(
             "the message had its effect, but {status} is not in `acknowledged`; add it if it means that the message is done"
@@ -350,7 +356,12 @@ fn crash_after(record: &Record, first: &Handling, before: Option<&Handling>) -> 
 }
 
 /// Adds the story, and the calls after which a fault may have mattered, the likeliest first.
-fn with_story(diagnosis: Diagnosis, story: &Story<'_>, interrupted: Option<&Handling>) -> Diagnosis {
+fn with_story(
+    diagnosis: Diagnosis,
+    story: &Story<'_>,
+    interrupted: Option<&Handling>,
+    is_lost: bool,
+) -> Diagnosis {
     let others = story.requests.iter().filter(|handling| handling.is_interrupted());
     let in_requests =
         interrupted.into_iter().chain(others).flat_map(Handling::notable_calls).chain(&story.unowned);
@@ -358,7 +369,12 @@ fn with_story(diagnosis: Diagnosis, story: &Story<'_>, interrupted: Option<&Hand
     let mut calls: Vec<SuspectCall> =
         story.background.iter().map(suspect(true)).chain(in_requests.map(suspect(false))).collect();
     calls.sort_by_key(|suspect| Reverse((suspect.call.names(story.message), suspect.call.is_reply_lost)));
-    Diagnosis { story: story.describe(interrupted), interrupted: interrupted.cloned(), calls, ..diagnosis }
+    Diagnosis {
+        story: story.describe(interrupted, is_lost),
+        interrupted: interrupted.cloned(),
+        calls,
+        ..diagnosis
+    }
 }
 
 /// Replaces the cause of a second line of the log if its story shows a more direct one.
@@ -377,7 +393,7 @@ pub fn explain_second_line(mut diagnosis: Diagnosis, story: &Story<'_>, second: 
         }
     } else if let Some(handling) = first_logged.filter(|handling| handling.is_interrupted() && !is_overlap) {
         diagnosis = Diagnosis { crashes: vec![LOG_ADVICE.to_owned()], repetition: None, ..diagnosis };
-        return with_story(diagnosis, story, Some(handling));
+        return with_story(diagnosis, story, Some(handling), /* is_lost */ false);
     }
     diagnosis
 }

@@ -39,6 +39,8 @@ pub struct Call {
     pub chunk: Chunk,
     pub reply: Option<Chunk>,
     pub is_reply_lost: bool,
+    /// When the reply arrived or was lost, or else `at`.
+    pub ended_at: SimTime,
     /// Whether the server changed a file before it replied.
     pub has_written: bool,
     /// The requests that were in progress at its node, oldest first.
@@ -152,6 +154,16 @@ pub struct Record {
     pub server: Option<NodeId>,
     /// The connections on which a ready node has polled the server without a request.
     pub worker_connections: SortedSet<u64>,
+    /// When each connection first showed that it may be [a worker's](Self::is_by_worker).
+    background_since: SortedMap<u64, SimTime>,
+    /// The connections on which a server first heard of some message, during its request. No worker can do that.
+    request_connections: SortedSet<u64>,
+    /// The messages that calls have named, each with the index of the server.
+    named_at_servers: SortedSet<(MessageId, usize)>,
+    /// The random ids in calls and replies, each with its message if it is the id of a job.
+    job_ids: SortedMap<String, Option<MessageId>>,
+    /// When faults broke or refused connections, and at which nodes.
+    pub disconnections: Vec<(NodeId, SimTime)>,
     /// When faults struck background work, and at which nodes.
     pub struck_work: Vec<(NodeId, SimTime)>,
     pub has_seen_tls: bool,
@@ -294,9 +306,9 @@ impl Record {
             }
             Step::Replied { server_index, chunk, .. } => {
                 self.for_undecided(node, |server_use| _ = server_use.failed_servers.remove(&server_index));
-                self.record_reply(chunk, false);
+                self.record_reply(chunk, false, at);
             }
-            Step::ReplyLost { chunk, .. } => self.record_reply(chunk, true),
+            Step::ReplyLost { chunk, .. } => self.record_reply(chunk, true, at),
             Step::GaveUp { server_index, timeout } => {
                 self.record_failure(node, server_index, timeout.is_due_to_fault);
                 for index in if timeout.is_due_to_fault { Vec::new() } else { self.open_at(node) } {
@@ -306,7 +318,10 @@ impl Record {
             }
             Step::ConnectionRefused { server_index }
             | Step::Disconnected { server_index }
-            | Step::CallLost { server_index, .. } => self.record_failure(node, server_index, true),
+            | Step::CallLost { server_index, .. } => {
+                self.disconnections.push((node, at));
+                self.record_failure(node, server_index, true);
+            }
             Step::ProcessGone { command, stderr } => {
                 _ = self.exits.insert(node, Exit { at, command, stderr })
             }
@@ -316,11 +331,36 @@ impl Record {
         }
     }
 
-    fn record_call(&mut self, node: NodeId, server_index: usize, chunk: Chunk, at: SimTime) {
+    /// Lets the id of a job name its message, because a queue may hand out only that id. A random id is taken for a
+    /// job's if it first appears with one message, and until it appears with others only.
+    fn resolve_job_ids(&mut self, chunk: &mut Chunk) {
+        let named = chunk.messages.clone();
+        let only_message = if let [message] = named[..] { Some(message) } else { None };
+        for id in std::mem::take(&mut chunk.random_ids) {
+            let owner = self.job_ids.entry(id).or_insert(only_message);
+            if named.is_empty() {
+                chunk.messages.extend(*owner);
+            } else {
+                owner.take_if(|message| !named.contains(message));
+            }
+        }
+    }
+
+    fn record_call(&mut self, node: NodeId, server_index: usize, mut chunk: Chunk, at: SimTime) {
+        self.resolve_job_ids(&mut chunk);
         self.for_undecided(node, |server_use| _ = server_use.first_call_at.get_or_insert(at));
         let during = self.open_at(node);
         if during.is_empty() && chunk.messages.is_empty() && self.ready.contains(&node) {
             self.worker_connections.insert(chunk.connection);
+        }
+        if during.is_empty() && self.ready.contains(&node) && !chunk.is_login {
+            self.background_since.entry(chunk.connection).or_insert(at);
+        }
+        for &message in &chunk.messages {
+            let is_requested = during.iter().any(|index| self.requests[*index].message == message);
+            if self.named_at_servers.insert((message, server_index)) && is_requested {
+                self.request_connections.insert(chunk.connection);
+            }
         }
         self.call_indices.insert((chunk.connection, chunk.number), self.calls.len());
         let call = Call {
@@ -330,18 +370,26 @@ impl Record {
             chunk,
             reply: None,
             is_reply_lost: false,
+            ended_at: at,
             has_written: false,
             during,
         };
         self.calls.push(call);
     }
 
-    fn record_reply(&mut self, chunk: Chunk, is_lost: bool) {
+    fn record_reply(&mut self, mut chunk: Chunk, is_lost: bool, at: SimTime) {
+        self.resolve_job_ids(&mut chunk);
         let Some(&index) = self.call_indices.get(&(chunk.connection, chunk.number)) else { return };
         let call = &mut self.calls[index];
         call.is_reply_lost |= is_lost;
+        if call.during.is_empty() && !chunk.messages.is_empty() {
+            self.background_since.entry(chunk.connection).or_insert(call.at);
+        }
         // A later reply to the same call, such as a message of a subscription, is not shown.
-        call.reply.get_or_insert(chunk);
+        if call.reply.is_none() {
+            call.reply = Some(chunk);
+            call.ended_at = at;
+        }
     }
 
     fn record_failure(&mut self, node: NodeId, server_index: usize, is_due_to_fault: bool) {
@@ -378,6 +426,14 @@ impl Record {
         self.messages[&message].acceptances.iter().rev().copied()
     }
 
+    /// Whether the connection of a call is known to serve only a worker: it has polled or fetched a message
+    /// outside any request, and no request is known to have used it.
+    fn is_by_worker(&self, call: &Call) -> bool {
+        let connection = call.chunk.connection;
+        !self.request_connections.contains(&connection)
+            && self.background_since.get(&connection).is_some_and(|since| *since <= call.at)
+    }
+
     /// The calls that a request for `message` can have made, each with those requests.
     pub fn calls_for(&self, message: MessageId) -> impl Iterator<Item = (&Call, Vec<usize>)> {
         self.calls.iter().filter_map(move |call| {
@@ -385,7 +441,7 @@ impl Record {
             let is_for_others = !messages.is_empty() || self.worker_connections.contains(connection);
             let mut candidates = call.during.clone();
             candidates.retain(|index| self.requests[*index].message == message);
-            if is_for_others && !messages.contains(&message) {
+            if self.is_by_worker(call) || (is_for_others && !messages.contains(&message)) {
                 candidates.clear();
             }
             (!candidates.is_empty() || call.names(message)).then_some((call, candidates))

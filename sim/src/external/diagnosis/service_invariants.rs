@@ -2,7 +2,7 @@
 
 use crate::external::boot::event::{ProgramEvent, Step};
 use crate::external::command::ExternalProgram;
-use crate::external::command::request_file::RequestFile;
+use crate::external::command::request_file::{NO_RESPONSE, RequestFile};
 use crate::external::node::http::judge::{MATCHED, NOT_LOST, UNMATCHED};
 use crate::external::node::http::{Counted, Matched, TIMED_OUT};
 use crate::figures::Span;
@@ -51,7 +51,7 @@ pub struct NotLost;
 impl Judge for NotLost {
     const ID: &'static str = NOT_LOST;
     const STATES: &'static str = "Every message that an HTTP service has acknowledged has an effect. After \
-        the acknowledgement and the last fault, Groundhog waits for server.recovery_ms plus two hours before \
+        the acknowledgement and the last fault, Groundhog waits for server.recovery_ms plus server.redelivery_ms before \
         it reports the effect as lost.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
@@ -137,7 +137,7 @@ impl Judge for Acknowledged {
             self.timeouts += 1;
         }
         let Some(Finding { message, node, fact }) = event.seen() else { return };
-        let Fact::NeverAcknowledged { attempts, status, limit_ms, .. } = fact else { return };
+        let Fact::NeverAcknowledged { attempts, status, limit_ms, has_effect } = fact else { return };
         found.checked();
         let file = ExternalProgram::http();
         let attempts = counted(attempts.into(), "attempt");
@@ -146,7 +146,8 @@ impl Judge for Acknowledged {
             format!("got no answer within the timeout of {} ({attempts})", time(timeout.as_micros() as u64))
         } else {
             let retries_for = file.and_then(RequestFile::retries_for);
-            let advice = if retries_for == Some(Duration::from_millis(limit_ms)) {
+            let is_silent_duplicate = has_effect && status == NO_RESPONSE;
+            let advice = if is_silent_duplicate || retries_for == Some(Duration::from_millis(limit_ms)) {
                 ", so its sender gave up"
             } else {
                 "; if that is by design, raise server.recovery_ms"

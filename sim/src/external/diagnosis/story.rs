@@ -20,8 +20,8 @@ const MAX_ACTORS: usize = 4;
 /// Besides those, it shows the first requests and the last one.
 const FIRST_REQUESTS: usize = 2;
 
-/// Only the start of a call or a reply is shown.
-const MAX_CHARACTERS: usize = 48;
+/// Only the start of a call or a reply is shown, unless it is SQL.
+const MAX_CHARACTERS: usize = 60;
 
 /// A request, and what is attributed to it.
 #[derive(Clone, Debug)]
@@ -58,6 +58,9 @@ impl<'r> Story<'r> {
             is_effect: |_| false,
         };
         for (call, candidates) in record.calls_for(message) {
+            if call.chunk.is_login && !call.is_reply_lost {
+                continue;
+            }
             let is_for_message = call.chunk.messages.contains(&message) || candidates == call.during;
             let running = story.requests.iter().filter(|handling| handling.may_have_made(call));
             let calls = match candidates[..] {
@@ -68,7 +71,9 @@ impl<'r> Story<'r> {
                 _ if is_for_message || call.names(message) || call.is_reply_lost => &mut story.unowned,
                 _ => continue,
             };
-            calls.push(call.clone());
+            // A blocking call can be much older than the message that it fetches.
+            let is_fetch = candidates.is_empty() && !call.chunk.messages.contains(&message);
+            calls.push(Call { at: if is_fetch { call.ended_at } else { call.at }, ..call.clone() });
         }
         // A server need not write its files, and a command need not share a word with the calls.
         let tests: [fn(&Call) -> bool; 3] = [
@@ -100,6 +105,22 @@ impl<'r> Story<'r> {
         self.record.crashes.iter().copied().find(|crash| (crash.node, crash.at) == fault)
     }
 
+    /// The first fault at a worker's node after its last call for the message: when it came, and what it was.
+    pub fn fault_after_work(&self) -> Option<(SimTime, String)> {
+        let last = self.background.last()?;
+        let follows = |node: NodeId, at: SimTime| node == last.node && at >= last.at;
+        let crash = self.record.crashes.iter().find(|crash| follows(crash.node, crash.at));
+        let crash = crash.map(|crash| (crash.at, crash.describe()));
+        let disconnection = self.record.disconnections.iter().find(|(node, at)| follows(*node, *at));
+        let disconnection = disconnection.map(|(node, at)| (*at, format!("a connection of {node} fails")));
+        crash.into_iter().chain(disconnection).min_by_key(|(at, _)| *at)
+    }
+
+    /// Whether the work on the message ends with a call whose reply was lost.
+    pub fn ends_with_lost_reply(&self) -> bool {
+        self.background.last().is_some_and(|call| call.is_reply_lost)
+    }
+
     pub fn calls(&self) -> impl Iterator<Item = &Call> {
         self.requests.iter().flat_map(|handling| &handling.calls).chain(&self.background).chain(&self.unowned)
     }
@@ -127,8 +148,9 @@ impl<'r> Story<'r> {
         }
     }
 
-    /// The story in sentences, with the first crash of the server between its first request and its last.
-    pub fn describe(&self, interrupted: Option<&Handling>) -> Vec<String> {
+    /// The story in sentences, with the first crash of the server between its first request and its last. If the
+    /// message `is_lost`, it also has the fault that followed its work.
+    pub fn describe(&self, interrupted: Option<&Handling>, is_lost: bool) -> Vec<String> {
         let actors = self.actors();
         let shown: Vec<&Handling> = if actors.len() < self.requests.len() { actors } else { Vec::new() };
         let shown = shown.into_iter().take(MAX_ACTORS).chain(interrupted);
@@ -148,9 +170,11 @@ impl<'r> Story<'r> {
             };
             lines.push((handling.request.asked_at, text));
         }
-        for (calls, place) in
-            [(&self.background, "outside a request"), (&self.unowned, "in one of its requests")]
-        {
+        let has_worker =
+            self.record.calls.iter().any(|call| call.during.is_empty() && !call.chunk.messages.is_empty());
+        let unknown_caller =
+            if has_worker { "in a request or in the background" } else { "in one of its requests" };
+        for (calls, place) in [(&self.background, "outside a request"), (&self.unowned, unknown_caller)] {
             for call in self.most_telling(calls.iter().collect(), MAX_OTHER_CALLS) {
                 let text = format!("t={}, {} {place}: {}", call.at, call.node, call.describe(self.message));
                 lines.push((call.at, text));
@@ -160,6 +184,9 @@ impl<'r> Story<'r> {
         let is_between = |crash: &&Crash| Some(crash.node) == self.record.server && span.contains(&crash.at);
         if let Some(crash) = self.record.crashes.iter().find(is_between) {
             lines.push((crash.at, format!("t={}, {}", crash.at, crash.describe())));
+        }
+        if is_lost && let Some((at, fault)) = self.fault_after_work() {
+            lines.push((at, format!("t={at}, {fault}")));
         }
         lines.sort_by_key(|(at, _)| *at);
         let mut lines: Vec<String> = lines.into_iter().map(|(_, line)| line).collect();
@@ -175,7 +202,10 @@ impl<'r> Story<'r> {
     fn most_telling<'c>(&self, mut calls: Vec<&'c Call>, limit: usize) -> Vec<&'c Call> {
         calls.sort_by_key(|call| {
             let is_effect = call.chunk.names_effects && (self.is_effect)(call);
-            (!is_effect, !call.is_reply_lost, !call.has_written, !call.names(self.message))
+            // These show how a job left its queue, and how far it got.
+            let mut ends = self.background.first().into_iter().chain(self.background.last());
+            let is_end_of_work = ends.any(|end| std::ptr::eq(end, *call));
+            (!is_effect, !call.is_reply_lost, !is_end_of_work, !call.has_written, !call.names(self.message))
         });
         calls.truncate(limit);
         calls.sort_by_key(|call| call.at);
@@ -276,6 +306,9 @@ impl Call {
 
     /// Of a pipeline, this quotes the command that names `message`.
     pub fn describe(&self, message: MessageId) -> String {
+        if self.chunk.is_login && self.is_reply_lost {
+            return "the reply to a login is lost".to_owned();
+        }
         let shortened = |text: &str| match text.char_indices().nth(MAX_CHARACTERS) {
             Some((end, _)) => format!("{}...", &text[..end]),
             None => text.to_owned(),
@@ -284,7 +317,11 @@ impl Call {
             Some((_, command)) => format!("...; {}", shortened(command)),
             None => shortened(&chunk.text),
         };
-        let call = quote(&self.chunk);
+        let call = match (&self.chunk.statement, ExternalProgram::server_name(self.server_index)) {
+            (Some(statement), Some(server)) => format!("{server}: {statement}"),
+            (Some(statement), None) => statement.clone(),
+            (None, _) => quote(&self.chunk),
+        };
         match &self.reply {
             Some(reply) if self.is_reply_lost => format!("`{call}` -> `{}` is lost", quote(reply)),
             Some(reply) => format!("`{call}` -> `{}`", quote(reply)),
@@ -316,7 +353,7 @@ mod tests {
     }
 
     /// `?1` is a request for message 1, and `7>get:1` a call on connection 7 that names
-    /// that message. `7<ok` is the reply to the connection's only call.
+    /// that message. `7<ok` is the reply to the connection's only call, and `#` is the id of a job.
     fn record(steps: &str) -> Record {
         let mut record = Record::default();
         for (step, at) in steps.split(' ').zip(0..) {
@@ -327,6 +364,8 @@ mod tests {
                 number: 1,
                 text: text.to_owned(),
                 messages: Vec::from_iter(messages),
+                random_ids: Vec::from_iter(text.contains('#').then(|| "job".to_owned())),
+                is_login: text == "login",
                 ..Chunk::default()
             };
             let (node, step) = if head.is_empty() {
@@ -359,11 +398,18 @@ mod tests {
     }
 
     #[test]
+    fn the_calls_of_a_worker_belong_to_no_request_in_progress() {
+        let record = record("8>pop ?0 7>push:0 ?0 8<job:0 8>charge:0");
+        let story = Story::of(&record, message(0)).unwrap();
+        assert_eq!(Vec::from_iter(story.background.iter().map(|call| &call.chunk.text)), ["pop", "charge:0"]);
+    }
+
+    #[test]
     fn a_failed_call_is_attributed_only_to_a_request_that_is_alone() {
         for (steps, is_certain) in [("?0", true), ("?0 ?1", false)] {
             let mut record = record(steps);
             record.record_step(REPLICA, Step::ConnectionRefused { server_index: 0 }, SimTime(0));
-            let story = Story::of(&record, message(0)).unwrap().describe(None).concat();
+            let story = Story::of(&record, message(0)).unwrap().describe(None, false).concat();
             assert_eq!(story.contains("fails;"), is_certain, "{story}");
         }
     }
@@ -375,6 +421,10 @@ mod tests {
             // A call without a name may be for either message.
             ("?0 ?1 7>begin 7<ok", &[]),
             ("?0 ?1 7>get:0 8>get:1 8<one 7<zero", &["`get:0` -> `zero`"]),
+            ("?0 7>login 7<ok", &[]),
+            ("8>pop ?0 7>push#:0 8<#", &["`push#:0`", "`pop` -> `#`"]),
+            // An id that is older than the message is not that of its job.
+            ("6>register# 8>pop ?0 7>push#:0 8<#", &["`push#:0`"]),
             // A worker's reply names the message.
             ("?0 ?1 7>get:1 8>pop 8<job:0", &["`pop` -> `job:0`"]),
         ] {

@@ -62,6 +62,7 @@ pub fn add_attacks_and_faults(draft: &mut Draft) {
     }
     let Some(server) = draft.server else {
         let mut keys: Vec<&str> = ServerKeys::SECTION.keys.iter().map(|key| key.path).collect();
+        keys.retain(|key| *key != SERVER.redelivery_ms.path);
         if ExternalProgram::http().is_some_and(RequestFile::has_effects) {
             keys.retain(|key| *key != SERVER.recovery_ms.path);
         }

@@ -2,16 +2,21 @@
 //!
 //! This reads all of its bytes, because the text that reports show is cut short and has no headers.
 
-use super::{ConnectionId, wording};
+use super::{ConnectionId, sql, wording};
 use crate::external::boot::event::{Chunk, printable};
 use crate::external::command::ExternalProgram;
 use crate::external::command::request_file::Acted;
 use crate::external::command::request_file::placeholders::{UUID_LENGTH, is_in_word};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::MessageId;
+use std::ops::RangeInclusive;
 
 /// Shorter words of a command are options and numbers.
 const MIN_WORD_LENGTH: usize = 4;
+
+/// The number of hexadecimal digits in a random id. The hash of a Redis script is longer.
+const RANDOM_ID_DIGITS: RangeInclusive<usize> = 24..=32;
+const MAX_RANDOM_IDS: usize = 16;
 
 /// The words, in lower case, that name each message.
 #[derive(Default)]
@@ -26,6 +31,12 @@ impl Names {
         if !chunk.messages.is_empty() {
             chunk.commands = self.later_commands(bytes);
         }
+        chunk.is_login = chunk.messages.is_empty() && wording::is_login(bytes);
+        let names_message = |word: &str| self.are_in(word.as_bytes());
+        chunk.statement = wording::possible_sql(bytes).and_then(|text| sql::shortened(&text, &names_message));
+        let words = content.split(|character| !is_in_word(character));
+        chunk.random_ids =
+            words.filter(|word| is_random_id(word)).take(MAX_RANDOM_IDS).map(str::to_owned).collect();
         if let Acted::Command(command) = &file.acted {
             let mut arguments = command[1..].iter().flat_map(|argument| long_words(argument));
             chunk.names_effects = arguments
@@ -67,6 +78,11 @@ impl Names {
         let names = [Some(word), Some(id), word.get(..UUID_LENGTH), last_uuid];
         names.into_iter().find_map(|name| self.0.get(name?).copied())
     }
+}
+
+fn is_random_id(word: &str) -> bool {
+    let mut digits = word.bytes().filter(|byte| *byte != b'-');
+    RANDOM_ID_DIGITS.contains(&digits.clone().count()) && digits.all(|byte| byte.is_ascii_hexdigit())
 }
 
 fn long_words(text: &str) -> impl Iterator<Item = &str> {

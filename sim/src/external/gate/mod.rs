@@ -22,6 +22,7 @@ mod mailbox;
 mod mentions;
 pub(super) mod replica;
 pub(super) mod server;
+mod sql;
 mod wording;
 
 use crate::external::boot::with_world;

@@ -21,6 +21,29 @@ pub(super) fn commands(bytes: &[u8]) -> Vec<String> {
     String::from_utf8_lossy(&without_secrets(&words)).split("; ").map(str::to_owned).collect()
 }
 
+/// The whole text of a call, unless its protocol is known to have no SQL.
+pub(super) fn possible_sql(bytes: &[u8]) -> Option<String> {
+    if is_login(bytes) || redis_words(bytes).is_some() || http_words(bytes).is_some() {
+        return None;
+    }
+    let words = postgres_words(bytes, postgres_call);
+    Some(String::from_utf8_lossy(&without_secrets(words.as_deref().unwrap_or(bytes))).into_owned())
+}
+
+/// Whether a call only sets up its connection.
+pub(super) fn is_login(bytes: &[u8]) -> bool {
+    const REDIS_COMMANDS: [&str; 4] = ["AUTH", "HELLO", "CLIENT", "SELECT"];
+    match bytes {
+        // PostgreSQL's startup message of version 3, its request for encryption, and a password.
+        [0, 0, _, _, 0, 3, ..] | [0, 0, 0, 8, 4, 210, _, _] | [b'p', 0, 0, ..] => true,
+        [b'*', ..] => commands(bytes).iter().all(|command| {
+            let name = command.split(' ').next().unwrap_or_default();
+            REDIS_COMMANDS.iter().any(|known| name.eq_ignore_ascii_case(known))
+        }),
+        _ => is_mysql_login(bytes),
+    }
+}
+
 /// Returns the text of a PostgreSQL message with this tag and body, if it is worth showing.
 type PostgresText = fn(u8, &[u8]) -> Option<Vec<u8>>;
 
@@ -186,6 +209,14 @@ mod tests {
         ] {
             assert_eq!(describe_call(0, call), shown);
         }
+    }
+
+    #[test]
+    fn logins_are_recognised() {
+        for call in [&b"\0\0\0\x10\0\x03\0\0user\0a\0\0"[..], b"p\0\0\0\x06a\0", b"*1\r\n$5\r\nhello\r\n"] {
+            assert!(is_login(call), "{call:?}");
+        }
+        assert!(!is_login(b"Q\0\0\0\x0dSELECT 1\0") && !is_login(b"*1\r\n$4\r\nEXEC\r\n"));
     }
 
     #[test]

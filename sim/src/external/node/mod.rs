@@ -7,6 +7,7 @@
 
 mod disk_errors;
 pub(super) mod http;
+pub(super) mod progress;
 mod requests;
 mod service;
 mod timeouts;
@@ -102,10 +103,12 @@ pub async fn run(peer: Peer, has_server: bool) {
 impl ProgramNode {
     /// Starts the program and handles its work until it stops.
     async fn serve(&mut self, has_server: bool) -> Result<Infallible, Stop> {
+        with_world(&self.peer, |world| progress::publish(world));
         let _own_ports = self.start(has_server).await?;
         self.ask_to_open()?;
         self.take_turn().await?;
         loop {
+            with_world(&self.peer, |world| progress::publish(world));
             self.handle_next_input().await?;
             // A program that fails every request can take minutes for the rest of its plan.
             with_world(&self.peer, World::end_if_failed);

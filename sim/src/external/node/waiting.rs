@@ -137,6 +137,8 @@ impl ProgramNode {
                     pace::shortest_idle_jump(idle)
                 } else if deliveries.has_overdue_sender() {
                     pace::shortest_overdue_jump(idle)
+                } else if deliveries.is_bystander(self.peer.id()) {
+                    pace::shortest_watching_jump(idle)
                 } else if self.service.is_none() || deliveries.is_count_scheduled {
                     // While effects are awaited, a worker needs its turns.
                     pace::shortest_jump(idle)

@@ -136,6 +136,9 @@ impl Protection for Supervised {
         after_faults::add_late_crashes(draft);
         let timeout = ExternalProgram::http().and_then(RequestFile::timeout);
         after_faults::add_drills(draft, settings::server_count(), timeout);
+        if !work_faults.is_empty() {
+            after_faults::add_jobs(draft, settings::sample(draft, &EXEC.recent_replays));
+        }
         for fault in work_faults {
             draft.fault(When::Time { us: 0 }, None, FaultKind::Own(Entry::of(&fault)));
         }
@@ -186,6 +189,11 @@ impl Protection for Supervised {
 
     fn act(&self, world: &mut World, action_index: u32, repetition: u32) {
         self.inner.act(world, action_index, repetition);
+        if let Ok(Attack::Jobs { to, replays }) = world.plan.actions[action_index as usize].act.read()
+            && http::file_with_effects().is_some()
+        {
+            http::jobs::start(world, action_index, to, replays);
+        }
         faults::update_stall(world);
     }
 

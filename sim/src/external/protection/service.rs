@@ -2,7 +2,7 @@
 
 use crate::external::command::ExternalProgram;
 use crate::external::command::request_file::{Acted, RequestFile};
-use crate::external::command::settings::{is_traced, sample};
+use crate::external::command::settings::{has_server, is_traced, sample};
 use crate::external::gate::faults::GateFault;
 use crate::external::node::http::file_with_effects;
 use crate::external::work::WorkFault;
@@ -14,15 +14,17 @@ use crate::program::attacks::Attack;
 use crate::program::attacks::forgeries::SignatureDefect;
 use crate::program::plan_fields::PlanFields;
 
-/// Queues redeliver a job after minutes, and some after an hour.
-const OVERTIME_MS: u64 = 2 * 3_600_000;
+/// One in this many seeds watches a worker for all of `server.redelivery_ms`, which costs a turn for many of its polls.
+const LONG_WATCH_SEEDS: u64 = 4;
+const FIRST_LONG_WATCH_SEED: u64 = 1;
 
 /// Every seed that is a multiple of this has late retries. The others save the turns of the long wait.
 const LATE_RETRY_SEEDS: u64 = 4;
 
-/// A fault strikes one of this many next steps of background work, with weights. A job takes from one step to
-/// dozens, depending on its queue.
-const STEPS_AHEAD: [(u64, u32); 2] = [(8, 1), (32, 1)];
+/// Successive faults strike one of this many first steps of a job. A job makes from one call to dozens, and is most
+/// easily lost at the first, which takes it from its queue. A single commit makes up to ten file operations.
+const CALLS_AHEAD: &[u64] = &[1, 4, 32, 1, 8, 16];
+const FILE_OPERATIONS_AHEAD: &[u64] = &[16, 8, 32];
 
 /// A late retry comes before the end of a horizon by the horizon divided by this, which leaves time to repeat it.
 const LATE_RETRY_MARGIN_DIVISOR: u64 = 32;
@@ -38,14 +40,18 @@ pub fn is_acknowledged() -> bool {
 /// Call this before anything lengthens the period without faults.
 pub fn record_time_limits(draft: &mut Draft) {
     if file_with_effects().is_none() {
-        return;
+        return draft
+            .report_unused(&[SERVER.redelivery_ms.path], "pass --http with acted.command or acted.log");
     }
     let settle_ms = (draft.end_us - draft.chaos_us) / 1_000;
     let recovery_ms = sample(draft, &SERVER.recovery_ms);
     let may_be_late = !draft.scenario.draws.contains_key(SERVER.recovery_ms.path);
+    let overtime_ms = sample(draft, &SERVER.redelivery_ms);
+    let watches_briefly = draft.seed % LONG_WATCH_SEEDS != FIRST_LONG_WATCH_SEED;
     draft.own.change(|fields: &mut PlanFields| {
         fields.sends_wait = true;
-        fields.overtime_ms = OVERTIME_MS;
+        fields.overtime_ms = overtime_ms;
+        fields.watches_briefly = watches_briefly;
         fields.may_be_late = may_be_late;
         fields.settle_ms = settle_ms;
         fields.recovery_ms = recovery_ms;
@@ -85,17 +91,23 @@ pub fn sample_work_faults(draft: &Draft) -> Vec<WorkFault> {
     let mut dice = draft.dice("work-faults", 0);
     let mut faults = Vec::new();
     for fault in &draft.faults {
-        let steps_ahead = dice.weighted(&STEPS_AHEAD);
-        let skip = dice.below(steps_ahead) as u32;
         match fault.kind {
-            FaultKind::Crash { death, down_us, .. } => faults.push(WorkFault::Crash { skip, death, down_us }),
+            FaultKind::Crash { death, down_us, .. } => {
+                faults.push(WorkFault::Crash { skip: 0, death, down_us })
+            }
             FaultKind::Own(ref entry) if matches!(entry.read(), Ok(GateFault::LostReply { .. })) => {
-                faults.push(WorkFault::LostReply { skip });
+                faults.push(WorkFault::LostReply { skip: 0 });
             }
             _ => {}
         }
     }
     dice.shuffle(&mut faults);
+    let limits = if has_server() { CALLS_AHEAD } else { FILE_OPERATIONS_AHEAD };
+    // A scenario may have fewer faults than there are limits, so each seed starts at another.
+    let first = draft.seed % limits.len() as u64;
+    for (fault, limit) in faults.iter_mut().zip(limits.iter().cycle().skip(first as usize)) {
+        *fault.skip_mut() = dice.below(*limit) as u32;
+    }
     faults
 }
 

@@ -9,6 +9,9 @@ use std::path::PathBuf;
 /// With more threads than this, most are idle, as in a service whose handlers hang.
 const MANY_THREADS: usize = 64;
 
+/// Enough for the `status` file of a thread on most machines.
+const STATUS_BYTES: usize = 4_096;
+
 pub fn proc_path(thread: u32, name: &str) -> PathBuf {
     format!("/proc/{thread}/{name}").into()
 }
@@ -29,7 +32,14 @@ impl Status {
 
     /// `None` if the thread is gone.
     fn read(thread: u32) -> Option<Self> {
-        let bytes = fs::read(proc_path(thread, "status")).ok()?;
+        // Every turn reads this file several times. It reports no size, so `fs::read` would take many small reads.
+        let mut file = File::open(proc_path(thread, "status")).ok()?;
+        let mut bytes = vec![0; STATUS_BYTES];
+        let length = file.read(&mut bytes).ok()?;
+        bytes.truncate(length);
+        if length == STATUS_BYTES {
+            file.read_to_end(&mut bytes).ok()?;
+        }
         Self::parse(&String::from_utf8_lossy(&bytes))
     }
 

@@ -137,7 +137,9 @@ declare! {
         lasts_ms = 20, TIME_MS;
         /// After the other faults, one replica is cut off from the server while it decides a packet. This is the longest time for which that lasts, in milliseconds; 0 disables it. It ends earlier if the replica answers the packet.
         stall_ms = 0, 0..=MAX_DRILL_MS;
-        /// Time within which every replica must accept a new packet after the faults have ended, in milliseconds. With 0, a replica gets no time to recover: it may refuse a new packet only if a server call for that packet failed. An HTTP service has this long to acknowledge each message, and this long to commit its effect; for a service, 0 means 60 s. If you do not set this key, an effect that is up to two hours later is reported as late, but does not fail the run.
+        /// Time within which every replica must accept a new packet after the faults have ended, in milliseconds. With 0, a replica gets no time to recover: it may refuse a new packet only if a server call for that packet failed. An HTTP service has this long to acknowledge each message, and this long to commit its effect; for a service, 0 means 60 s. If you do not set this key, an effect that is up to server.redelivery_ms later is reported as late, but does not fail the run.
         recovery_ms = 60_000, TIME_MS;
+        /// Time within which the queue of an HTTP service redelivers an interrupted job, in milliseconds. A missing effect is awaited for this long after server.recovery_ms. Seeds 1, 5, 9 and so on also watch a worker for this long, in case it repeats an effect.
+        redelivery_ms = 7_200_000, TIME_MS;
     }
 }

@@ -1,4 +1,4 @@
-//! Generates what follows the faults of an external program: late crashes, drills, holds and the replays at the
+//! Generates what follows the faults of an external program: late crashes, drills, holds, jobs and the replays at the
 //! end of a horizon.
 
 use super::generate::{guarantee_of, sample_key};
@@ -154,6 +154,13 @@ pub fn add_drills(draft: &mut Draft, server_count: usize, timeout: Option<Durati
     schedule.add(draft, Stage::Stall, from, &stall);
     if has_probes {
         schedule.add(draft, Stage::ProbeAfterStall, from, &Attack::Probe { to });
+    }
+}
+
+/// Adds the messages whose background work is faulted. Call this last.
+pub fn add_jobs(draft: &mut Draft, replays: u32) {
+    if let Some(&(from, to)) = draft.dice("jobs", 0).pick(&routes(draft)) {
+        add_before_end(draft, after_last_action_us(draft), from, &Attack::Jobs { to, replays });
     }
 }
 

@@ -84,6 +84,10 @@ pub(crate) enum Attack {
     /// Repeats the crashes that came before their nodes had accepted anything.
     #[schemars(skip)]
     LateCrashes,
+    /// Sends the HTTP service at `to` new messages, once each, until every fault of background work has struck.
+    /// The last `replays` of them are replayed when their effects have been counted.
+    #[schemars(skip)]
+    Jobs { to: NodeId, replays: u32 },
     /// Checks that `to` has recovered. See [`drills`](super::drills).
     #[schemars(skip)]
     Probe { to: NodeId },
@@ -101,7 +105,7 @@ pub(crate) enum Attack {
 
 impl Attack {
     /// The values of an action's `do` field that select an attack.
-    const KINDS: [&str; 11] = [
+    const KINDS: [&str; 12] = [
         "redirect",
         "replay-accepted",
         "forge",
@@ -113,6 +117,7 @@ impl Attack {
         "probe",
         "stall",
         "late-crashes",
+        "jobs",
     ];
 
     /// Whether an action's `do` field names an attack, even if its other fields are invalid.
@@ -157,6 +162,11 @@ impl Attack {
             Self::LateCrashes => {
                 "a node whose last crash came before it had accepted anything crashes again when it is idle"
                     .to_owned()
+            }
+            Self::Jobs { to, .. } => {
+                format!(
+                    "if {to} has a worker, {node} sends it new messages until the faults of its work have struck"
+                )
             }
             Self::Probe { to } => format!("{node} sends new messages to {to} until it accepts one"),
             Self::Stall { to, manner, limit_us, .. } => {

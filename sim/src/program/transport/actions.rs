@@ -51,6 +51,8 @@ pub(in crate::program) fn execute_action(world: &mut World, index: u32, ordinal:
         ParsedAction::Hold(hold) => holds::start(world, index, hold),
         ParsedAction::Drill { to, stall } => drills::start(world, index, to, stall),
         ParsedAction::LateCrashes => late_crashes::start(world),
+        // Only an HTTP service has workers, and its protection carries this out.
+        ParsedAction::Jobs { .. } => {}
         ParsedAction::Race { to, target, after_calls } => {
             let race = races::Armed { from: node, to, target, after_calls };
             world.protection_state_mut::<Transport>().races.push(race);

@@ -119,14 +119,17 @@ impl Drills {
 
 /// The actions of a plan that are drills.
 pub(crate) fn actions_of(plan: &Plan) -> SortedSet<ActionId> {
-    if PlanFields::of(plan).server.is_none() {
+    if !plan.protection.is_external() {
         return SortedSet::new();
     }
     plan.actions.iter().filter(|action| is_drill(action)).map(|action| action.id).collect()
 }
 
 pub(crate) fn is_drill(action: &Action) -> bool {
-    matches!(action.act.read(), Ok(Attack::Probe { .. } | Attack::Stall { .. } | Attack::Hold(_)))
+    matches!(
+        action.act.read(),
+        Ok(Attack::Probe { .. } | Attack::Stall { .. } | Attack::Hold(_) | Attack::Jobs { .. })
+    )
 }
 
 /// Whether no probe, stall, late crash or replay is still waiting for its turn.

@@ -30,6 +30,7 @@ pub(in crate::program) enum ParsedAction {
     Race { to: NodeId, target: NodeId, after_calls: u32 },
     Drill { to: NodeId, stall: Option<Stall> },
     LateCrashes,
+    Jobs { to: NodeId },
 }
 
 impl From<Attack> for ParsedAction {
@@ -49,6 +50,7 @@ impl From<Attack> for ParsedAction {
             Attack::NumberGaps { to, count, every_us } => Self::NumberGaps { to, count, every_us },
             Attack::Race { to, target, after_calls } => Self::Race { to, target, after_calls },
             Attack::LateCrashes => Self::LateCrashes,
+            Attack::Jobs { to, .. } => Self::Jobs { to },
             Attack::Probe { to } => Self::Drill { to, stall: None },
             Attack::Stall { to, target, manner, limit_us, server_index } => {
                 Self::Drill { to, stall: Some(Stall { target, manner, limit_us, server_index }) }
@@ -120,7 +122,7 @@ impl Validator {
                 ensure_linked(action.node, to)?;
             }
             ParsedAction::Replay { target, .. } => ensure_linked(action.node, target)?,
-            ParsedAction::Tamper { to, .. } => ensure_linked(action.node, to)?,
+            ParsedAction::Tamper { to, .. } | ParsedAction::Jobs { to } => ensure_linked(action.node, to)?,
             ParsedAction::Retry { to, after_us } => {
                 ensure_in_range(format_args!("after_us of action {}", action.id.0), after_us, 0, MAX_RUN_US)?;
                 ensure_linked(action.node, to)?;

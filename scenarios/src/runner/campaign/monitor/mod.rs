@@ -27,8 +27,8 @@ const GRACE: Duration = Duration::from_secs(2);
 pub enum Reason {
     /// Ctrl-C, or another of the signals in [`super::signals`].
     Interrupted,
-    /// A run exceeded its real-time limit.
-    RunTime { target: usize, seed: u64, limit: Duration },
+    /// A run exceeded its real-time limit. `phase` describes what the run of an external program was doing.
+    RunTime { target: usize, seed: u64, limit: Duration, phase: Option<String> },
     /// The process exceeded its memory limit.
     Memory { bytes: u64, limit_bytes: u64 },
     /// A run ignored a stop request.
@@ -45,9 +45,16 @@ impl Reason {
     ) -> (&'static str, String) {
         match self {
             Self::Interrupted => ("interrupted", format!("after {progress}")),
-            Self::RunTime { target, seed, limit } => {
+            Self::RunTime { target, seed, limit, phase } => {
                 let scenario = scenario_name(*target);
-                ("real time", format!("seed {seed} of {scenario} took more than {} ms", limit.as_millis()))
+                let limit_ms = limit.as_millis();
+                let phase = phase.as_ref().map(|phase| format!("{phase}, or ")).unwrap_or_default();
+                (
+                    "real time",
+                    format!(
+                        "seed {seed} of {scenario} took more than {limit_ms} ms; {phase}raise --watchdog"
+                    ),
+                )
             }
             Self::Stuck => ("real time", "a run did not respond to the stop request".to_owned()),
             Self::Memory { bytes, limit_bytes } => {
@@ -153,7 +160,8 @@ impl Monitor {
         let limit_bytes = self.limits.max_memory_bytes();
         let runs = self.runs.lock().expect("watching does not panic");
         if let Some(run) = runs.values().find(|run| run.started.elapsed() >= limit) {
-            return Some(Reason::RunTime { target: run.target, seed: run.seed, limit });
+            let phase = groundhog_sim::external::describe_progress(run.seed);
+            return Some(Reason::RunTime { target: run.target, seed: run.seed, limit, phase });
         }
         let bytes = resident_bytes()?;
         (bytes > limit_bytes).then_some(Reason::Memory { bytes, limit_bytes })
@@ -176,7 +184,10 @@ mod tests {
         let target = 1;
         let seed = 42;
         monitor.track_run(worker, target, seed, || assert!(monitor.poll_stop() && monitor.is_stopped()));
-        assert_eq!(monitor.reason(), Some(Reason::RunTime { target, seed, limit: Duration::ZERO }));
+        assert_eq!(
+            monitor.reason(),
+            Some(Reason::RunTime { target, seed, limit: Duration::ZERO, phase: None })
+        );
     }
 
     #[test]

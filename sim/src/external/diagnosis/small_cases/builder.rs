@@ -44,9 +44,15 @@ impl<'a> CaseBuilder<'a> {
         let send = plan.actions.iter().find(|action| action.id == incident.message.action)?;
         let burst = match (send.act.read(), send.act.read()) {
             (Ok(Act::Send(burst)), _) => burst,
-            (_, Ok(Attack::Probe { to } | Attack::Stall { to, .. } | Attack::Hold(Hold { to, .. })))
-                if incident.is_overlap() || !diagnosis.story.is_empty() =>
-            {
+            (
+                _,
+                Ok(
+                    Attack::Probe { to }
+                    | Attack::Jobs { to, .. }
+                    | Attack::Stall { to, .. }
+                    | Attack::Hold(Hold { to, .. }),
+                ),
+            ) if incident.is_overlap() || !diagnosis.story.is_empty() => {
                 Burst { to, count: 1, every_us: 0, bytes: 0 }
             }
             _ => return None,

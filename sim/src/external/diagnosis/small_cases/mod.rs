@@ -105,7 +105,7 @@ fn keep_replays_of_crashes(calm: &mut Plan, plan: &Plan, outcome: &Outcome) {
 }
 
 /// For a program that fails whatever it is asked.
-fn first_message_alone(plan: &Plan) -> Option<Plan> {
+pub(super) fn first_message_alone(plan: &Plan) -> Option<Plan> {
     let send = plan.actions.iter().find_map(|action| {
         let Ok(Act::Send(burst)) = action.act.read() else { return None };
         Some(Action { act: Entry::of(&Act::Send(Burst { count: 1, ..burst })), ..action.clone() })

@@ -40,6 +40,16 @@ const OVERTIME_DIVISOR: u64 = 8;
 /// While a count must wait, it is tried again after the time since the last request divided by this.
 const BUSY_DIVISOR: u64 = 256;
 
+/// More missing effects than this are a backlog, for which every worker needs its turns.
+const MAX_INTERRUPTED_JOBS: usize = 16;
+
+/// See [`Verdict::Awaited`].
+struct AwaitedEffect {
+    node: NodeId,
+    due: SimTime,
+    until: SimTime,
+}
+
 /// The number of effects of each message and each forgery, by the node that has them.
 type Effects = SortedMap<Named, SortedMap<NodeId, u64>>;
 
@@ -57,7 +67,7 @@ pub struct Counted {
     pub unacknowledged: Option<BTreeMap<&'static str, u64>>,
 }
 
-fn settle_ns(world: &World) -> u64 {
+pub fn settle_ns(world: &World) -> u64 {
     let settle_ms = PlanFields::of(&world.plan).settle_ms;
     NS_PER_MS * if settle_ms == 0 { DEFAULT_SETTLE_MS } else { settle_ms }
 }
@@ -67,6 +77,7 @@ pub fn record_activity(world: &mut World, file: &RequestFile) {
     let now = world.now();
     let was_scheduled = deliveries::of(world).with(|deliveries| {
         deliveries.active_at = Some(now);
+        deliveries.overdue_nodes = SortedSet::new();
         std::mem::replace(&mut deliveries.is_count_scheduled, true)
     });
     work::set_expected(world, true);
@@ -120,8 +131,13 @@ fn try_count(
     count(world, file, deliveries, Moment::Settled)?;
     let rules = deliveries.rules(world, file);
     let waited_ns = now.0 - calm_since.0;
+    let awaited = announce(world, deliveries, &rules);
+    deliveries.overdue_nodes = SortedSet::new();
+    if awaited.len() <= MAX_INTERRUPTED_JOBS && awaited.iter().all(|effect| effect.due <= now) {
+        deliveries.overdue_nodes.extend(awaited.iter().map(|effect| effect.node));
+    }
     // Following the last deadline keeps the number of counts independent of the number of messages.
-    if let Some((due, until)) = announce(world, deliveries, &rules).into_iter().max() {
+    if let Some((due, until)) = awaited.iter().map(|effect| (effect.due, effect.until)).max() {
         let at = if now < due {
             due.min(calm_since.plus_ns(waited_ns * PATIENCE_FACTOR))
         } else {
@@ -154,14 +170,21 @@ fn try_count(
 /// Until when a worker may still commit a second effect, which no count would await. A queue may redeliver a job
 /// that a fault has interrupted, and a late retry may have added one.
 fn end_of_repetitions(world: &World, deliveries: &Deliveries, rules: &Rules) -> Option<SimTime> {
-    let Observed { has_worker, struck_at } = work::observed(world);
+    let Observed { has_worker, struck_at, .. } = work::observed(world);
     if !has_worker || !rules.is_listed {
         return None;
     }
     let has_met_fault = struck_at.is_some() || !deliveries.crashed_at.is_empty();
     // After the horizon, a service may act again.
-    let horizon_end = SimTime(rules.horizon_ms.map_or(u64::MAX, |horizon_ms| horizon_ms * NS_PER_MS));
-    let redelivered_by = has_met_fault.then(|| rules.end_of_wait(rules.calm_since).min(horizon_end));
+    let horizon_end = rules
+        .horizon_ms
+        .map_or(SimTime(u64::MAX), |horizon_ms| deliveries.jobs_began_at.plus_ns(horizon_ms * NS_PER_MS));
+    let watched_until = if PlanFields::of(&world.plan).watches_briefly {
+        rules.deadline(rules.calm_since)
+    } else {
+        rules.end_of_wait(rules.calm_since)
+    };
+    let redelivered_by = has_met_fault.then_some(watched_until.min(horizon_end));
     let retried_at = deliveries.all.iter().filter_map(|delivery| delivery.resumed_at).max();
     redelivered_by.max(retried_at.map(|at| rules.deadline(at)))
 }
@@ -224,8 +247,8 @@ fn count(
     Ok(())
 }
 
-/// Records each new verdict as an event. Returns when each awaited effect is due, and when it is lost.
-fn announce(world: &mut World, deliveries: &mut Deliveries, rules: &Rules) -> Vec<(SimTime, SimTime)> {
+/// Records each new verdict as an event. Returns the effects that may still come.
+fn announce(world: &mut World, deliveries: &mut Deliveries, rules: &Rules) -> Vec<AwaitedEffect> {
     for Forgery { packet, history, is_announced } in &mut deliveries.forgeries {
         if is_forgery_accepted(history) && !std::mem::replace(is_announced, true) {
             service::record_accepted_forgery(world, packet.receiver(), packet);
@@ -234,7 +257,9 @@ fn announce(world: &mut World, deliveries: &mut Deliveries, rules: &Rules) -> Ve
     let mut awaited = Vec::new();
     for Delivery { packet, history, announced, .. } in &mut deliveries.all {
         match judge(history, rules) {
-            Verdict::Awaited { due, until } => awaited.push((due, until)),
+            Verdict::Awaited { due, until } => {
+                awaited.push(AwaitedEffect { node: history.last_node(), due, until })
+            }
             Verdict::Found(fact) => {
                 // The end of a run does not withdraw an earlier verdict.
                 let is_known = announced.is_some_and(|known| {

@@ -67,6 +67,8 @@ pub struct Deliveries {
     pub crashed_at: SortedMap<NodeId, SimTime>,
     /// The latest time at which a replica was stalled, or at which a node first crashed after the faults.
     pub disturbed_at: SimTime,
+    /// When the first of the [jobs](super::jobs) was sent, or else 0.
+    pub jobs_began_at: SimTime,
     /// When a sender last closed a connection. Its handler may still be running.
     pub abandoned_at: Option<SimTime>,
     /// Whether real time has passed in vain for a request, so that waiting again would be wasted too.
@@ -84,6 +86,8 @@ pub struct Deliveries {
     pub recount_at: Option<SimTime>,
     /// Whether the latest count missed an effect that may still come.
     pub is_awaiting_effect: bool,
+    /// The nodes that acknowledged those messages, if they are few and overdue, and nothing has happened since.
+    pub overdue_nodes: SortedSet<NodeId>,
     /// The longest wait for such an effect. A second effect may take as long, and nothing would await it.
     pub slowest_effect_ns: u64,
     /// The counter of all senders, if requests differ only in `{number}`.
@@ -128,6 +132,12 @@ impl Deliveries {
     /// Whether a sender may go on retrying for days. No effect is counted until it stops.
     pub fn has_overdue_sender(&self) -> bool {
         self.all.iter().any(|delivery| delivery.is_retried && delivery.is_overdue)
+    }
+
+    /// Whether the run only waits for the redelivery of jobs that other nodes have queued. Those nodes get all their
+    /// turns, in case their workers count polls instead of reading a clock.
+    pub fn is_bystander(&self, node: NodeId) -> bool {
+        !self.overdue_nodes.is_empty() && !self.overdue_nodes.contains(&node)
     }
 
     pub fn rules(&self, world: &World, file: &RequestFile) -> Rules {

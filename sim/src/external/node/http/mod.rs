@@ -7,6 +7,7 @@
 pub(super) mod counts;
 pub(super) mod deliveries;
 pub(super) mod history;
+pub(in crate::external) mod jobs;
 pub(in crate::external) mod judge;
 mod listing;
 mod matching;

@@ -2,7 +2,7 @@
 
 use super::deliveries::Delivery;
 use super::history::Moment;
-use super::{counts, deliveries, judge, provider};
+use super::{counts, deliveries, jobs, judge, provider};
 use crate::compat::unmatched_answers;
 use crate::external::boot::event::{ProgramEvent, Step};
 use crate::external::command::ExternalProgram;
@@ -27,6 +27,7 @@ pub fn handle_timer(world: &mut World, timer: u32) -> bool {
     match timer {
         counts::TIMER => counts::check(world, file),
         counts::RECOUNT_TIMER => counts::recount(world, file),
+        jobs::TIMER => jobs::check(world),
         provider::FIRST_TIMER..provider::TIMER_LIMIT => provider::check(world, file, timer),
         _ => return false,
     }
@@ -76,7 +77,7 @@ pub fn end_run(world: &mut World) {
     }
 }
 
-/// The messages that their senders still retry, and the next count.
+/// The messages that their senders still retry, the jobs to come, and the next count.
 pub fn unfinished_work(world: &World) -> u64 {
     // The world itself decides how long to wait for a node that does not start.
     if !service::are_all_ready(world) {
@@ -88,6 +89,8 @@ pub fn unfinished_work(world: &World) -> u64 {
             .iter()
             .filter(|delivery| delivery.is_retried || delivery.history.late_retry_at.is_some())
             .count();
-        retried as u64 + u64::from(deliveries.is_count_scheduled || deliveries.recount_at.is_some())
+        retried as u64
+            + jobs::unfinished_work(world)
+            + u64::from(deliveries.is_count_scheduled || deliveries.recount_at.is_some())
     })
 }
