@@ -6,6 +6,7 @@
 use crate::external::boot::credentials::{HIDDEN, without_secrets};
 use crate::external::boot::event::printable;
 use crate::external::command::ExternalProgram;
+use crate::external::system::secrets::masked;
 
 pub(super) fn describe_call(server_index: usize, bytes: &[u8]) -> String {
     describe(server_index, if is_mysql_login(bytes) { HIDDEN } else { bytes }, postgres_call)
@@ -27,7 +28,8 @@ pub(super) fn possible_sql(bytes: &[u8]) -> Option<String> {
         return None;
     }
     let words = postgres_words(bytes, postgres_call);
-    Some(String::from_utf8_lossy(&without_secrets(words.as_deref().unwrap_or(bytes))).into_owned())
+    let shown = without_secrets(words.as_deref().unwrap_or(bytes));
+    Some(String::from_utf8_lossy(&masked(&shown)).into_owned())
 }
 
 /// Whether a call only sets up its connection.
