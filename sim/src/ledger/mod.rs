@@ -41,6 +41,7 @@ pub use crate::compat::modules::ledger::*;
 pub use crate::compat::paths::ledger::*;
 
 use crate::outcome::{Outcome, Violation};
+use crate::sorted::SharedSort;
 use crate::units::{NodeId, SimTime};
 use actor::Actor;
 use alias::Alias;
@@ -245,7 +246,7 @@ impl Ledger {
     pub fn finish(&mut self, at: SimTime, view: &dyn View, is_complete: bool) -> Outcome {
         let outcome = self.readers.monitor.finish(at, view, is_complete, &mut self.violations);
         let mut violations = std::mem::take(&mut self.violations);
-        violations.sort_by_key(|violation| violation.at);
+        violations.order_by_key(|violation| violation.at);
         self.is_finished = true;
         self.with_fingerprint(Outcome { violations, ..outcome })
     }

@@ -7,6 +7,7 @@
 use super::effects::{ClockSpan, Effect, Explanation};
 use super::view::View;
 use crate::plan::Death;
+use crate::sorted::SharedSort;
 use crate::units::{MessageId, NodeId, SimTime};
 use crate::words::{count, time};
 
@@ -93,7 +94,7 @@ impl ViolationSubject {
 
 /// Sorts effects by time, and keeps the latest `MAX_EFFECTS` after removing consecutive duplicates.
 fn keep_latest(effects: &mut Vec<TimedSentence>) {
-    effects.sort_by_key(|effect| effect.at);
+    effects.order_by_key(|effect| effect.at);
     effects.dedup();
     let excess = effects.len().saturating_sub(MAX_EFFECTS);
     effects.drain(..excess);

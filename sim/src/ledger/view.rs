@@ -10,6 +10,7 @@
 use super::effects::{ClockSpan, Effect, Explanation, FileId, FileVersion, JournalFile, LoadedRecord};
 use crate::outcome::Violation;
 use crate::plan::Death;
+use crate::sorted::SharedSort;
 use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::observe::RecordName;
@@ -188,7 +189,7 @@ pub(crate) fn load_visible_records(view: &(impl View + ?Sized), node: NodeId) ->
     let marked_but_absent = view.visible_orphan_markers(node).into_iter().map(|name| (name, true));
     let mut names: Vec<(RecordName, bool)> =
         view.visible_records(node).into_iter().chain(marked_but_absent).collect();
-    names.sort_unstable();
+    names.order();
     let load = |(name, is_marked)| LoadedRecord::new(name, view.visible_image(node, name), is_marked);
     names.into_iter().map(load).collect()
 }

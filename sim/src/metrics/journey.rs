@@ -8,6 +8,7 @@
 use crate::ledger::causes::{Causes, Route};
 use crate::ledger::loss::{LossCause, STILL_HELD, UNEXPLAINED};
 use crate::ledger::spans::{PeriodId, Periods};
+use crate::sorted::SharedSort;
 use crate::units::SimTime;
 
 /// The reason of a message that its sender has declined to send.
@@ -90,7 +91,7 @@ impl Journey {
         if setback.fault.is_none() {
             setback.met.extend(self.route.lingering(causes));
         }
-        setback.met.sort_unstable();
+        setback.met.order();
         setback.met.dedup();
         setback
     }

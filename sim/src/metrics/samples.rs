@@ -5,6 +5,7 @@
 
 use super::TIMELINE;
 use crate::figures::{Figure, Shape, Span};
+use crate::sorted::SharedSort;
 use crate::units::SimTime;
 
 struct Sample {
@@ -51,7 +52,7 @@ impl LatencySamples {
             until: delivered_at,
         };
         let mut spans = Vec::from_iter(self.samples.into_iter().map(span));
-        spans.sort_by_key(|span| span.from);
+        spans.order_by_key(|span| span.from);
         Figure::new("Delivered messages", TIMELINE, Shape::Spans(spans))
     }
 }

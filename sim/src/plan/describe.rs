@@ -2,6 +2,7 @@
 
 use super::crash_model::{Point, Trigger};
 use super::{Action, ClockFault, Fault, FaultKind, NodePlan, Phase, Plan, Table, When};
+use crate::sorted::SharedSort;
 use crate::units::{Life, NodeId};
 use crate::words::{nth, time};
 use groundhog_engine::host::observe::Step;
@@ -80,7 +81,7 @@ impl Plan {
     #[doc(hidden)]
     pub fn sentences_with(&self, suffix: impl Fn(&Action) -> String) -> Vec<String> {
         let mut actions: Vec<_> = self.actions.iter().collect();
-        actions.sort_by_key(|action| (action.at_us, action.id));
+        actions.order_by_key(|action| (action.at_us, action.id));
         let action_sentences = actions.into_iter().map(|action| {
             // Only the protection can describe the content of its actions.
             let description = self.protection.told(action.node, &action.act);
@@ -88,7 +89,7 @@ impl Plan {
         });
         let clock_sentences = self.initial_clock_faults().into_iter().map(|fault| fault.what);
         let mut faults: Vec<_> = self.faults.iter().collect();
-        faults.sort_by_key(|fault| if let When::Time { us } = fault.at { us } else { u64::MAX });
+        faults.order_by_key(|fault| if let When::Time { us } = fault.at { us } else { u64::MAX });
         let fault_sentences = faults.into_iter().map(|fault| self.fault_sentence(fault));
         clock_sentences.chain(action_sentences).chain(fault_sentences).collect()
     }

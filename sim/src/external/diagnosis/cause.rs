@@ -16,6 +16,7 @@ use crate::external::files::directory::Directory;
 use crate::external::files::losses::{Loss, RequestWork};
 use crate::external::files::operation::{Operation, is_within};
 use crate::plan::Death;
+use crate::sorted::SharedSort;
 use crate::units::{FaultId, NodeId, SimTime};
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -156,7 +157,7 @@ impl Crash {
         is_wanted: impl Fn(&Loss) -> bool,
     ) -> Vec<String> {
         let mut losses: Vec<&Loss> = self.losses.iter().filter(|loss| is_wanted(loss)).collect();
-        losses.sort_by_key(|loss| loss.rank(first_request));
+        losses.order_by_key(|loss| loss.rank(first_request));
         let describe = |loss: &Loss| match first_request {
             Some(FirstRequest { action, work, .. })
                 if !loss.is_mapped
@@ -262,7 +263,7 @@ fn ranked_suspects<'a>(crashes: &'a [Crash], first_request: Option<&FirstRequest
     if suspects.iter().any(has_related_loss) {
         suspects.retain(has_related_loss);
     }
-    suspects.sort_by_key(|crash| crash.rank(first_request));
+    suspects.order_by_key(|crash| crash.rank(first_request));
     suspects
 }
 

@@ -10,6 +10,7 @@ use crate::external::command::request_file::NO_RESPONSE;
 use crate::external::node::http::{TIMED_OUT, provider};
 use crate::plan::Death;
 use crate::program::service_events::Fact;
+use crate::sorted::SharedSort;
 use crate::units::{NodeId, REPLAYED};
 use crate::words::{counted, round_time};
 use std::cmp::Reverse;
@@ -368,7 +369,7 @@ fn with_story(
     let suspect = |is_background| move |call: &Call| SuspectCall { call: call.clone(), is_background };
     let mut calls: Vec<SuspectCall> =
         story.background.iter().map(suspect(true)).chain(in_requests.map(suspect(false))).collect();
-    calls.sort_by_key(|suspect| Reverse((suspect.call.names(story.message), suspect.call.is_reply_lost)));
+    calls.order_by_key(|suspect| Reverse((suspect.call.names(story.message), suspect.call.is_reply_lost)));
     Diagnosis {
         story: story.describe(interrupted, is_lost),
         interrupted: interrupted.cloned(),

@@ -11,7 +11,7 @@ use crate::program::attacks::forgeries::{Forgery, ForgeryStage};
 use crate::program::attacks::holds::HELD;
 use crate::program::prelude::*;
 use crate::program::service_events::{Fact, Finding, Response};
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::{SharedSort, SortedMap, SortedSet};
 use crate::units::FaultId;
 use std::sync::Arc;
 
@@ -469,7 +469,7 @@ impl Record {
             Some(accepted_at.max(answered_at).as_us() - asked_at.as_us())
         };
         let mut durations_us: Vec<u64> = self.messages.values().filter_map(duration_us).collect();
-        durations_us.sort_unstable();
+        durations_us.order();
         durations_us.get(durations_us.len() / 2).copied().unwrap_or(0)
     }
 }

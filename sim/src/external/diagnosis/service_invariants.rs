@@ -11,6 +11,7 @@ use crate::program::plan_fields::PlanFields;
 use crate::program::prelude::*;
 use crate::program::service_events::{Fact, Finding, Response};
 use crate::program::{Accepted, ActedOnce};
+use crate::sorted::SharedSort;
 use crate::words::{counted, round_time, time};
 use std::any::Any;
 use std::time::Duration;
@@ -113,7 +114,7 @@ impl Judge for InTime {
         if self.late.is_empty() {
             return Vec::new();
         }
-        self.late.sort_by_key(|span| span.from);
+        self.late.order_by_key(|span| span.from);
         let spans = Shape::Spans(std::mem::take(&mut self.late));
         vec![("late-effects", Figure::new("Late effects", "messages", spans))]
     }

@@ -6,6 +6,7 @@ use crate::external::boot::event::Chunk;
 use crate::external::command::ExternalProgram;
 use crate::external::node::http::TIMED_OUT;
 use crate::plan::Death;
+use crate::sorted::SharedSort;
 use crate::units::{MessageId, NodeId, REPLAYED, SimTime};
 use crate::words::counted;
 
@@ -188,7 +189,7 @@ impl<'r> Story<'r> {
         if is_lost && let Some((at, fault)) = self.fault_after_work() {
             lines.push((at, format!("t={at}, {fault}")));
         }
-        lines.sort_by_key(|(at, _)| *at);
+        lines.order_by_key(|(at, _)| *at);
         let mut lines: Vec<String> = lines.into_iter().map(|(_, line)| line).collect();
         let timeouts =
             self.record.requests.iter().filter(|request| request.answer() == Some(TIMED_OUT)).count();
@@ -200,7 +201,7 @@ impl<'r> Story<'r> {
 
     /// At most `limit` of `calls`, in order of time.
     fn most_telling<'c>(&self, mut calls: Vec<&'c Call>, limit: usize) -> Vec<&'c Call> {
-        calls.sort_by_key(|call| {
+        calls.order_by_key(|call| {
             let is_effect = call.chunk.names_effects && (self.is_effect)(call);
             // These show how a job left its queue, and how far it got.
             let mut ends = self.background.first().into_iter().chain(self.background.last());
@@ -208,7 +209,7 @@ impl<'r> Story<'r> {
             (!is_effect, !call.is_reply_lost, !is_end_of_work, !call.has_written, !call.names(self.message))
         });
         calls.truncate(limit);
-        calls.sort_by_key(|call| call.at);
+        calls.order_by_key(|call| call.at);
         calls
     }
 

@@ -4,6 +4,7 @@
 
 use super::real_file;
 use crate::external::system::file_name;
+use crate::sorted::SharedSort;
 use crate::world::DATA_DIRECTORY;
 use crate::world::disk::{Disk, FileBytes};
 use groundhog_engine::host::disk::DiskPath;
@@ -38,7 +39,7 @@ impl Image {
         let entries = fs::read_dir(directory).and_then(Iterator::collect::<Result<Vec<_>, _>>);
         let mut entries = entries.map_err(|error| unreadable(directory, error))?;
         // The order of a real listing varies between machines, but runs must not.
-        entries.sort_by_key(fs::DirEntry::file_name);
+        entries.order_by_key(fs::DirEntry::file_name);
         for entry in entries {
             let real_path = entry.path();
             let path = format!("{simulated_directory}/{}", file_name::encode(entry.file_name().as_ref()));

@@ -7,7 +7,7 @@ use crate::external::boot::event::{Chunk, printable};
 use crate::external::command::ExternalProgram;
 use crate::external::command::request_file::Acted;
 use crate::external::command::request_file::placeholders::{UUID_LENGTH, is_in_word};
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::{SharedSort, SortedMap, SortedSet};
 use crate::units::MessageId;
 use std::ops::RangeInclusive;
 
@@ -66,7 +66,7 @@ impl Names {
     fn messages_in(&self, content: &str) -> Vec<MessageId> {
         let words = content.split(|character| !is_in_word(character));
         let mut messages: Vec<MessageId> = words.filter_map(|word| self.named_by(word)).collect();
-        messages.sort_unstable();
+        messages.order();
         messages.dedup();
         messages
     }

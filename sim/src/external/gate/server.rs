@@ -21,7 +21,7 @@ use crate::external::work::{self, Activity, WorkFault};
 use crate::program::attacks::{holds, races};
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Peer, ServerAccess};
-use crate::sorted::SortedMap;
+use crate::sorted::{SharedSort, SortedMap};
 use crate::tested::Topic;
 use crate::units::{MessageId, NodeId};
 use std::convert::Infallible;
@@ -277,7 +277,7 @@ impl Server {
                 replies.push(PendingReply { position, connection: *connection, bytes, is_last });
             }
         }
-        replies.sort_by_key(|reply| reply.position);
+        replies.order_by_key(|reply| reply.position);
         replies
     }
 

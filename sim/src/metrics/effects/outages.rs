@@ -5,6 +5,7 @@
 
 use crate::ledger::causes::{Causes, Route};
 use crate::ledger::spans::{Lifetime, PeriodId};
+use crate::sorted::SharedSort;
 use crate::units::{Lane, MessageId, NodeId, SimTime};
 use rustc_hash::FxHashMap;
 
@@ -176,7 +177,7 @@ impl Outages {
     /// The outages whose ends may be unseen, in a fixed order.
     pub(super) fn into_unseen(mut self) -> Vec<Outage> {
         self.unseen.extend(self.flows.into_values().flat_map(|state| state.open));
-        self.unseen.sort_by_key(|outage| (outage.flow, outage.failed_at, outage.fault));
+        self.unseen.order_by_key(|outage| (outage.flow, outage.failed_at, outage.fault));
         self.unseen
     }
 }

@@ -7,7 +7,7 @@ use crate::ledger::causes::Causes;
 use crate::ledger::spans::{Lifetime, Period, counted_kind};
 use crate::metrics::TIMELINE;
 use crate::outcome::Outcome;
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::{SharedSort, SortedMap, SortedSet};
 use crate::units::{FaultId, SimTime};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -222,7 +222,7 @@ impl FaultEffects {
         let mut figures = vec![(OTHER_CAUSES, other_causes)];
         for (prefix, by_kind) in [(PERIODS_PREFIX, spans), (RECOVERIES_PREFIX, recovery_spans)] {
             for (kind, mut spans) in by_kind {
-                spans.sort_by_key(|span| span.from);
+                spans.order_by_key(|span| span.from);
                 figures.push((metric_id(prefix, kind), Figure::new("Faults", TIMELINE, Shape::Spans(spans))));
             }
         }

@@ -14,6 +14,7 @@ pub(in crate::external) use acted::Acted;
 
 use crate::compat::request_file::is_request_file_of_0_1_4;
 use crate::external::protocol::Header;
+use crate::sorted::SharedSort;
 use fields::{Body, HeaderName, HeaderNames, HeaderValue, Period, Reasons, RequestLine, Statuses};
 use placeholders::{FROM, ID, NUMBER, UNSIGNED, UUID, uuid_for, words_around_ids, words_for};
 use serde::{Deserialize, Deserializer};
@@ -186,7 +187,7 @@ impl RequestFile {
         for (_, template) in self.parts() {
             names.extend(words_around_ids(template, packet).map(|word| word.to_lowercase()));
         }
-        names.sort();
+        names.order();
         names.dedup();
         names
     }

@@ -10,6 +10,7 @@ use crate::external::diagnosis::record::Ending;
 use crate::external::diagnosis::story::Handling;
 use crate::external::gate::faults::GateFault;
 use crate::plan::{Entry, Fault, FaultKind, Plan, When};
+use crate::sorted::SharedSort;
 use crate::units::{FaultId, NodeId};
 
 /// The number of calls whose replies are lost, each in a case of its own.
@@ -85,7 +86,7 @@ impl CaseBuilder<'_> {
         }
         let Some(request) = request else { return faults };
         let mut servers: Vec<usize> = (0..server_count()).rev().collect();
-        servers.sort_by_key(|index| request.request.failed_server != Some(*index));
+        servers.order_by_key(|index| request.request.failed_server != Some(*index));
         // An outage is the more similar fault, unless the request itself lost a reply.
         let position = usize::from(request.calls.iter().any(|call| call.is_reply_lost)).min(faults.len());
         let outages =

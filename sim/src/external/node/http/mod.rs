@@ -27,7 +27,7 @@ use crate::external::protocol::{Header, Opened};
 use crate::external::system::port::Port;
 use crate::external::system::socket::{self, Socket};
 use crate::program::Packet;
-use crate::sorted::SortedMap;
+use crate::sorted::{SharedSort, SortedMap};
 use deliveries::{Deliveries, Named};
 use response::ResponseReader;
 use std::collections::VecDeque;
@@ -170,7 +170,7 @@ impl Service {
             finished.push(request);
         }
         self.exchanges.retain(|request, _| !finished.contains(request));
-        outputs.sort_by_key(|(position, _)| *position);
+        outputs.order_by_key(|(position, _)| *position);
         Ok(outputs)
     }
 }

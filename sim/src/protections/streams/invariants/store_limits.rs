@@ -209,6 +209,8 @@ impl Monitor for StoreLimits {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::plan::Entry;
+    use crate::protections::streams::Config;
     use crate::protections::streams::invariants::fake::{
         HONEST, Image, Ledger, Marker, RECEIVER, SENDER, SHORT_LIVED_SPENT_MS, record, record_of,
         sender_record, short_lived,
@@ -236,7 +238,7 @@ mod tests {
     #[test]
     fn one_table_may_not_use_the_room_of_the_other() {
         let mut plan = Ledger::plan();
-        plan.config.stream_capacity = 1;
+        plan.config = Entry::of(&Config { stream_capacity: 1, ..plan.config.read_validated() });
         let mut ledger = Ledger::checking(StoreLimits::ID, plan);
         ledger.restarted(RECEIVER);
         for peer in [1, 2] {

@@ -8,7 +8,7 @@ use super::*;
 use crate::figures::Span;
 use crate::metrics::{LOWER_BOUNDS, lower_bounds};
 use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
-use crate::sorted::SortedMap;
+use crate::sorted::{SharedSort, SortedMap};
 use crate::words::counted;
 use std::collections::BTreeMap;
 
@@ -100,7 +100,7 @@ impl Monitor for Mail {
         }
         let mut counts = take(&mut self.counts);
         let mut stalls = take(&mut self.stalls);
-        stalls.sort_by_key(|stall| stall.from);
+        stalls.order_by_key(|stall| stall.from);
         if !stalls.is_empty() {
             counts.insert("custody stalls", stalls.len() as u64);
         }
