@@ -115,3 +115,23 @@ fn only_some_seeds_watch_a_worker_for_hours() {
         assert_eq!(text.contains("simulated 7,"), is_long, "{text}");
     }
 }
+
+#[test]
+#[ignore = "needs strace, python3 and redis-server"]
+fn the_jumps_of_a_long_watch_do_not_time_out_a_blocking_call() {
+    let service = include_str!("job_queue.py")
+        .replace(r#""LPOP", "jobs")) != "$-1""#, r#""BLPOP", "jobs", "405")) != "*-1""#)
+        .replace("redis.sendall", "redis.settimeout(406); redis.sendall");
+    let scenario =
+        "format = 1\nname = 'calm'\nnodes = 2\nscript = [{ do = 'send', node = 0, to = 1, count = 1 }]";
+    let project = project("acted.command = 'redis-cli -p {port} smembers charges'")
+        .with_file("service.py", &service)
+        .with_file("calm.toml", scenario);
+    let run = format!(
+        "exec --scenario calm.toml --seed 1 --out calm {SERVER} --http hook.toml -- python3 service.py {{listen}} {{port}}"
+    );
+    let text = single_spaced(&project.assert_run(&run, exit::SUCCESS, "PASSED"));
+    assert!(text.contains("simulated 7,"), "{text}");
+    let trace = std::fs::read_to_string(project.path("calm/trace.json")).unwrap();
+    assert!(trace.contains("BLPOP") && !trace.contains(r#""timeout""#));
+}

@@ -154,6 +154,10 @@ impl Replica {
         with_peer_gate(&self.peer, |gate| gate.calls.post(gate.now, ToServer::Tick));
     }
 
+    pub fn awaits_reply(&self) -> bool {
+        !self.connections.waiting().is_empty()
+    }
+
     pub fn has_broken_connection(&self) -> bool {
         self.connections.has_broken()
     }

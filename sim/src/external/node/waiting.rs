@@ -24,6 +24,9 @@ const BLOCKED_BEFORE_RESET: Duration = Duration::from_millis(100);
 /// request to a service counts as hung, and simulated time jumps to its sender's timeout.
 const REAL_STALL_DIVISOR: u32 = 4;
 
+/// How long the timers of an idle service wait for a reply that a jump has delayed.
+const LATE_REPLY_WAIT: Duration = Duration::from_millis(100);
+
 enum Input {
     Work(Work),
     Delivery(ToReplica),
@@ -72,7 +75,7 @@ impl ProgramNode {
             (Wait::Simulated(length), Some(until_timeout)) => Wait::Simulated(length.min(until_timeout)),
             (wait, _) => wait,
         };
-        let input = match wait {
+        let mut input = match wait {
             Wait::Simulated(length) | Wait::Real(length) if self.stops_simulation(wait) => {
                 // Real time moves the clocks only if some of the program's processes read the real ones.
                 if matches!(wait, Wait::Simulated(_)) || self.boot.with_process(Process::needs_real_time)? {
@@ -83,10 +86,22 @@ impl ProgramNode {
             }
             _ => self.next_input(wait).await,
         };
+        // A jump can pass both the end of a worker's blocking call and its client's longer timeout. The reply must
+        // still come first, or the worker would see a fault that the plan does not have.
+        let may_reply_be_late = self.may_reply_be_late();
+        if may_reply_be_late && matches!(input, Input::Time) {
+            self.replica.iter().for_each(Replica::tick_server);
+            input = self.next_input(Wait::Simulated(LATE_REPLY_WAIT)).await;
+        }
         match input {
             Input::Work(work) => self.start_work(work).await,
             Input::Delivery(delivery) => {
-                self.run_timers().await?;
+                if may_reply_be_late {
+                    // The turn fires the timers once the program has handled the reply.
+                    self.prepare_turn()?;
+                } else {
+                    self.run_timers().await?;
+                }
                 let replica = self.replica.as_mut().expect("only a replica gets deliveries");
                 if replica.deliver(&mut self.boot, delivery) { self.take_turn().await } else { Ok(()) }
             }
@@ -97,6 +112,11 @@ impl ProgramNode {
                 if self.open_service()? { self.take_turn().await } else { Ok(()) }
             }
         }
+    }
+
+    fn may_reply_be_late(&self) -> bool {
+        let is_resting = self.pending.is_empty() && self.elapsed() - self.answered_at >= pace::COARSE_AFTER;
+        self.service.is_some() && is_resting && self.replica.as_ref().is_some_and(Replica::awaits_reply)
     }
 
     async fn take_turn_after_real_wait(&mut self) -> Result<(), Stop> {

@@ -11,6 +11,9 @@ const SHORTEST_STEP: Duration = Duration::from_millis(1);
 /// the longest stall of the server.
 pub const LONGEST_JUMPING_WAIT: Duration = Duration::from_secs(360);
 
+/// After this long without a request, the jumps of a service can skip several of its deadlines and its server's.
+pub const COARSE_AFTER: Duration = Duration::from_secs(256);
+
 /// The shortest jump for a program that has been waiting for `waited`. It stays at a second for some minutes,
 /// so that a program that counts seconds keeps time.
 pub fn shortest_jump(waited: Duration) -> Duration {
@@ -33,7 +36,7 @@ pub fn shortest_idle_jump(waited: Duration) -> Duration {
 /// The shortest jump for a service that has had no request for `waited`, and of which no effect is awaited. After
 /// the minutes in which it keeps time, it is as coarse as that of a server.
 pub fn shortest_resting_jump(waited: Duration) -> Duration {
-    if waited < Duration::from_secs(256) { shortest_jump(waited) } else { shortest_idle_jump(waited) }
+    if waited < COARSE_AFTER { shortest_jump(waited) } else { shortest_idle_jump(waited) }
 }
 
 /// The shortest jump for a service that has had no request for `waited`, and whose queue may still redeliver a job.
