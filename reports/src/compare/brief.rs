@@ -55,7 +55,12 @@ pub(super) fn delivery_row(scenarios: &[&ScenarioPair<'_>]) -> Option<Vec<String
         let share = percentage(delivered[side], offered[side]);
         if offered[0] == offered[1] { share } else { format!("{share} of {}", count(offered[side])) }
     });
-    Some(vec!["delivered messages".to_owned(), before, after, String::new()])
+    let change = match delivered {
+        [before, after] if before == after || offered[0] != offered[1] => String::new(),
+        [before, after] if before < after => format!("{} more", count(after - before)),
+        [before, after] => format!("{} fewer", count(before - after)),
+    };
+    Some(vec!["delivered messages".to_owned(), before, after, change])
 }
 
 /// The handlers that began in all minutes, if their number has changed. It shows work that was done twice.

@@ -76,7 +76,11 @@ impl Comparison<'_> {
             return format!("Not slower: no latency rose (compared: {compared}).");
         };
         let rise = percentage(latency.after_ns - latency.before_ns, latency.before_ns);
-        let change = format!("{} of {scenario} rose by {rise}", latency.metric.key().label());
+        let among = latency
+            .among_fastest
+            .map(|samples| format!(" among the fastest {}", count(samples)))
+            .unwrap_or_default();
+        let change = format!("{} of {scenario} rose by {rise}{among}", latency.metric.key().label());
         if latency.is_up_to_p99() {
             let pair = self.scenarios.iter().find(|pair| pair.scenario == scenario);
             let noise = describe_noise(pair.map_or(0, |pair| pair.noise_ns(&latency)), latency.before_ns);
@@ -243,7 +247,9 @@ impl ScenarioPair<'_> {
         // seed cannot be located.
         let divergence = match (self.first_seed, self.last_fingerprinted_seed) {
             (Some(seed), _) if self.has_different_plans => {
-                format!("seed {seed} has a different plan: the scenario or the plan generator changed")
+                format!(
+                    "seed {seed} has a different plan: a setting, the scenario or the plan generator changed"
+                )
             }
             (Some(seed), _) => format!("seed {seed} is the first that differs{divergent_events}"),
             (None, _) if !self.has_common_seed => "the two sides have no recorded seed in common".to_owned(),

@@ -7,6 +7,7 @@ use crate::format::counted;
 use crate::messages::sentence;
 use crate::text::wrapped;
 use groundhog_engine::host::observe::{BatchNumber, CommitEvent, Step};
+use groundhog_engine::streams::events::EngineEvent;
 use groundhog_sim::figures::Span;
 use groundhog_sim::ledger::event::Event;
 use groundhog_sim::ledger::observer::Line;
@@ -35,6 +36,8 @@ pub struct MessageStory {
     batch: Option<(NodeId, BatchNumber)>,
     time_spent: TimeSpent,
     lines: Vec<String>,
+    /// If it was acted on twice, the crashes since its outcome that no line of the message has followed yet.
+    later_crashes: Option<Vec<String>>,
 }
 
 impl MessageStory {
@@ -51,6 +54,7 @@ impl MessageStory {
             batch: None,
             time_spent: TimeSpent::new(record),
             lines: Vec::new(),
+            later_crashes: (record.times_acted > 1).then(Vec::new),
         }
     }
 
@@ -63,12 +67,18 @@ impl MessageStory {
         let undecided = self.undecided.take().filter(|(at, _)| *at == line.at);
         let is_own = self.is_own(line);
         if is_own {
+            self.lines.extend(self.later_crashes.iter_mut().flat_map(std::mem::take));
             self.lines.extend(undecided.map(|(_, text)| text));
             self.nodes.extend(line.node);
             self.time_spent.take(line.event);
         }
         if (is_own || self.affects_message(line)) && line.alias().is_none() {
             self.lines.push(self.format(line));
+        } else if matches!(line.event, Event::Died { node, .. } if self.nodes.contains(node)) {
+            let text = self.format(line);
+            if let Some(crashes) = &mut self.later_crashes {
+                crashes.push(text);
+            }
         }
     }
 
@@ -131,6 +141,10 @@ impl MessageStory {
                 }
                 _ => false,
             },
+            Event::Engine { .. } => {
+                matches!(line.event.reported(), Some((_, EngineEvent::LimitMet { .. })))
+                    && self.named_at.get(&node) == Some(&line.at)
+            }
             Event::DiskAnswered { error: Some(_), .. } => is_here,
             Event::Died { .. } | Event::OpenFailed { .. } | Event::Ready { .. } => {
                 self.batch.take_if(|(at, _)| *at == node);
@@ -172,11 +186,10 @@ fn describe_faults(log: &MessageLog, record: &MessageRecord) -> Vec<String> {
                 group.until = group.until.max(span.until);
                 *times += u64::from(!record.met[..index].contains(id));
             }
-            None => {
-                groups.insert(groups.partition_point(|(group, _)| group.from <= span.from), (span.clone(), 1))
-            }
+            None => groups.push((span.clone(), 1)),
         }
     }
+    groups.sort_by_key(|(span, _)| span.from);
     let describe = |(span, times): &(Span, u64)| {
         let end = if span.until > span.from { format!(" to {}", span.until) } else { String::new() };
         let times = if *times > 1 { format!(" ({times} times)") } else { String::new() };

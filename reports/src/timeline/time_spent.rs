@@ -33,6 +33,8 @@ pub(super) struct TimeSpent {
     /// Where the message is while it has no frame.
     idle_place: Place,
     is_mail: bool,
+    /// Whether the first copy to be acted on was an attacker's.
+    is_delivered_by_replay: Option<bool>,
     counted_until: SimTime,
     ended_at: SimTime,
     totals_ns: Vec<(Place, u64)>,
@@ -45,6 +47,7 @@ impl TimeSpent {
             frames: Vec::new(),
             idle_place: Place::Node(record.from),
             is_mail: record.class == MAIL_CLASS,
+            is_delivered_by_replay: None,
             counted_until: record.offered_at,
             ended_at: record.ended_at,
             totals_ns: Vec::new(),
@@ -95,7 +98,10 @@ impl TimeSpent {
                 self.idle_place = Place::Nowhere;
             }
             // The time goes on only if a service has reported an effect that never came.
-            (_, Some(NodeEvent::Acted { node, .. })) => self.idle_place = Place::Node(node),
+            (_, Some(NodeEvent::Acted { node, copy, .. })) => {
+                self.idle_place = Place::Node(node);
+                self.is_delivered_by_replay.get_or_insert(copy == REPLAYED);
+            }
             (_, Some(NodeEvent::Refused { copy, .. })) => self.frames.retain(|frame| frame.copy != copy),
             (Event::Seen { event }, _) if event.is_refusal() => {
                 let place = event.place().0.map(Place::Node);
@@ -116,6 +122,9 @@ impl TimeSpent {
                 Place::Batch(node) => format!("{time} waiting for a batch at {node}"),
                 Place::Link(from, to) => format!("{time} on the link from {from} to {to}"),
                 Place::Mail => format!("{time} held as mail"),
+                Place::Nowhere if self.is_delivered_by_replay == Some(true) => {
+                    format!("{time} undelivered until an attacker replayed it")
+                }
                 Place::Nowhere => format!("{time} waiting for a retry"),
             }
         };

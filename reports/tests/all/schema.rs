@@ -123,6 +123,7 @@ fn summaries() -> [String; 2] {
     let failure = failure
         .detail(Failure::PLAN, "a message\na crash")
         .detail("settings", "nodes 2")
+        .detail("scenario file", "format = 1")
         .detail(Failure::CAUSE, "a lost rename")
         .detail(Failure::LOST, "a write")
         .detail(Failure::STDERR, "a warning")

@@ -188,6 +188,18 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 /// With a `survey_budget`, also surveys the external program, unless only a single seed is run.
 pub fn main_with_survey(arguments: &Arguments, survey_budget: Option<u64>) -> Result<Exit> {
     let targets = arguments.targets()?;
+    let has_seed_range = arguments.seeds.is_some() || arguments.for_time.is_some();
+    let is_single_run = !has_seed_range && targets.len() == 1;
+    if (survey_budget.is_none() || is_single_run)
+        && let Some(requirement) = arguments.require.iter().find(|requirement| requirement.needs_survey())
+        && targets.iter().all(|target| target.protection().is_external())
+    {
+        let text = &requirement.text;
+        return Err(format!(
+            "--require '{text}' needs the survey: use `exec` without --no-survey and --seed"
+        )
+        .into());
+    }
     let seeds = arguments.seed_range();
     // Archive old results first, so that they cannot be mistaken for this run's.
     let out =
@@ -199,8 +211,6 @@ pub fn main_with_survey(arguments: &Arguments, survey_budget: Option<u64>) -> Re
 
     let mut campaign = arguments.campaign(targets);
     let repeat = |target: usize, seed| arguments.repeat_command(&campaign.targets[target], seed);
-    let has_seed_range = arguments.seeds.is_some() || arguments.for_time.is_some();
-    let is_single_run = !has_seed_range && campaign.targets.len() == 1;
     campaign.run_settings.keeps_messages = is_single_run && out.is_some();
     let summary_options = SummaryOptions {
         invariants: arguments.invariants,

@@ -11,6 +11,7 @@ use crate::support::target::Target;
 use groundhog_reports::requirement::{Charted, RequirementResult};
 use groundhog_reports::{Exit, Failure, LADDER, Part, exit, one_line};
 use groundhog_sim::metrics::{EFFECT_PREFIX, RECOVERY};
+use groundhog_sim::program::Survey;
 
 impl Results<'_> {
     /// Whether a requirement does not fit the metrics so far, and no later seed can change that. Returns `None`
@@ -103,6 +104,12 @@ fn remark(column: &Column, metrics: &Metrics) -> &'static str {
     match column.name.split_once('.') {
         _ if column.is_sparse(metrics) => " (fewer than ten samples are above it)",
         _ if metrics.get(&column.name).is_none() => " (never counted)",
+        Some((Survey::METRIC, "packets" | "capacity")) if column.is_lower_bound(metrics) => {
+            " (the survey went no further; raise --survey-budget)"
+        }
+        Some((Survey::METRIC, "time" | "packets")) if !column.is_lower_bound(metrics) => {
+            " (the program's limit can be up to 10 % higher)"
+        }
         _ if column.is_lower_bound(metrics) => " (its end was not seen)",
         _ if column.name == RECOVERY => " (restarts only; effect-of-KIND.recovery covers senders)",
         Some((effect, RECOVERY)) if effect.starts_with(EFFECT_PREFIX) && !has_cost(effect) => {

@@ -79,13 +79,17 @@ impl Selector {
     /// Whether another seed could measure this metric, although these runs lack it. That is so if it belongs to a
     /// figure that only some plans produce.
     pub fn may_appear_later(&self, runs: &[&Metrics]) -> bool {
-        let id = self.name.split('.').next().unwrap_or_default();
+        let id = self.figure_id();
         let is_known = |kind: &str| names::all_terms().iter().any(|term| term.name == kind);
         let is_optional =
             OPTIONAL_FIGURES.contains(&id) || id.strip_prefix(EFFECT_PREFIX).is_some_and(is_known);
         let is_absent = runs.iter().all(|metrics| metrics.title(id).is_none());
         // A third-party protection does not declare its figures.
         is_absent && (is_optional || REGISTERED.get().is_some())
+    }
+
+    pub fn figure_id(&self) -> &str {
+        self.name.split('.').next().unwrap_or_default()
     }
 
     /// Checks the name and the unit against what some runs measured.

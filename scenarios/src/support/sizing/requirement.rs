@@ -68,6 +68,10 @@ pub struct Requirement {
 }
 
 impl Requirement {
+    pub fn needs_survey(&self) -> bool {
+        self.metric.figure_id() == groundhog_sim::program::Survey::METRIC
+    }
+
     /// Whether it does not fit the metrics of these runs, and would not fit those of further seeds either.
     pub fn cannot_resolve(&self, runs: &[&Metrics]) -> bool {
         self.resolve(runs).is_err() && !self.metric.may_appear_later(runs)

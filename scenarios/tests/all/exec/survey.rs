@@ -31,7 +31,7 @@ fn each_limit_is_reported_without_failing_the_command() {
             "long_run_messages=22",
         ),
         ("clears", "it accepts a replay after 19 newer packets", "long_run_messages=10"),
-        ("sheds", "refuses new packets once it has accepted 20 (full)", "capacity.json"),
+        ("sheds", "refuses new packets once it has accepted 20 (full)", "new_packets=may-refuse"),
     ] {
         let text = project().assert_run(&exec("--survey-budget 50", modes), exit::SUCCESS, finding);
         assert!(text.contains(advice), "{text}");
@@ -47,6 +47,8 @@ fn a_result_can_be_required_and_replayed() {
     let options = "-v --survey-budget 5 --require 'remembers.time>=1m' --require 'remembers.packets>=5'";
     let text = project.assert_run(&exec(options, "expires"), exit::METRIC_MISSED, "remembers.time is 30");
     assert!(text.contains("met remembers.packets>=5"), "{text}");
+    let without = exec("--no-survey --require 'remembers.time>=1m'", "expires");
+    project.assert_run(&without, exit::ERROR, "needs the survey");
     let replay = "replay out/survey-few-0/time.json --no-trace -- python3 forgets.py expires";
     project.assert_run(replay, exit::FAILED, "program/acted-once");
 }

@@ -82,3 +82,10 @@ fn a_lost_message_names_its_crash_and_replays_are_counted_as_packets() {
     run.assert_story("0#1", &["was lost to receiver-not-ready", "process crash"]);
     assert!(run.printed.contains(" replay") && !run.printed.contains("met: replay"), "{}", run.printed);
 }
+
+#[test]
+fn a_delivery_by_an_attacker_is_not_called_a_retry() {
+    let crash = "at_us = '1.5s', do = 'process-crash', node = 1, down_us = '2s'";
+    let replay = "at_us = '5s', do = 'replay', node = 0, to = 1, number = 1";
+    Run::new("guard", &[SEND, crash, replay]).assert_story("0#1", &["until an attacker replayed it"]);
+}

@@ -4,7 +4,7 @@ use super::ladder::{self, HOUR_US, MINUTE_US, SECOND_US};
 use super::{Full, Limit, Survey};
 use crate::figures::{Cell, Figure, LimitUse, Shape};
 use crate::plan::keys::program::{ATTACKS, GUARANTEE, MAX_LONG_RUN_MESSAGES};
-use crate::program::guarantee::Restarts;
+use crate::program::guarantee::{NewPackets, Restarts};
 use crate::words::{count, counted, time};
 use std::fmt;
 
@@ -99,6 +99,9 @@ impl Survey {
             && self.stated.horizon_ms == 0
         {
             settings.push((GUARANTEE.horizon_ms.path, exact_time(horizon_us).replace(' ', "")));
+        }
+        if self.full.is_some() && self.stated.new_packets == NewPackets::Accept {
+            settings.push((GUARANTEE.new_packets.path, "may-refuse".to_owned()));
         }
         if let Some(evicting @ 1..) = self.packets.accepted {
             let is_defect = self.fresh_for_us.is_some();
