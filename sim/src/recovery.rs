@@ -80,10 +80,16 @@ pub struct FullDisk {
     pub now: SimTime,
 }
 
-/// Whether no fault has ever changed the record's file or kept the node from reading it.
+/// The record files that a node on a full disk can delete once they have expired. It cannot tell that of one that a
+/// fault has damaged. One without a marker needs a free block, which a failed directory flush may hold.
 #[cfg_attr(not(any(feature = "streams", feature = "guard")), expect(dead_code))]
-pub(crate) fn is_untouched(view: &dyn View, node: NodeId, record: RecordName) -> bool {
-    !view.effects_on(node, FileId::Record(record), Life(0)).iter().any(|effect| effect.cause.is_unavoidable())
+pub(crate) fn deletable_records(view: &dyn View, node: NodeId) -> impl Iterator<Item = RecordName> {
+    let needs_marker = view.has_unfreeable_space(node);
+    let is_deletable = move |&(name, has_marker): &(RecordName, bool)| {
+        let effects = view.effects_on(node, FileId::Record(name), Life(0));
+        (has_marker || !needs_marker) && !effects.iter().any(|effect| effect.cause.is_unavoidable())
+    };
+    view.visible_records(node).into_iter().filter(is_deletable).map(|(name, _)| name)
 }
 
 /// Whether the node has read data that the disk silently corrupted or lost. Earlier boots count, because the
@@ -130,7 +136,7 @@ impl Recovery {
         now: SimTime,
     ) -> bool {
         let full = FullDisk { node, at, stalled_since: self.node(node).progressed_at, now };
-        view.has_unfreeable_space(node) || !plan.protection.keeps_expired_records(plan, view, &full)
+        !plan.protection.keeps_expired_records(plan, view, &full)
     }
 
     #[inline]

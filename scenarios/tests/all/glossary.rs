@@ -65,7 +65,8 @@ fn headings_and_early_ends(text: &str) -> Vec<String> {
 /// The keys of a scenario file that belong to no section.
 fn top_level_keys(text: &str) -> impl Iterator<Item = String> {
     let lines = text.lines().take_while(|line| !line.starts_with('['));
-    lines.filter_map(|line| Some(line.split_once(" = ")?.0.to_owned()))
+    // An indented line continues a value.
+    lines.filter(|line| !line.starts_with(' ')).filter_map(|line| Some(line.split_once(" = ")?.0.to_owned()))
 }
 
 /// The name in the declaration of an event kind, which has the form `Variant = NUMBER "name"`.

@@ -50,10 +50,11 @@ impl World {
         // ended, or it panicked, which another invariant reports.
         let was_stopped = !self.is_up(node) && recovery.open_failure.is_none();
         let view = self.view();
-        let is_disk_full = self
-            .start_lacked_space_at(node)
-            .is_some_and(|at| self.recovery.is_full_of_live_records(&self.plan, &view, node, at, self.now()));
-        was_stopped || is_disk_full || has_read_corruption(&view, node)
+        let has_cause = match self.start_lacked_space_at(node) {
+            Some(at) => self.recovery.is_full_of_live_records(&self.plan, &view, node, at, self.now()),
+            None => has_read_corruption(&view, node),
+        };
+        was_stopped || has_cause
     }
 
     /// Adds a violation for each node that is not ready at the end of the run.

@@ -119,18 +119,23 @@ fn only_some_seeds_watch_a_worker_for_hours() {
 #[test]
 #[ignore = "needs strace, python3 and redis-server"]
 fn the_jumps_of_a_long_watch_do_not_time_out_a_blocking_call() {
+    // Only the first job has an effect, so Groundhog waits two hours for the others.
     let service = include_str!("job_queue.py")
+        .replace(
+            "return redis.call",
+            "if redis.call('INCR', 'runs') > 1 then return 0 end; return redis.call",
+        )
         .replace(r#""LPOP", "jobs")) != "$-1""#, r#""BLPOP", "jobs", "405")) != "*-1""#)
         .replace("redis.sendall", "redis.settimeout(406); redis.sendall");
     let scenario =
-        "format = 1\nname = 'calm'\nnodes = 2\nscript = [{ do = 'send', node = 0, to = 1, count = 1 }]";
+        "format = 1\nname = 'calm'\nnodes = 2\nscript = [{ do = 'send', node = 0, to = 1, count = 2 }]";
     let project = project("acted.command = 'redis-cli -p {port} smembers charges'")
         .with_file("service.py", &service)
         .with_file("calm.toml", scenario);
     let run = format!(
-        "exec --scenario calm.toml --seed 1 --out calm {SERVER} --http hook.toml -- python3 service.py {{listen}} {{port}}"
+        "exec --scenario calm.toml --seed 1 --no-shrink --out calm {SERVER} --http hook.toml -- python3 service.py {{listen}} {{port}}"
     );
-    let text = single_spaced(&project.assert_run(&run, exit::SUCCESS, "PASSED"));
+    let text = single_spaced(&project.assert_run(&run, exit::FAILED, "exec/not-lost"));
     assert!(text.contains("simulated 7,"), "{text}");
     let trace = std::fs::read_to_string(project.path("calm/trace.json")).unwrap();
     assert!(trace.contains("BLPOP") && !trace.contains(r#""timeout""#));

@@ -5,7 +5,7 @@ use super::format::{CURRENT_VERSION, decode, regime_tag};
 use crate::invariants::{RecordImage, View};
 use crate::ledger::effects::journal_reader::JournalReader;
 use crate::plan::Plan;
-use crate::recovery::{FullDisk, is_untouched};
+use crate::recovery::{FullDisk, deletable_records};
 use groundhog_engine::guard::regime::Regime;
 use std::num::NonZeroU32;
 
@@ -34,8 +34,7 @@ pub(super) fn keeps_expired_records(plan: &Plan, view: &dyn View, full: &FullDis
         return false;
     }
     let Some(file) = view.visible_journal(node) else {
-        let mut names = view.visible_records(node).into_iter().map(|(name, _)| name);
-        return names.any(|name| expires(&view.visible_image(node, name)) && is_untouched(view, node, name));
+        return deletable_records(view, node).any(|name| expires(&view.visible_image(node, name)));
     };
     let (journal, _) = JournalReader::default().read(&file);
     let (expired, live): (Vec<_>, Vec<_>) = journal.names().partition(|name| expires(&journal.entry(*name)));
@@ -44,6 +43,7 @@ pub(super) fn keeps_expired_records(plan: &Plan, view: &dyn View, full: &FullDis
     let file_bytes = frame_bytes + u64::from(config.limits.journal_spare_bytes).max(4 * frame_bytes);
     let block_bytes = plan.disk_model().and_then(|model| model.block_bytes).map_or(512, NonZeroU32::get);
     !expired.is_empty()
+        && !view.has_unfreeable_space(node)
         && 2 * file_bytes + OVERHEAD_BLOCKS * u64::from(block_bytes) <= plan.profile.disk_capacity_bytes
 }
 

@@ -6,7 +6,7 @@
 
 use super::prelude::*;
 use super::record_format::{parse, storage_key};
-use crate::recovery::is_untouched;
+use crate::recovery::deletable_records;
 use groundhog_engine::store::name::record_name;
 use groundhog_engine::streams::window::Window;
 use std::ops::Range;
@@ -128,13 +128,13 @@ pub fn is_in_place(name: RecordName, image: &RecordImage) -> bool {
     read_record(image).is_some_and(|record| record_name_of(record.table(), record.key()) == name)
 }
 
-/// The earliest spent time among the intact receiver records on a node's disk.
+/// The earliest spent time among the deletable receiver records on a node's disk.
 pub(crate) fn earliest_spent_on_disk(view: &dyn View, node: NodeId) -> Option<WallMs> {
-    let spent_time = |(name, _)| match read_record(&view.visible_image(node, name))? {
-        Stored::Receiver { spent, .. } if is_untouched(view, node, name) => Some(spent),
+    let spent_time = |name| match read_record(&view.visible_image(node, name))? {
+        Stored::Receiver { spent, .. } => Some(spent),
         _ => None,
     };
-    view.visible_records(node).into_iter().filter_map(spent_time).min()
+    deletable_records(view, node).filter_map(spent_time).min()
 }
 
 /// Whether the node's clock was certainly past `spent` throughout a period that ends now.

@@ -37,7 +37,7 @@ impl DoomedBatches {
                 if injected || error == DiskErrorKind::NoSpace || now.is_store_removed(node, now.view) =>
             {
                 let is_first_error = self.failing_nodes.insert(node);
-                if injected || error != DiskErrorKind::NoSpace || now.view.has_unfreeable_space(node) {
+                if injected || error != DiskErrorKind::NoSpace {
                     self.full_since.remove(&node);
                 } else if is_first_error {
                     self.full_since.insert(node, now.at);
