@@ -31,7 +31,7 @@ fn a_hold_ends_within_the_timeout_unless_a_key_raises_it() {
     let project = project("4s");
     let text = single_spaced(&project.assert_run(&exec("", 2, 0), exit::FAILED, EXPIRED));
     assert!(text.contains("at its 2nd call") && text.contains("held request"), "{text}");
-    project.assert_run(&exec("--check", 4, 0), exit::SUCCESS, "waits more than 3.4 s for a reply");
+    project.assert_run(&exec("--check -v", 4, 0), exit::SUCCESS, "waits more than 3.4 s for a reply");
     project.assert_run(&exec("--no-shrink --set server.delay_us=8s", 4, 0), exit::FAILED, EXPIRED);
 }
 
@@ -40,7 +40,7 @@ fn a_hold_ends_within_the_timeout_unless_a_key_raises_it() {
 fn a_held_replica_can_renew_its_lock_or_give_up() {
     for defence in ["renews", "times-out"] {
         project("4s").assert_run(
-            &format!("{} {defence}", exec("", 2, 0)),
+            &format!("{} {defence}", exec("-v", 2, 0)),
             exit::SUCCESS,
             "waits more than 3.4 s",
         );
