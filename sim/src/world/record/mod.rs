@@ -20,7 +20,7 @@ use super::lifecycle::Status;
 use crate::ledger::effects::Effect;
 use crate::ledger::effects::journal_reader::JournalReader;
 use crate::plan::Death;
-use crate::sorted::{SharedSort, SortedMap};
+use crate::sorted::SortedMap;
 use crate::units::{FaultId, Life, NodeId, SimTime};
 use clocks::ClockHistory;
 use delays::NodeDelays;
@@ -104,7 +104,7 @@ impl World {
     pub(crate) fn effects_after(&self, node: NodeId, number: u64) -> Vec<Effect> {
         let all = self.nodes[node.index()].fault_record.effects(Life(0));
         let mut effects: Vec<Effect> = all.filter(|effect| effect.number > number).cloned().collect();
-        effects.order_by_key(|effect| effect.number);
+        effects.sort_by_key(|effect| effect.number);
         effects
     }
 
