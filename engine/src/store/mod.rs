@@ -171,7 +171,8 @@ pub struct FileStore {
     index: IndexMap<RecordName, u64, FxBuildHasher>,
     /// Names of bad records: kept, never overwritten, never removed.
     bad_records: BTreeSet<RecordName>,
-    /// The bad records that got no marker, because they may not be durable.
+    /// The bad records that got no marker, because they may not be durable. One that is given up stays here until
+    /// it is written or removed.
     unmarked_bad_records: BTreeSet<RecordName>,
     /// Sum of the lengths in `index` and of the bad records' files.
     used_bytes: u64,

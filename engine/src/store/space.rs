@@ -25,6 +25,9 @@ pub(super) fn warn_of_full_disk(error: &DiskError) {
 impl FileStore {
     /// Durably deletes the expired records, and the files that await removal. Returns whether there were any.
     pub(super) async fn free_space(&mut self, mut expired: Vec<RecordName>) -> Result<bool, DiskError> {
+        for &name in &expired {
+            self.remove_unmarked_bad_record(name);
+        }
         expired.retain(|name| self.index.contains_key(name));
         expired.sort_unstable();
         expired.dedup();

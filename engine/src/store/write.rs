@@ -313,12 +313,14 @@ impl FileStore {
             let replaced = self.index.insert(put.name, length).unwrap_or(0);
             self.used_bytes = self.used_bytes + length - replaced;
             self.uncertain_records.remove(&put.name);
+            self.unmarked_bad_records.remove(&put.name);
             // If the record was removed earlier, its file is in use again and must stay.
             self.pending_unlinks.remove(&put.name);
             self.leftovers.remove(&put.name);
         }
         for removal in removals {
             self.remove_from_index(removal.name);
+            self.remove_unmarked_bad_record(removal.name);
         }
         self_assert!(self.used_bytes <= most_bytes);
     }
@@ -329,6 +331,13 @@ impl FileStore {
             self_assert!(!self.unknown_markers.contains(&name), "a marker may outlive its record");
             self_assert!(length <= self.used_bytes);
             self.used_bytes -= length;
+            self.pending_unlinks.insert(name);
+        }
+    }
+
+    /// Schedules the unlinking of `name` if it was given up without a marker, and is therefore not in the index.
+    pub(super) fn remove_unmarked_bad_record(&mut self, name: RecordName) {
+        if !self.bad_records.contains(&name) && self.unmarked_bad_records.remove(&name) {
             self.pending_unlinks.insert(name);
         }
     }
