@@ -44,7 +44,7 @@ pub struct Passage {
     /// The workload's copy number, from 0. It is [`REPLAYED`](crate::units::REPLAYED) for an adversary's frame, and `REPLAYED - 1`
     /// for mail from the relay inbox.
     pub copy: u32,
-    /// The generation (serial number) of its connection if it is link-local, and otherwise `None`.
+    /// The number of its connection among those from the origin's account if it is link-local, and otherwise `None`.
     ///
     /// Link-local traffic is checked only by that connection's in-memory window. Traffic is link-local if its
     /// namespace has its own replay protection, and the connection from its origin is still open.

@@ -15,6 +15,7 @@ use super::references::FrameResolver;
 use super::ring::Member;
 use super::sending::{ConnectionChange, SendingSide};
 use super::workload::{SendJob, SignedMessage};
+use crate::protections::streams::Accounts;
 use crate::protections::streams::conformance::Audit;
 use crate::protections::streams::conformance::carrier::CheckedCarrier;
 use crate::protections::streams::ring::Order;
@@ -33,6 +34,7 @@ pub(super) struct RunState {
     pub plan: Arc<Plan>,
     pub bugs: Bugs,
     pub nodes: Vec<NodeState>,
+    pub account_owners: Accounts,
     /// The order of nodes on the ring.
     pub ring_order: Order,
     /// Counts changes in which nodes can reach each other. A member refreshes its view of the ring only if
@@ -194,6 +196,7 @@ impl RunState {
             // Each member's copy of this count starts at 0, so its first view counts as outdated.
             ring_changes: 1,
             nodes,
+            account_owners,
             sending: IndexMap::default(),
             sent_delegations: IndexSet::default(),
             signed_messages: FxHashMap::default(),

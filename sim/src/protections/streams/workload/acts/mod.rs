@@ -214,6 +214,14 @@ impl Accounts {
     pub fn of(&self, node: NodeId) -> NodeId {
         self.0.get(&node).copied().unwrap_or(node)
     }
+
+    /// A number that distinguishes a node's connection to `peer` from its others to the same account. Generations
+    /// are counted for each pair of nodes, so those of two runtimes of one account can be equal.
+    pub(crate) fn connection_number(&self, peer: NodeId, generation: u32) -> u32 {
+        let runtimes = self.0.len() as u32 + 1;
+        let runtime = self.0.keys().position(|second| *second == peer).map_or(0, |index| index as u32 + 1);
+        generation * runtimes + runtime
+    }
 }
 
 impl Plan {

@@ -178,19 +178,16 @@ impl SimLane<'_> {
         let is_signed_by_peer = || origin == self.process.with_world(|world| world.account_of(self.peer));
         let is_link_local = in_namespace && connected && is_signed_by_peer();
         // Link-local traffic is checked per connection, so its events name the connection.
-        let link_generation = match inbound.path {
-            Some(path) if is_link_local && is_from_origin => Some(path.generation.0),
+        let link = match inbound.path {
+            Some(path) if is_link_local => Some(self.process.with_world(|world| {
+                world.streams().account_owners.connection_number(self.peer, path.generation.0)
+            })),
             _ => None,
         };
         // A frame is honest if it came directly and in order, and is neither an attack nor a duplicate.
         // `streams/honest` uses this flag to check that new traffic is never mistaken for a replay.
         let honest = is_from_origin && tag.in_order && tag.attack.is_none() && !duplicate;
-        Admission {
-            message,
-            transaction,
-            passage: Passage { honest, copy, link: link_generation },
-            is_link_local,
-        }
+        Admission { message, transaction, passage: Passage { honest, copy, link }, is_link_local }
     }
 
     /// Waits until no fault stalls the handler of this class.
