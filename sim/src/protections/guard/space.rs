@@ -38,13 +38,15 @@ pub(super) fn keeps_expired_records(plan: &Plan, view: &dyn View, full: &FullDis
     };
     let (journal, _) = JournalReader::default().read(&file);
     let (expired, live): (Vec<_>, Vec<_>) = journal.names().partition(|name| expires(&journal.entry(*name)));
-    // The live records fill a disk that cannot hold two journals of them.
-    let frame_bytes = 1_024 + ENTRY_BYTES * live.len() as u64;
+    !expired.is_empty() && !view.has_unfreeable_space(node) && holds_two_journals(plan, &config, live.len())
+}
+
+/// Whether a compaction fits on the disk. If not, the live records fill it, whatever else has expired.
+pub(super) fn holds_two_journals(plan: &Plan, config: &Config, live_records: usize) -> bool {
+    let frame_bytes = 1_024 + ENTRY_BYTES * live_records as u64;
     let file_bytes = frame_bytes + u64::from(config.limits.journal_spare_bytes).max(4 * frame_bytes);
     let block_bytes = plan.disk_model().and_then(|model| model.block_bytes).map_or(512, NonZeroU32::get);
-    !expired.is_empty()
-        && !view.has_unfreeable_space(node)
-        && 2 * file_bytes + OVERHEAD_BLOCKS * u64::from(block_bytes) <= plan.profile.disk_capacity_bytes
+    2 * file_bytes + OVERHEAD_BLOCKS * u64::from(block_bytes) <= plan.profile.disk_capacity_bytes
 }
 
 /// Whether it is the record of a peer that does not become dormant.

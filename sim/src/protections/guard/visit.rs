@@ -4,6 +4,7 @@ use super::Config;
 use super::calls::ObservedGuard;
 use super::format::{self, LEASE_KEY, canonical_key};
 use super::node::NETWORK;
+use super::space::holds_two_journals;
 use crate::invariants::{RecordImage, View};
 use crate::ledger::effects::JournalImage;
 use crate::units::NodeId;
@@ -34,19 +35,31 @@ pub(super) async fn run(observed: Arc<ObservedGuard>) -> Visit {
 
     let live = [record_name(LEASE_KEY), record_name(&canonical_key(account))];
     let records = peer.node.shared().with(|world| stored_records(&world.view(), peer.id(), &live));
-    let own_version = peer.config::<Config>().record_version(peer.id(), peer.life());
-    let count =
-        |kind| records.iter().filter(|image| RecordKind::of(image, own_version.into()) == kind).count();
-    let unsupported = count(RecordKind::Unsupported);
+    let config: Config = peer.config();
+    let own_version = config.record_version(peer.id(), peer.life());
+    let kind_of = |image: &RecordImage| RecordKind::of(image, own_version.into());
+    let count = |kind| records.iter().filter(|image| kind_of(image) == kind).count();
+    // A peer stays unsupported even if a fault has damaged its record since the open.
+    let mut loaded = peer.node.shared().with(|world| world.view().loaded_records(peer.id()));
+    loaded.retain(|record| !live.contains(&record.name));
+    let unsupported =
+        loaded.iter().filter(|record| kind_of(&record.image) == RecordKind::Unsupported).count();
     let idle_peers = guard.counters().active_peers.saturating_sub(unsupported + usize::from(verdict.is_ok()));
+    let live_records = live.len() + records.len() - count(RecordKind::Unproven);
+    let cannot_compact = config.has_journal(peer.id(), peer.life())
+        && !peer.node.shared().with(|world| holds_two_journals(&world.plan, &config, live_records));
     let answer = match verdict.map_err(|refused| refused.reason) {
         Ok(_) => Answer::Served,
-        Err(reason) if lacks_room(&reason, unsupported) => Answer::NoRoom(reason.id()),
+        // Only a compaction could remove what has expired.
+        Err(reason) if is_disk_full(&reason) && cannot_compact => return Visit::skipped(reason.id()),
+        Err(reason) if is_disk_full(&reason) => Answer::FullDisk(reason.id()),
+        Err(reason @ Refusal::Full { .. }) if unsupported > 0 => Answer::NoRoom(reason.id()),
         Err(reason) => Answer::Refused(reason.id()),
     };
     // A peer whose inherited records have different regimes is restored as dormant, and they are its only state.
     let unproven = count(RecordKind::Unproven).saturating_sub(ALIASES * guard.counters().dormant_peers);
     let expired_records = (unproven + count(RecordKind::Durable)).saturating_sub(ALIASES * unsupported);
+    let idle_peers = answer.unless_rolled_back(idle_peers);
     Visit { answer, expired: vec![(idle_peers, "idle peer"), (expired_records, "expired record")] }
 }
 
@@ -89,9 +102,8 @@ impl RecordKind {
     }
 }
 
-fn lacks_room(refusal: &Refusal, unsupported_peers: usize) -> bool {
+fn is_disk_full(refusal: &Refusal) -> bool {
     match refusal {
-        Refusal::Full { .. } => unsupported_peers > 0,
         Refusal::NotDurable(CommitError::Failed(batch)) => {
             matches!(&batch.source, StoreError::Disk(error) if error.kind == DiskErrorKind::NoSpace)
         }

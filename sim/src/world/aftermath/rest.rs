@@ -39,6 +39,16 @@ pub(crate) enum Answer {
     Refused(&'static str),
     /// Refused at a limit that may have no room even without anything that has expired.
     NoRoom(&'static str),
+    /// The same, if the limit is the disk.
+    FullDisk(&'static str),
+}
+
+impl Answer {
+    /// The expired entries of a table in memory that count against the node. A batch that finds no space is undone
+    /// with its removals, so only their files must be gone then.
+    pub const fn unless_rolled_back(self, entries: usize) -> usize {
+        if matches!(self, Self::FullDisk(_)) { 0 } else { entries }
+    }
 }
 
 pub(crate) struct Visit {
@@ -48,15 +58,20 @@ pub(crate) struct Visit {
 }
 
 impl Visit {
+    /// The visit of a node that can write nothing until an operator helps, so that it cannot remove anything either.
+    pub const fn skipped(reason: &'static str) -> Self {
+        Self { answer: Answer::NoRoom(reason), expired: Vec::new() }
+    }
+
     /// Completes a sentence that starts with the node, if the visit shows a violation.
     fn problem(&self) -> Option<String> {
         let expired = self.expired.iter().filter(|(count, _)| *count > 0);
         let held = Vec::from_iter(expired.map(|(count, noun)| counted(*count as u64, noun))).join(" and ");
         match self.answer {
-            Answer::Served | Answer::NoRoom(_) if held.is_empty() => None,
+            Answer::Served | Answer::NoRoom(_) | Answer::FullDisk(_) if held.is_empty() => None,
             Answer::Served => Some(format!("served a new sender, but still held {held}")),
             Answer::Refused(reason) if held.is_empty() => Some(format!("refused a new sender as {reason}")),
-            Answer::Refused(reason) | Answer::NoRoom(reason) => {
+            Answer::Refused(reason) | Answer::NoRoom(reason) | Answer::FullDisk(reason) => {
                 Some(format!("refused a new sender as {reason}, and still held {held}"))
             }
         }

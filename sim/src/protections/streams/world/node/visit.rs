@@ -1,7 +1,7 @@
 //! The [`Visit`] of a streams node.
 
 use super::Process;
-use crate::invariants::{RecordImage, View};
+use crate::invariants::{EffectKind, FileId, RecordImage, View};
 use crate::protections::streams::model::record_format;
 use crate::protections::streams::model::specified::MAX_LIFETIME_MS;
 use crate::protections::streams::world::prelude::*;
@@ -51,17 +51,29 @@ pub(super) async fn run(process: Arc<Process>) -> Visit {
         messages_left -= 1;
         sequence.0 += 1;
     };
+    if let Answer::Refused(reason) = answer
+        && is_store_removed(&process)
+    {
+        return Visit::skipped(reason);
+    }
     let after = Holdings::read(&process, began);
     let chunked =
         process.engine.read_reassembly(|buffers| buffers.expiries().filter(|at| *at < began).count());
     let expired = vec![
         // A node without a store has the visitor's stream in no record.
-        (streams().saturating_sub(after.live.max(1)), "spent stream"),
+        (answer.unless_rolled_back(streams().saturating_sub(after.live.max(1))), "spent stream"),
         (after.spent, "spent record"),
         (after.markers, "leftover marker"),
         (chunked, "expired chunked message"),
     ];
     Visit { answer, expired }
+}
+
+/// Whether a fault has removed the store under the running node, which must then refuse until it restarts.
+fn is_store_removed(process: &Process) -> bool {
+    let effects =
+        process.with_world(|world| world.view().effects_on(process.node, FileId::Store, process.life));
+    effects.iter().any(|effect| effect.kind == EffectKind::Removed && effect.life == process.life)
 }
 
 fn sign(process: &Process, sequence: Sequence) -> Bytes {
@@ -131,17 +143,18 @@ struct OneFrame {
 }
 
 impl OneFrame {
-    fn lacks_room(&self, refusal: &Refusal) -> bool {
+    fn answer_for(&self, refusal: &Refusal) -> Answer {
+        let reason = refusal.id();
         match refusal {
-            Refusal::StorageUnavailable => true,
-            Refusal::StreamCapacityExceeded { .. } => self.may_be_full,
+            Refusal::StorageUnavailable => Answer::NoRoom(reason),
+            Refusal::StreamCapacityExceeded { .. } if self.may_be_full => Answer::NoRoom(reason),
             Refusal::Commit(CommitError::Failed(batch)) => match &batch.source {
-                StoreError::Disk(error) => error.kind == DiskErrorKind::NoSpace,
+                StoreError::Disk(error) if error.kind == DiskErrorKind::NoSpace => Answer::FullDisk(reason),
                 StoreError::StorageBudgetExhausted { .. }
-                | StoreError::StorageValueExceedsCapacity { .. } => true,
-                _ => false,
+                | StoreError::StorageValueExceedsCapacity { .. } => Answer::NoRoom(reason),
+                _ => Answer::Refused(reason),
             },
-            _ => false,
+            _ => Answer::Refused(reason),
         }
     }
 }
@@ -168,9 +181,7 @@ impl Application<()> for OneFrame {
 
     fn observe(&self, (): &mut (), step: Step<'_>) {
         let answer = match step {
-            Step::Answered { result: Err(AdmitError::Refused(refusal)), .. } if self.lacks_room(refusal) => {
-                Answer::NoRoom(refusal.id())
-            }
+            Step::Answered { result: Err(AdmitError::Refused(refusal)), .. } => self.answer_for(refusal),
             Step::Answered { result: Err(error), .. } => Answer::Refused(error.id()),
             Step::Rejected(error) => Answer::Refused(error.id()),
             _ => return,
