@@ -237,7 +237,7 @@ impl RandomInput {
                 target::find(&base_target.argument, settings)?.remove(0)
             }
             Self::Script(file) => {
-                let source = Source::Scenario(Box::new(file.sample(base, seed)?));
+                let source = Source::Scenario(Box::new(file.sample(base, bugs, seed)?));
                 let probes_recovery = Some(Dice::new(seed, "probes", 0).per_mille(PROBED_PER_MILLE));
                 Target { probes_recovery, ..Target::new(&base_target.argument, source) }
             }

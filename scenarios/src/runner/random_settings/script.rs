@@ -7,6 +7,7 @@ use super::entry::{EntrySampler, NODES, PEER, VICTIM};
 use super::sample::{change_keys, setting};
 use crate::support::scenario_file::{self, Setting};
 use crate::support::small_limits;
+use groundhog_engine::bugs::Bug;
 use groundhog_sim::plan::generator::generate_checked;
 use groundhog_sim::plan::keys::TRAFFIC;
 use groundhog_sim::plan::script::{self, EntryKind, Role};
@@ -29,6 +30,8 @@ const MAX_ADDED_WORK: u64 = 150;
 #[derive(Default)]
 pub struct RandomScript {
     seed: u64,
+    /// The injected bugs of the run, which a scenario file cannot enable.
+    bugs: Vec<Bug>,
     /// The last setting of a key wins.
     settings: Vec<Setting>,
     /// The fields of each entry, in TOML.
@@ -37,9 +40,10 @@ pub struct RandomScript {
 
 impl RandomScript {
     /// Fills an empty file, and reads it. Fails if the configuration of `base` does not suit it.
-    pub fn sample(&mut self, base: &Scenario, seed: u64) -> Result<Scenario, String> {
+    pub fn sample(&mut self, base: &Scenario, bugs: &[Bug], seed: u64) -> Result<Scenario, String> {
         let dice = &mut Dice::new(seed, "random script", 0);
         self.seed = seed;
+        self.bugs.extend(bugs.iter().filter(|bug| base.protection.vocabulary().bugs.contains(bug)));
         self.add_configuration(base, dice);
         self.entries = vec![
             format!(
@@ -146,7 +150,11 @@ fn weight(kind: &EntryKind) -> u32 {
 
 impl fmt::Display for RandomScript {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(formatter, "# Run this file with --seed {}\nformat = 1\nname = '{NAME}'", self.seed)?;
+        write!(formatter, "# Run this file with --seed {}", self.seed)?;
+        for bug in &self.bugs {
+            write!(formatter, " --bug {}", bug.id())?;
+        }
+        writeln!(formatter, "\nformat = 1\nname = '{NAME}'")?;
         let mut values = BTreeMap::new();
         values.extend(self.settings.iter().map(|Setting { key, value }| (key.as_str(), value.as_str())));
         for (key, value) in values {

@@ -118,7 +118,7 @@ impl RandomTally {
     /// They give no total, because that of [`Self::part`] leaves out the runs that tested nothing.
     pub fn failures(&self) -> Vec<Failure> {
         let first_failure = |by_seed: &BTreeMap<u64, Failure>| {
-            let runs = format!("{} with random settings", count(by_seed.len() as u64));
+            let runs = format!("{} with random settings", counted(by_seed.len() as u64, "run"));
             let first = by_seed.values().next()?;
             Some(first.clone().detail("in seeds", runs))
         };

@@ -222,6 +222,10 @@ fn assign(
 
 /// The one of a kind's `fields` that an unknown name probably stands for.
 fn meant_field<'f>(name: &str, fields: &[&'f str]) -> Option<&'f str> {
+    let suffix = format!("_{name}");
+    if let Some(longer) = fields.iter().find(|field| field.ends_with(&suffix)) {
+        return Some(longer);
+    }
     let meant = nearest(name, fields.iter().copied().chain(DURATIONS))?;
     if fields.contains(&meant) {
         return Some(meant);

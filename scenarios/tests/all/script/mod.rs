@@ -191,6 +191,8 @@ fn an_invalid_entry_is_an_error_with_its_line() {
         ("do = 'power-failure', node = { min = 0, max = 4 }", "there is no node 4"),
         ("do = 'power-failure', node = 'receiver'", "only [traffic]"),
         ("do = 'partition', from = 1, at_us = { min = 1, max = 9 }, until_us = 5", "must be after the start"),
+        ("do = 'crash', node = 1, count = 3", "the number of crashes is `repeat`"),
+        ("do = 'crash', node = 1, every_us = 1", "the nearest is `repeat_every_us`"),
         ("do = 'crash', node = 1, lasts_us = 1", "the nearest is `down_us`"),
         ("do = 'partition', from = 1, down_us = 1", "the nearest is `lasts_us`"),
         ("do = 'crash', node = 1, repeat_every_us = 1", "needs `repeat`"),

@@ -26,8 +26,7 @@ fn a_failure_is_repeated_by_its_command_and_by_its_file() {
     let folder = Scripted::with_text("");
     let tally =
         stdout_json(&folder.command("random-settings registry --scripts --runs 8 --bug no-registry --json"));
-    let (seed, failure) =
-        tally["failed"]["registry/handled-once"].as_object().unwrap().iter().next().unwrap();
+    let failure = tally["failed"]["registry/handled-once"].as_object().unwrap().values().next().unwrap();
     let file = failure["details"]["scenario_file"].as_str().unwrap();
 
     let repeated = run_in_shell_at(folder.0.path(), failure["repeat"].as_str().unwrap());
@@ -35,6 +34,7 @@ fn a_failure_is_repeated_by_its_command_and_by_its_file() {
     assert!(file.lines().all(|line| text.contains(line)), "{text}");
 
     folder.write("test.toml", file);
-    let run = folder.command(&format!("run test.toml --seed {seed} --bug no-registry --no-shrink --json"));
+    let options = file.lines().next().unwrap().strip_prefix("# Run this file with ").unwrap();
+    let run = folder.command(&format!("run test.toml {options} --no-shrink --json"));
     assert_eq!(stdout_json(&run)["failures"][0]["saw"], failure["saw"]);
 }

@@ -102,9 +102,12 @@ impl ScriptEntry {
             && !self.waits()
             && let Some(name) = ["table", "count", "until_us"].into_iter().find(|name| self.has(name))
         {
-            return Err(format!(
-                "`{name}` needs a `step` or a `phase` to wait for; the downtime is `down_us`"
-            ));
+            let hint = if name == "count" {
+                "the number of crashes is `repeat`"
+            } else {
+                "the downtime is `down_us`"
+            };
+            return Err(format!("`{name}` needs a `step` or a `phase` to wait for; {hint}"));
         }
         Ok(())
     }
