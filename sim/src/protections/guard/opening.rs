@@ -90,6 +90,8 @@ pub(super) async fn open(peer: &Peer, settings: &Config, config: GuardConfig) ->
     if let Some(earlier) = earlier_journal
         && let Ok(Some(successor)) = read(host, JOURNAL).await
         && let Ok(marker) = read(host, JOURNAL_MARKER).await
+        // An open that finds the disk full leaves the journal as it is.
+        && successor != earlier
     {
         journal_copies::inspect(peer, &earlier, &successor, marker).await;
         two_stores::merge(peer, successor, config).await;
