@@ -48,10 +48,10 @@ fn check_still_bad(node: NodeId, now: &Now<'_>, findings: &mut Found) {
 /// Whether a bad record may rightly be usable again. Either only its read had failed, which leaves the file
 /// intact, or a later fault has changed it or its marker.
 fn may_have_healed(subject: Subject, bad: &BadRecord, now: &Now<'_>) -> bool {
-    let damage = bad.damage.as_ref();
-    if damage.is_some_and(|damage| damage.kind == EffectKind::Unreadable) {
+    if bad.was_unreadable {
         return true;
     }
+    let damage = bad.damage.as_ref();
     let files = [FileId::Record(subject.record), FileId::Marker(subject.record)];
     let mut effects =
         files.into_iter().flat_map(|file| now.view.effects_on(subject.node, file, subject.since));

@@ -20,6 +20,8 @@ pub(crate) struct BadRecord {
     pub reason: &'static str,
     /// The effect of the fault that damaged it, if any.
     pub damage: Option<Effect>,
+    /// Whether its read failed, even if `damage` is the effect of a later fault.
+    pub was_unreadable: bool,
 }
 
 /// A valid record that an open has read.
@@ -84,7 +86,12 @@ impl Store {
                 Ok(record) => _ = restored.insert(loaded.name, record),
                 Err(reason) => {
                     let damage = damage_of(&loaded, node, self.life, view);
-                    self.bad.insert(loaded.name, BadRecord { reason, damage });
+                    let was_unreadable = loaded
+                        .damage
+                        .iter()
+                        .chain(&damage)
+                        .any(|effect| effect.kind == EffectKind::Unreadable);
+                    self.bad.insert(loaded.name, BadRecord { reason, damage, was_unreadable });
                 }
             }
         }
