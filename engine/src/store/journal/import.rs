@@ -89,18 +89,37 @@ impl Journal {
     /// Deletes the files of imported records, and the fence. They no longer count, so this needs no flush.
     pub(super) async fn remove_imported(&self, listing: &Listing) -> Result<(), DiskError> {
         self_assert!(self.tail.is_some(), "files are deleted before their journal is durable");
-        let records = listing.records.keys().map(|name| record_path(&self.root, *name));
-        let markers = listing.markers.iter().map(|name| marker_path(&self.root, *name));
         let fence = listing.has_journal_fence.then(|| self.root.join(JOURNAL_FENCE));
+        let files = self.record_paths(listing).chain(self.marker_and_note_paths(listing));
+        self.remove_all(files.chain(fence).collect()).await
+    }
+
+    /// Deletes the imported files that a crash has left, which can take the space that a compaction needs.
+    ///
+    /// The journal's marker may not be durable, so the files may count again. The fence therefore stays, and no
+    /// record is deleted before its own marker, which would make it look lost.
+    pub(super) async fn remove_leftovers_of_import(&self) -> Result<(), DiskError> {
+        let Some(listing) = &self.unfinished_open else { return Ok(()) };
+        self_assert!(listing.has_journal_marker, "files are deleted before their journal is durable");
+        self.remove_all(self.marker_and_note_paths(listing).collect()).await?;
+        if !listing.records.is_empty() {
+            self.host.flush_directory(&self.root).await?;
+        }
+        self.remove_all(self.record_paths(listing).collect()).await
+    }
+
+    fn record_paths(&self, listing: &Listing) -> impl Iterator<Item = DiskPath> {
+        listing.records.keys().map(|name| record_path(&self.root, *name))
+    }
+
+    fn marker_and_note_paths(&self, listing: &Listing) -> impl Iterator<Item = DiskPath> {
+        let markers = listing.markers.iter().map(|name| marker_path(&self.root, *name));
         let notes = listing.note_budgets.iter().map(|budget| note_path(&self.root, *budget));
-        let excess_note = listing.has_excess_note.then(|| self.root.join(EXCESS_NOTE));
-        let removals: Vec<_> = records
-            .chain(markers)
-            .chain(notes)
-            .chain(excess_note)
-            .chain(fence)
-            .map(|path| remove_if_present(&self.host, path))
-            .collect();
+        markers.chain(notes).chain(listing.has_excess_note.then(|| self.root.join(EXCESS_NOTE)))
+    }
+
+    async fn remove_all(&self, paths: Vec<DiskPath>) -> Result<(), DiskError> {
+        let removals = Vec::from_iter(paths.into_iter().map(|path| remove_if_present(&self.host, path)));
         try_run_all(&self.host, removals.into_iter()).await
     }
 }

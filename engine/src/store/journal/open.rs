@@ -80,7 +80,8 @@ impl Journal {
             Err(error) if error.kind == DiskErrorKind::NoSpace && may_postpone => {
                 warn_of_full_disk(&error);
                 self.tail = None;
-                // This frees the space of the temporary files.
+                self.remove_leftovers_of_import().await?;
+                // This frees their space, and that of the temporary files.
                 self.host.flush_directory(&self.root).await?;
             }
             result => result?,
