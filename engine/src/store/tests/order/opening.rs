@@ -5,6 +5,7 @@ use crate::bugs::Bugs;
 use crate::host::disk::DiskErrorKind;
 use crate::host::observe::BatchNumber;
 use crate::host::test_machine::TestMachine;
+use crate::store::name::record_path;
 use crate::store::name::{marker_path, note_path, record_name};
 use crate::store::tests::{bad_reasons, put, removal, restored_values, root, value_map};
 use crate::store::{BadReason, CAPACITY_BYTES, FileStore, OpenError, StoreConfig};
@@ -95,6 +96,27 @@ async fn an_unreadable_record_is_reported_as_bad() {
     assert_eq!(restored_values(&scan), value_map(&[("b", b"two")]));
     let reason = BadReason::Unreadable(DiskErrorKind::Io);
     assert_eq!(bad_reasons(&scan), BTreeMap::from([(record_name("a"), reason)]));
+}
+
+#[tokio::test]
+async fn an_expired_unreadable_record_without_a_marker_is_deleted_for_space() {
+    let (machine, mut store) = store_with_a_and_b(Bugs::NONE).await;
+    store.write_batch(BatchNumber(9), &[put("c", b"three")], &[]).await.expect("written");
+    store.close();
+    let unmarked = record_name("c");
+    machine.fail("read", &unmarked.to_string(), DiskErrorKind::Io);
+    let (mut store, _) = open(&machine, Bugs::NONE).await;
+    assert!(store.unmarked_bad_records.contains(&unmarked));
+    store.give_up_bad_records();
+
+    machine.fail("flush", "tmp", DiskErrorKind::NoSpace);
+    let puts = [put("a", b"new")];
+    let find_expired = || vec![unmarked];
+    store
+        .write_batch_for_owner(BatchNumber(10), &puts, &[], usize::MAX, &find_expired)
+        .await
+        .expect("retried");
+    assert_eq!(machine.content(&record_path(&root(), unmarked)), None);
 }
 
 #[tokio::test]
