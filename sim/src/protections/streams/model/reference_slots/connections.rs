@@ -43,7 +43,7 @@ impl ReferenceSlots {
         self.drop_spent_from_certain();
         // Slots are compared only by how much of their floor is used.
         let floor = u64::from(limits.floor);
-        let charged = self.certain_counts.get(&Introducer::Slot(slot)).copied()?.min(floor);
+        let charged = self.certain_unspent_count(Introducer::Slot(slot), wall).min(floor);
         if charged == 0 {
             return None;
         }

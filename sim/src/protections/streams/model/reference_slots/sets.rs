@@ -45,6 +45,14 @@ impl ReferenceSlots {
         possible.range(..(wall, usize::MIN)).filter(|entry| !is_extended(entry)).count() as u64
     }
 
+    /// How many of the introducer's certain charges are unspent at `wall`, which can be later than any admission.
+    pub(super) fn certain_unspent_count(&self, introducer: Introducer, wall: WallMs) -> u64 {
+        let candidates = self.certain.range(..(wall, usize::MIN));
+        let charges = candidates.filter_map(|(_, stream)| self.streams[*stream].charge);
+        let spent = charges.filter(|(charged, spent)| *charged == introducer && *spent < wall).count();
+        self.certain_counts.get(&introducer).map_or(0, |certain| certain - spent as u64)
+    }
+
     /// Lists the stream as both possibly and certainly charged.
     pub(super) fn list_as_certain(&mut self, stream: usize) {
         self.list_as_possible(stream);
