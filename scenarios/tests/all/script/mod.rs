@@ -179,6 +179,16 @@ fn entries_that_did_not_happen_as_written_are_reported() {
 }
 
 #[test]
+fn a_lowered_budget_cannot_exceed_the_configured_one() {
+    let entries = [
+        "do = 'budget-lowered', at_us = '10ms', until_us = '2s', node = 0, to_bytes = 9000",
+        "do = 'send', at_us = '1s', node = [1, 2, 3], to = 0, count = 9",
+    ];
+    let scenario = Scripted::new("config.store_budget_bytes = 1024", &entries);
+    scenario.assert("run test.toml", exit::SUCCESS, "script.0.to_bytes 9,000 -> 1,024");
+}
+
+#[test]
 fn an_invalid_entry_is_an_error_with_its_line() {
     for (entry, expected) in [
         ("do = 'clock-step'", "missing `node` (a node or a list of nodes) and `by_ms`"),

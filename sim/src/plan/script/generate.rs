@@ -168,6 +168,20 @@ impl Draft {
         episodes.flat_map(scripted_actions).collect()
     }
 
+    /// Lowers `field` to `limit` in the pending entries of one kind, and reports each change.
+    #[cfg(feature = "streams")]
+    pub(crate) fn limit_scripted_field(&mut self, kind: &str, field: &str, limit: u64, remedy: &str) {
+        let mut pending = std::mem::take(&mut self.script.pending);
+        for sampled in pending.iter_mut().filter(|sampled| sampled.kind.name == kind) {
+            let Some(requested) = read::<u64>(&sampled.values, field) else { continue };
+            let applied = requested.min(limit);
+            let path = format!("{}.{}.{field}", super::SECTION, sampled.index);
+            self.report_effect(&path, requested, applied, remedy, Effect::Harmless);
+            sampled.values.insert(field.to_owned(), applied.into());
+        }
+        self.script.pending = pending;
+    }
+
     /// The second stage.
     pub(in crate::plan) fn finish_script(&mut self) {
         let sends = self.begin_script();

@@ -61,6 +61,9 @@ pub(super) fn generate(draft: &mut Draft<'_>) {
         mail_episodes::add_custody_stall_at(draft, index, stall.node, stall.at_us);
         draft.typed_actions[first_action..].iter_mut().for_each(|action| action.id = stall.id);
     }
+    // The end of a fault that raised the budget would lower it, and the store could never open again.
+    let budget_bytes = draft.config.store_budget_bytes;
+    draft.limit_scripted_field("budget-lowered", "to_bytes", budget_bytes, "raise config.store_budget_bytes");
     // A node that the script takes offline must have time to fetch its mail.
     if let Some(mail) = draft.config.mail
         && !draft.script.source.is_empty()

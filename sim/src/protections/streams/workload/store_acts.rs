@@ -101,7 +101,7 @@ pub enum StoreAct {
     /// While the fault lasts, the store is opened with this budget. An incarnation that booted with it is
     /// restarted when the fault ends.
     LowerBudget {
-        /// The budget in bytes.
+        /// The budget in bytes, at most `config.store_budget_bytes`.
         to_bytes: u64,
     },
     /// An operator clears one stream: marker and record are removed, in this order.
