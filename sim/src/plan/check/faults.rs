@@ -4,6 +4,7 @@ use super::{MAX_SURVIVORS, PlanError, SHARE_TOO_HIGH, ensure};
 use crate::plan::{DiskFault, Fault, FaultKind, LinkFault, LinkPlan, Plan, Survivors, When};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::NodeId;
+use crate::words::counted;
 use std::fmt::Arguments;
 
 /// The listed links that faults strike, by their ends, with the lower id first.
@@ -97,8 +98,8 @@ impl Plan {
         }
         if let LinkFault::StallChannel { channel } | LinkFault::StallReceiver { channel } = fault {
             let channels = links.iter().map(|link| link.channels).min().unwrap_or(0);
-            let problem =
-                format_args!("the link has {channels} channels, counted from 0, and no channel {channel}");
+            let existing = counted(channels.into(), "channel");
+            let problem = format_args!("the link has {existing}, counted from 0, and no channel {channel}");
             ensure(channel < channels, location, problem)?;
         }
         Ok(())

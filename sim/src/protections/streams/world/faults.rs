@@ -65,9 +65,8 @@ impl StreamsWorld<'_> {
         match &plan.parsed_faults[&plan.faults[index].id] {
             ParsedFault::Store { node, edit: StoreEdit::Act(StoreAct::LowerBudget { .. }), .. } => {
                 // A second runtime inherits the lowered budget when it starts, so restore its budget too.
-                let accounts = plan.accounts();
                 for runtime in plan.nodes.iter().map(|planned| planned.id) {
-                    if runtime == *node || accounts.of(runtime) == *node {
+                    if runtime == *node || self.streams().account_owners.of(runtime) == *node {
                         self.restore_budget(runtime, plan.faults[index].id);
                     }
                 }

@@ -75,7 +75,7 @@ pub(super) fn set_up_run(
 
 /// Maps each account to the node after which reports name it. This leaves out any second runtime.
 fn index_nodes_by_account(plan: &StreamsPlan, state: &RunState) -> NodesByAccount {
-    let account_owner = plan.accounts();
+    let account_owner = &state.account_owners;
     let node_ids = plan.nodes.iter().map(|node| node.id);
     let node_accounts = state.nodes.iter().map(|node| node.identity.did);
     let owning_nodes = node_ids.zip(node_accounts).filter(|(node, _)| account_owner.of(*node) == *node);
