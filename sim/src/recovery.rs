@@ -9,7 +9,7 @@ use crate::ledger::subject::ViolationSubject;
 use crate::plan::{DiskOperation, Plan};
 use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::host::disk::DiskErrorKind;
-use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::host::observe::{CommitEvent, RecordName};
 
 /// The world checks this invariant for every protection.
 pub(crate) const READY: About = About {
@@ -28,6 +28,9 @@ pub(crate) const RESOURCES: About = About {
 
 /// What a violation says about a node that lacks space only because it has not freed any.
 pub(crate) const KEEPS_EXPIRED: &str = "its disk is full, but still holds expired records";
+
+/// Why a start fails that runs an earlier release only to see it refuse. That says nothing about the node's disk space.
+pub(crate) const ROLLBACK_REFUSED: &str = "rollback-refused";
 
 /// The world checks this invariant for the protections that list it, if the plan asks for that.
 pub(crate) const REST: About = About {
@@ -50,7 +53,10 @@ pub(crate) struct NodeRecovery {
     pub open_lacked_space_at: Option<SimTime>,
     /// When its disk last ran out of space without a fault. The end of the faults does not repair that.
     lacked_space_at: Option<SimTime>,
+    /// The latest boot that has found the disk full, with or without a fault.
+    pub lacked_space_in: Option<Life>,
     booted_at: SimTime,
+    batch_closed_at: SimTime,
     failing_for_space_since: Option<SimTime>,
     /// When it last became ready, or flushed a file while it was ready.
     progressed_at: SimTime,
@@ -78,6 +84,9 @@ pub struct FullDisk {
     /// The node has stored nothing since then.
     pub stalled_since: SimTime,
     pub now: SimTime,
+    /// See [`NodeRecovery::lacked_space_in`].
+    #[cfg_attr(not(feature = "guard"), expect(dead_code))]
+    pub(crate) life: Option<Life>,
 }
 
 /// The record files that a node on a full disk can delete once they have expired. It cannot tell that of one that a
@@ -135,12 +144,16 @@ impl Recovery {
         at: SimTime,
         now: SimTime,
     ) -> bool {
-        let full = FullDisk { node, at, stalled_since: self.node(node).progressed_at, now };
+        let NodeRecovery { progressed_at, lacked_space_in, .. } = *self.node(node);
+        let full = FullDisk { node, at, stalled_since: progressed_at, now, life: lacked_space_in };
         !plan.protection.keeps_expired_records(plan, view, &full)
     }
 
     #[inline]
     pub fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        if let Event::DiskAnswered { node, life, error: Some(DiskErrorKind::NoSpace), .. } = *event {
+            self.nodes[node.index()].lacked_space_in = Some(life);
+        }
         match *event {
             Event::Quiesced => self.quiesced_at = Some(at),
             Event::Ready { node, .. } => {
@@ -150,6 +163,9 @@ impl Recovery {
                 node.open_lacked_space_at = None;
                 node.failing_for_space_since = None;
                 node.progressed_at = at;
+            }
+            Event::OpenFailed { node, reason: ROLLBACK_REFUSED, .. } => {
+                self.nodes[node.index()].open_failure.get_or_insert(ROLLBACK_REFUSED);
             }
             Event::OpenFailed { node, reason, .. } => {
                 let node = &mut self.nodes[node.index()];
@@ -164,6 +180,15 @@ impl Recovery {
                 if self.node(node).ready_since.is_some() =>
             {
                 self.nodes[node.index()].progressed_at = at;
+            }
+            Event::Commit { node, event: CommitEvent::BatchClosed { .. }, .. } => {
+                self.nodes[node.index()].batch_closed_at = at;
+            }
+            // A batch reports its lack of space once its other files are written, to all who have waited since.
+            Event::Commit { node, event: CommitEvent::BatchFailed { .. }, .. }
+                if self.node(node).lacked_space_at >= Some(self.node(node).batch_closed_at) =>
+            {
+                self.nodes[node.index()].lacked_space_at = Some(at);
             }
             Event::Died { node, fault, .. } => {
                 let node = &mut self.nodes[node.index()];

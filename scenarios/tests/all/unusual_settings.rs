@@ -202,6 +202,13 @@ fn a_node_with_a_damaged_boot_counter_refuses_to_start() {
 }
 
 #[test]
+fn a_message_fails_with_a_batch_that_ran_out_of_space_before_it_was_sent() {
+    let settings = "nodes=2 crypto=keyed-hash disks.stuck=4 disks.failed_directory_flushes=4 \
+        disks.arrivals=poisson guard.store=import";
+    assert_passes("journal-full-disk", "7320001987", settings);
+}
+
+#[test]
 fn a_lowered_budget_also_ends_for_a_second_runtime() {
     let settings = "nodes=4 crypto=keyed-hash store.budgets_lowered=2 store.records_swapped=2";
     assert_passes("two-allocators", "7700000024045", settings);

@@ -154,7 +154,7 @@ pub struct World {
     unnoticed_closes: Slots<UnnoticedClose, ()>,
     quiesced: bool,
     /// Tracks each node's restarts and failures to start.
-    recovery: Recovery,
+    pub(crate) recovery: Recovery,
     /// Until when faults have delayed the frames between each pair of nodes.
     link_delays: LinkDelays,
     /// The causes that invariants have given for their violations.

@@ -10,6 +10,7 @@ use super::{Config, Observed, inherited, opening, probes, visit};
 use crate::ledger::alias::AliasKind;
 use crate::plan::traffic;
 use crate::program::{Message, Packet, Peer, Work};
+use crate::recovery::ROLLBACK_REFUSED;
 use crate::units::Life;
 use crate::units::REPLAYED;
 use bytes::Bytes;
@@ -72,7 +73,7 @@ pub(super) async fn run(peer: Peer) {
     }
     let config = guard_config(&peer, &settings);
     if settings.is_rolled_back(peer.life()) && !opening::may_roll_back(&peer, config).await {
-        return peer.exit_and_restart("rollback-refused");
+        return peer.exit_and_restart(ROLLBACK_REFUSED);
     }
     let guard = match opening::open(&peer, &settings, config).await {
         Ok(guard) => Arc::new(ObservedGuard::start(&peer, guard)),

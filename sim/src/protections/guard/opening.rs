@@ -91,7 +91,7 @@ pub(super) async fn open(peer: &Peer, settings: &Config, config: GuardConfig) ->
         && let Ok(Some(successor)) = read(host, JOURNAL).await
         && let Ok(marker) = read(host, JOURNAL_MARKER).await
         // An open that finds the disk full leaves the journal as it is.
-        && successor != earlier
+        && (successor != earlier || !has_found_disk_full(peer))
     {
         journal_copies::inspect(peer, &earlier, &successor, marker).await;
         two_stores::merge(peer, successor, config).await;
@@ -101,6 +101,10 @@ pub(super) async fn open(peer: &Peer, settings: &Config, config: GuardConfig) ->
         report_mistake(peer, "opened its journal as a store of files");
     }
     open_with_retries(peer, settings, config).await
+}
+
+fn has_found_disk_full(peer: &Peer) -> bool {
+    peer.node.shared().with(|world| world.recovery.node(peer.id()).lacked_space_in) == Some(peer.life())
 }
 
 /// The content of a file of the store, or `None` if it does not exist.

@@ -7,6 +7,7 @@ use crate::ledger::effects::journal_reader::JournalReader;
 use crate::plan::Plan;
 use crate::recovery::{FullDisk, deletable_records};
 use groundhog_engine::guard::regime::Regime;
+use groundhog_engine::store::name::JOURNAL_MARKER;
 use std::num::NonZeroU32;
 
 /// How long a guard may keep a peer after it has become idle.
@@ -22,15 +23,21 @@ const OVERHEAD_BLOCKS: u64 = 10;
 /// has stored nothing for long enough.
 pub(super) fn keeps_expired_records(plan: &Plan, view: &dyn View, full: &FullDisk) -> bool {
     let config: Config = plan.config.read_validated();
-    let FullDisk { node, at, stalled_since, .. } = *full;
+    let FullDisk { node, at, stalled_since, life, .. } = *full;
     // A quarantine, or late messages that need no write, can keep a peer active at first.
     let active_ns = config.limits.quarantine_ns() + CLEANUP_NS;
     let idle_ns = config.limits.max_peer_age_ms.saturating_mul(1_000_000).saturating_add(active_ns);
     let waited_ns = at.0.saturating_sub(stalled_since.0);
-    // An inherited record can be the alias of a peer that must be kept.
+    // An inherited record can be the alias of a peer that must be kept. Probes inherit some too.
     if config.inherited_peers > 0
+        || config.is_probed(node)
         || waited_ns <= view.clock_span(node, stalled_since.min(at), at).longest_ns(idle_ns)
     {
+        return false;
+    }
+    // An import keeps the files, however old, until it has written the journal's marker.
+    let has_marker = view.visible_records(node).iter().any(|(name, _)| name.to_string() == JOURNAL_MARKER);
+    if !has_marker && life.is_some_and(|life| config.has_journal(node, life)) {
         return false;
     }
     let Some(file) = view.visible_journal(node) else {

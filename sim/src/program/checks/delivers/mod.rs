@@ -179,7 +179,7 @@ impl Delivers {
 
 impl Judge for Delivers {
     const ID: &'static str = "recovery/delivers";
-    const EVENT_KINDS: EventMask = event_kinds![Commit, Engine].complement();
+    const EVENT_KINDS: EventMask = event_kinds![Engine].complement();
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "Once all faults have ended, each sender gets new messages through to each \
          of its receivers, unless the link loses them, live records fill a disk, or the program refuses them \
