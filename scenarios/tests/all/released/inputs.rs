@@ -3,7 +3,7 @@
 
 use super::{
     EIGHTH_RELEASE, FIFTH_RELEASE, Fixtures, LATER_RELEASES, NINTH_RELEASE, RELEASES_WITH_CASES,
-    SECOND_RELEASE, SEVENTH_RELEASE, SIXTH_RELEASE, THIRD_RELEASE, assert_keeps,
+    SECOND_RELEASE, SEVENTH_RELEASE, SIXTH_RELEASE, TENTH_RELEASE, THIRD_RELEASE, assert_keeps,
 };
 use crate::common::{exit, groundhog_in, stderr, stdout, stdout_json};
 use groundhog_sim::plan::Plan;
@@ -16,6 +16,7 @@ fn plans_of_every_protection_keep_their_values_and_pass() {
         SEVENTH_RELEASE,
         EIGHTH_RELEASE,
         NINTH_RELEASE,
+        TENTH_RELEASE,
     ]);
     for fixtures in releases.map(Fixtures::copy_of) {
         let mut files = fixtures.files("plans");
@@ -68,6 +69,14 @@ fn minimal_cases_of_every_protection_still_show_their_bugs() {
             let invariant = fixtures.json(&file)["shows"].to_string();
             assert!(result["invariants_broken"].to_string().contains(&invariant), "{file}: {result}");
         }
+    }
+}
+
+#[test]
+fn minimal_cases_of_a_full_disk_still_show_their_bugs() {
+    let fixtures = Fixtures::copy_of(TENTH_RELEASE);
+    for file in fixtures.files("cases") {
+        fixtures.run(&format!("replay {file}"), exit::FAILED);
     }
 }
 

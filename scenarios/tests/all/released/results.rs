@@ -4,7 +4,7 @@
 //! Among each release's files, `run/` is the output of one run, `shard-1/` and `shard-2/` are the shards of a
 //! nightly run, `merged/` is their merge, and `baselines/` was made from that.
 
-use super::{FOURTH_RELEASE, Fixtures, LATER_RELEASES, NINTH_RELEASE, assert_keeps};
+use super::{FOURTH_RELEASE, Fixtures, LATER_RELEASES, NINTH_RELEASE, TENTH_RELEASE, assert_keeps};
 use crate::common::{exit, stdout, stdout_json};
 use groundhog_reports::measured;
 use serde_json::{Value, json};
@@ -44,6 +44,18 @@ fn current_runs_can_be_compared_with_released_results() {
 fn a_script_still_meets_its_baseline_with_noise() {
     let check = "baseline check scenarios/script.toml --baselines baselines";
     Fixtures::copy_of(NINTH_RELEASE).run(check, exit::SUCCESS);
+}
+
+#[test]
+fn repeated_entries_give_the_same_messages_in_the_same_columns() {
+    let fixtures = Fixtures::copy_of(TENTH_RELEASE);
+    fixtures.run("run scenarios/repeats.toml --out today", exit::SUCCESS);
+    let [released, current] = ["messages.csv", "today/messages.csv"].map(|file| fixtures.text(file));
+    assert!(current.starts_with(released.lines().next().expect("a header")), "{current}");
+    // The columns up to the outcome do not depend on the engine's speed.
+    let offers =
+        |text: &str| Vec::from_iter(text.lines().map(|row| Vec::from_iter(row.split(',').take(5)).join(",")));
+    assert_eq!(offers(&current), offers(&released));
 }
 
 #[test]
