@@ -6,8 +6,9 @@
 use crate::format::{count, counted};
 use crate::overview::{counts_by_frequency, format_period, named_count};
 use crate::sections::Section;
+use crate::sections::cases;
 use crate::totals::{ATTACKERS, CUSTODY_STALLS, Totals};
-use groundhog_sim::cases::CHECKED;
+use groundhog_sim::cases::{CHECKED, UNSERVED};
 use groundhog_sim::figures::{Cell, LimitUse, Shape};
 use groundhog_sim::metrics::{
     CUSTODY_STALL, EFFECT_PREFIX, FLOOD, FULL_DISK, FaultEffect, LARGEST_FLOOD, LOCKOUT, LOWER_BOUNDS,
@@ -181,6 +182,7 @@ pub(crate) fn lines(totals: &Totals, effects: &[Effect]) -> Vec<(String, String)
         }
         lines.push((label(kind), remarks.join("; ")));
     }
+    lines.extend(cases::unserved(totals).map(|remark| (UNSERVED.to_owned(), remark)));
     lines.extend(rest_remark(totals).map(|remark| ("rest".to_owned(), remark)));
     lines.retain(|(_, text)| !text.is_empty());
     lines

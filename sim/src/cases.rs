@@ -2,12 +2,21 @@
 
 use crate::figures::{Figure, Shape};
 use crate::outcome::Outcome;
+use std::collections::BTreeMap;
 
 /// The id of the metric that holds checked cases by invariant.
 pub const CHECKED: &str = "cases-checked";
 
 /// The id of the metric that holds skipped cases by invariant.
 pub const SKIPPED: &str = "cases-skipped";
+
+/// The id of the metric that holds the cases that the checks of liveness have skipped, by reason.
+#[doc(hidden)]
+pub const SKIP_REASONS: &str = "skip-reasons";
+
+/// The id of the table of the nodes that never served a route again. It has a column for each reason.
+#[doc(hidden)]
+pub const UNSERVED: &str = "unserved";
 
 /// The cases that an invariant met in one run. A case is one thing that the invariant applies to, such as a refusal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -47,14 +56,24 @@ pub fn figures(counts: &[(&'static str, CaseCounts)]) -> [(&'static str, Figure)
     ]
 }
 
-/// Adds the counts of one more invariant to an outcome.
+/// Adds to the counts of an invariant in an outcome.
 pub(crate) fn add_to_outcome(outcome: &mut Outcome, invariant: &'static str, counts: CaseCounts) {
     // The outcome may not have the two metrics yet, so prepare empty ones.
     let empty_figures = figures(&[]);
     for ((id, empty_figure), count) in empty_figures.into_iter().zip([counts.checked, counts.skipped]) {
         let figure = outcome.figures.entry(id).or_insert(empty_figure);
         if let Shape::Counts(by_invariant) = &mut figure.shape {
-            by_invariant.insert(invariant, count);
+            *by_invariant.entry(invariant).or_default() += count;
+        }
+    }
+}
+
+pub(crate) fn add_skip_reasons(outcome: &mut Outcome, reasons: &BTreeMap<&'static str, u64>) {
+    for (reason, count) in reasons {
+        let empty = || Figure::new("Skipped checks of liveness", "cases", Shape::Counts(BTreeMap::new()));
+        if let Shape::Counts(by_reason) = &mut outcome.figures.entry(SKIP_REASONS).or_insert_with(empty).shape
+        {
+            *by_reason.entry(reason).or_default() += count;
         }
     }
 }

@@ -91,7 +91,6 @@ pub mod protections;
 pub mod quantity;
 #[doc(hidden)]
 pub mod random;
-mod recovery;
 pub mod run;
 mod sorted;
 #[doc(hidden)]

@@ -11,15 +11,17 @@ pub use crate::compat::renamed::run::*;
 pub use crate::compat::paths::run::*;
 
 use crate::executor::Runtime;
-use crate::invariants::{Explanation, InvariantSelection};
+use crate::invariants::of_world::{DELIVERS, LASTING, READY};
+use crate::invariants::{Explanation, InvariantKind, InvariantSelection};
 use crate::ledger::LedgerOptions;
 use crate::metrics::{ENDED_EARLY, MessageLog, Tolerance, UnseenRecovery, adopt_recoveries};
-use crate::outcome::{Cut, Outcome};
+use crate::outcome::{Cut, Outcome, Violation};
 use crate::plan::{Plan, PlanError};
 use crate::units::{NodeId, SimTime};
 #[doc(hidden)]
 pub use crate::world::disk_copy::DiskCopy;
 use crate::world::history_probe::{HistoryProbe, Moments};
+use crate::world::liveness::{Excused, experiment::Experiment, saboteur::Saboteur};
 use crate::world::nondeterminism::InjectedNondeterminism;
 #[doc(hidden)]
 pub use crate::world::nondeterminism::Nondeterminism;
@@ -116,6 +118,21 @@ struct FinishedRun {
     disk_copy: Option<DiskCopy>,
     moments: Moments,
     unseen_recoveries: Vec<UnseenRecovery>,
+    excused: Excused,
+    /// For a repeat of this run.
+    saboteur: Option<Saboteur>,
+}
+
+impl FinishedRun {
+    /// Adds those violations of another run for which `adapt` returns one.
+    fn adopt_violations(&mut self, other: Self, adapt: impl Fn(&Violation) -> Option<Violation>) {
+        for (violation, explanation) in other.outcome.violations.iter().zip(other.explanations) {
+            if let Some(violation) = adapt(violation) {
+                self.outcome.violations.push(violation);
+                self.explanations.push(explanation);
+            }
+        }
+    }
 }
 
 /// What a sweep or a search wants to learn from a run.
@@ -127,6 +144,7 @@ enum Probing {
     Disk { node: NodeId, before: SimTime },
     Losses(Tolerance),
     Recoveries(Vec<UnseenRecovery>),
+    Sabotage(Saboteur),
 }
 
 /// Whether the `tracing` events of node code are added to the timeline.
@@ -171,30 +189,77 @@ pub(crate) fn run_history(
     Ok((finished.outcome, finished.probed, finished.moments))
 }
 
-/// Validates the plan and simulates it, a second time if it has recoveries to probe.
+/// Runs a plan, and then again with a node that stops serving, which only the checks of liveness judge. Returns what
+/// that saboteur did and the second outcome, or `None` if no node has served after the faults.
+///
+/// # Errors
+/// [`RunError`].
+#[doc(hidden)]
+pub fn run_sabotaged(plan: &Plan, options: &RunOptions) -> Result<Option<(String, Outcome)>, RunError> {
+    plan.check()?;
+    let plan = Arc::new(plan.clone());
+    let run =
+        |ids, probing| run_on_thread(Arc::clone(&plan), repeat_options(options, ids), probing, Logs::Ignored);
+    let Some(saboteur) = run(&[], Probing::Nothing)?.saboteur else { return Ok(None) };
+    let repeat = run(&[READY.id, DELIVERS.id], Probing::Sabotage(saboteur))?;
+    Ok(Some((saboteur.to_string(), repeat.outcome)))
+}
+
+/// The options of a further run, which checks those of these invariants that `options` selects.
+fn repeat_options(options: &RunOptions, ids: &[&str]) -> RunOptions {
+    let selected = ids.iter().filter(|id| options.ledger.invariants.takes(id, InvariantKind::Outcome));
+    let invariants = InvariantSelection::Ids(selected.map(ToString::to_string).collect());
+    RunOptions {
+        ledger: LedgerOptions { invariants, unhashed: true, sink: None },
+        poll_budget: options.poll_budget,
+        stop: Arc::clone(&options.stop),
+        ..RunOptions::default()
+    }
+}
+
+/// Validates the plan and simulates it. If it passes, further runs test its excuses and probe its recoveries.
 fn run_with(plan: &Plan, options: RunOptions, probing: Probing, logs: Logs) -> Result<FinishedRun, RunError> {
     plan.check()?;
     let plan = Arc::new(plan.clone());
     let is_sweep = matches!(probing, Probing::CrashPoints(_) | Probing::History(_));
-    let second_options = RunOptions {
-        ledger: LedgerOptions { invariants: InvariantSelection::None, unhashed: true, sink: None },
-        poll_budget: options.poll_budget,
-        stop: Arc::clone(&options.stop),
-        ..RunOptions::default()
-    };
+    let liveness_options = repeat_options(&options, &[READY.id, DELIVERS.id]);
+    let probe_options = repeat_options(&options, LASTING);
     let mut first = run_on_thread(Arc::clone(&plan), options, probing, logs)?;
+    test_excuses(&plan, &liveness_options, &mut first)?;
     let unseen = std::mem::take(&mut first.unseen_recoveries);
-    let has_passed = first.outcome.cut.is_none() && first.outcome.violations.is_empty();
-    if plan.ending().probes_recovery && has_passed && !is_sweep && !unseen.is_empty() {
-        let second = run_on_thread(plan, second_options, Probing::Recoveries(unseen), Logs::Ignored)?.outcome;
-        match second.cut {
-            None => adopt_recoveries(&mut first.outcome, &second),
-            Some(Cut::Interrupted) => first.outcome.cut = second.cut,
+    if plan.ending().probes_recovery && first.outcome.has_passed() && !is_sweep && !unseen.is_empty() {
+        let second = run_on_thread(plan, probe_options, Probing::Recoveries(unseen), Logs::Ignored)?;
+        match second.outcome.cut {
+            None => adopt_recoveries(&mut first.outcome, &second.outcome),
+            Some(Cut::Interrupted) => first.outcome.cut = Some(Cut::Interrupted),
             // The probes have used up the polls, so the recoveries stay lower bounds.
             Some(_) => {}
         }
+        // A ceiling on deviations, whose violation has no node, covers only the workload.
+        first.adopt_violations(second, |violation| {
+            let saw = format!("in the repeat that probes recoveries, {}", violation.saw);
+            violation.node.map(|_| Violation { saw, ..*violation })
+        });
     }
     Ok(first)
+}
+
+/// Adds a violation to `run` for each excused node that also fails without the cause of its excuse.
+fn test_excuses(plan: &Plan, options: &RunOptions, run: &mut FinishedRun) -> Result<(), RunError> {
+    let excused = std::mem::take(&mut run.excused);
+    for experiment in Experiment::all(plan, &excused) {
+        if !run.outcome.has_passed() {
+            break;
+        }
+        let own_options = repeat_options(options, &[READY.id, DELIVERS.id]);
+        let mut repeat =
+            run_on_thread(Arc::new(experiment.plan.clone()), own_options, Probing::Nothing, Logs::Ignored)?;
+        // The node may have a second excuse.
+        test_excuses(&experiment.plan, options, &mut repeat)?;
+        run.outcome.cut = repeat.outcome.cut.take();
+        run.adopt_violations(repeat, |violation| experiment.refutation(violation, &excused));
+    }
+    Ok(())
 }
 
 fn run_on_thread(
@@ -251,6 +316,7 @@ fn simulate(
         Probing::Disk { node, before } => world.request_disk_copy(node, before),
         Probing::Losses(tolerance) => world.limit_losses(tolerance),
         Probing::Recoveries(unseen) => world.probe_recoveries(unseen),
+        Probing::Sabotage(saboteur) => world.add_saboteur(saboteur),
     });
     // Building the world is no cost of the nodes.
     TALLY.set(Tally::default());
@@ -285,6 +351,8 @@ async fn drive_to_outcome(
             disk_copy: world.take_disk_copy(),
             moments,
             unseen_recoveries,
+            excused: std::mem::take(&mut world.liveness.excused),
+            saboteur: world.sample_saboteur(),
             outcome,
         }
     });

@@ -5,7 +5,7 @@
 
 use super::noise::NOISE;
 use crate::totals::ATTACKERS;
-use groundhog_sim::cases::{CHECKED, SKIPPED};
+use groundhog_sim::cases::{CHECKED, SKIP_REASONS, SKIPPED, UNSERVED};
 use groundhog_sim::latency::LADDER;
 use groundhog_sim::metrics::{
     BYTES, CRYPTOGRAPHY, DISK_OPERATIONS, EFFECT_PREFIX, OTHER_CAUSES, REFUSED_MESSAGES, THROUGHPUT,
@@ -51,11 +51,11 @@ impl<'a> MetricKey<'a> {
     }
 
     /// Whether baselines keep this metric. They keep totals, costs, corrected latencies (measured from the
-    /// intended send time), violations and losses.
+    /// intended send time), violations, losses and the skipped checks of liveness.
     pub fn is_in_baselines(&self) -> bool {
         match self.segments[..] {
             // A total such as `events` has one segment. Costs are counts of operations and bytes.
-            [_] | [DISK_OPERATIONS | BYTES | CRYPTOGRAPHY, _] => true,
+            [_] | [DISK_OPERATIONS | BYTES | CRYPTOGRAPHY | SKIP_REASONS, _] => true,
             ["latency", .., UNCORRECTED, _] => false,
             ["latency", ..] => true,
             // Injected bugs, violations and losses.
@@ -110,7 +110,7 @@ impl<'a> MetricKey<'a> {
             [DELIVERED_KEY | OFFERED_KEY | "lost" | "arrived"] | [THROUGHPUT | "verdicts", _] => true,
             [.., "samples" | "min_ns" | "limit"] | [.., UNCORRECTED | "production", _] => true,
             // These describe the test, and not the protection.
-            ["events" | "simulated_ns"] | [CHECKED | SKIPPED | "coverage", ..] => true,
+            ["events" | "simulated_ns"] | [CHECKED | SKIPPED | UNSERVED | "coverage", ..] => true,
             [id, "met" | "idle"] => id.starts_with(EFFECT_PREFIX),
             _ => self.counts_handlers() || self.id().starts_with("groundhog-"),
         }

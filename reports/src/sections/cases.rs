@@ -3,12 +3,15 @@
 use crate::format::{count, counted};
 use crate::sections::Section;
 use crate::totals::Totals;
-use groundhog_sim::cases::{CHECKED, CaseCounts, SKIPPED};
-use groundhog_sim::figures::Shape;
+use groundhog_sim::cases::{CHECKED, CaseCounts, SKIPPED, UNSERVED};
+use groundhog_sim::figures::{Cell, Shape};
+
+/// The most nodes that are named for one reason.
+const MAX_NAMED_NODES: usize = 8;
 
 /// Whether this module shows the metric `id`, so that it needs no table of its own.
 pub(crate) fn covers_metric(id: &str) -> bool {
-    id == CHECKED || id == SKIPPED
+    [CHECKED, SKIPPED, UNSERVED].contains(&id)
 }
 
 /// The id and the case counts of each invariant that counts its cases.
@@ -52,4 +55,24 @@ pub(crate) fn summary(totals: &Totals) -> Option<String> {
         line += &format!("; {id} skipped every case");
     }
     Some(line)
+}
+
+/// Names the nodes that never served some route again, by reason.
+pub(crate) fn unserved(totals: &Totals) -> Option<String> {
+    let Shape::Table { columns, rows } = &totals.figures.get(UNSERVED)?.figure.shape else { return None };
+    let mut parts = Vec::new();
+    for (index, reason) in columns.iter().enumerate() {
+        let affected = rows.iter().filter(|(_, row)| matches!(row.get(index), Some(Cell::Count(1..))));
+        let nodes = Vec::from_iter(affected.map(|(node, _)| node.to_string()));
+        let names = match nodes.len() {
+            0 => continue,
+            1 => format!("node {}", nodes[0]),
+            2..=MAX_NAMED_NODES => format!("nodes {}", nodes.join(", ")),
+            all => {
+                format!("nodes {} and {} more", nodes[..MAX_NAMED_NODES].join(", "), all - MAX_NAMED_NODES)
+            }
+        };
+        parts.push(format!("{names} ({reason})"));
+    }
+    Some(format!("some routes were never served again by {}", parts.join("; ")))
 }

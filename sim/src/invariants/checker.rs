@@ -5,13 +5,14 @@
 
 mod boxed;
 
+use super::findings::Findings;
+use super::of_world::LASTING;
 use super::{Deviation, MOST_VIOLATIONS_PER_INVARIANT};
-use crate::cases::{self, CaseCounts};
+use crate::cases;
 use crate::figures::Figure;
 use crate::ledger::mask::{EventMask, KIND_NUMBERS};
 use crate::outcome::{Outcome, Violation};
 use crate::plan::Plan;
-use std::collections::BTreeMap;
 
 /// Reads the events of a run to check an invariant, or only to count coverage points and metrics.
 pub(crate) trait Checker {
@@ -57,16 +58,9 @@ pub(crate) trait Checker {
 }
 
 /// Everything that one checker found, apart from violations.
-#[derive(Default)]
 pub(crate) struct CheckerCounts {
-    /// The id of the checker's invariant. Empty if it checks none.
-    pub invariant: &'static str,
-    /// Counts of tolerated deviations, by id.
-    pub deviations: BTreeMap<&'static str, u64>,
-    /// Counts of coverage points, by id.
-    pub coverage: BTreeMap<&'static str, u64>,
-    /// `None` if the checker does not count its cases.
-    pub cases: Option<CaseCounts>,
+    pub findings: Findings,
+    pub counts_cases: bool,
     /// Metrics with their ids.
     pub figures: Vec<(&'static str, Figure)>,
 }
@@ -154,6 +148,7 @@ impl<C: Checker> Checkers<C> {
     }
 
     /// Ends the run and adds the checkers' counts to `outcome`. `is_complete` is false if the run was cut short.
+    /// Only the [`LASTING`] checkers read later events.
     pub fn finish(
         &mut self,
         plan: &Plan,
@@ -163,12 +158,17 @@ impl<C: Checker> Checkers<C> {
         outcome: &mut Outcome,
     ) {
         let mut all_cases = Vec::new();
-        for RunningChecker { checker, .. } in &mut self.running {
+        let mut lasting = Vec::new();
+        for RunningChecker { mut checker, violation_count } in std::mem::take(&mut self.running) {
             if is_complete {
                 checker.check_end(context, violations);
             }
-            let CheckerCounts { invariant, deviations, coverage, cases, figures } = checker.counts(context);
-            for (deviation, count) in deviations {
+            let CheckerCounts { findings, counts_cases, figures } = checker.counts(context);
+            let invariant = findings.invariant;
+            if LASTING.contains(&invariant) && violation_count == 0 {
+                lasting.push(checker);
+            }
+            for (deviation, count) in findings.deviations {
                 *outcome.deviations.entry(deviation).or_default() += count;
                 if let Some(&ceiling) = plan.deviations.get(deviation)
                     && count > ceiling
@@ -183,15 +183,17 @@ impl<C: Checker> Checkers<C> {
                     });
                 }
             }
-            for (point, count) in coverage {
+            for (point, count) in findings.coverage {
                 *outcome.coverage.entry(point).or_default() += count;
             }
-            if let Some(cases) = cases {
-                all_cases.push((invariant, cases));
+            if counts_cases {
+                all_cases.push((invariant, findings.cases));
             }
+            cases::add_skip_reasons(outcome, &findings.skip_reasons);
             outcome.figures.extend(figures);
         }
         outcome.figures.extend(cases::figures(&all_cases));
+        *self = Self::new(lasting);
     }
 }
 

@@ -8,6 +8,8 @@
 //! record of one node. A fault that is merely in the plan excuses nothing.
 
 pub(crate) mod checker;
+pub(crate) mod findings;
+pub(crate) mod of_world;
 mod universal;
 
 pub use crate::ledger::effects::{

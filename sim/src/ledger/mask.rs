@@ -33,11 +33,6 @@ impl EventMask {
         Self(bits)
     }
 
-    /// The kinds that are not in this set.
-    pub(crate) const fn complement(self) -> Self {
-        Self(!self.0)
-    }
-
     /// Whether the set contains the kind with this number. Only [`Self::ALL`] contains the kinds from
     /// [`KIND_NUMBERS`] up.
     pub const fn holds(self, number: u8) -> bool {

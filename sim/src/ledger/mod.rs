@@ -75,6 +75,10 @@ pub trait Monitor: Send {
     fn backlog(&self) -> u64 {
         0
     }
+    /// Whether it still reads events and observations after [`Monitor::finish`].
+    fn outlasts_work(&self) -> bool {
+        false
+    }
     /// The boxed `Instrument` that counts the messages if the protection supplies none.
     fn instrument(&self) -> Option<Box<dyn Any>> {
         None
@@ -111,10 +115,11 @@ pub struct Ledger {
     is_hashed: bool,
     readers: Readers,
     sink: Option<Sink>,
+    muted_sink: Option<Sink>,
     narrator: Narrator,
     shows_aliases: bool,
     violations: Vec<Violation>,
-    /// Whether the monitor has produced its outcome. Later events are only hashed and passed to the sink.
+    /// Whether the monitor has stopped reading. Later events are only hashed and passed to the sink.
     is_finished: bool,
 }
 
@@ -126,6 +131,7 @@ impl Ledger {
             is_hashed: !unhashed,
             readers,
             sink,
+            muted_sink: None,
             narrator: Narrator::default(),
             shows_aliases: false,
             violations: Vec::new(),
@@ -222,6 +228,9 @@ impl Ledger {
         if !self.is_finished {
             self.readers.monitor.event(at, event, view, &mut self.violations);
         }
+        if self.violations.len() > violations_before {
+            self.unmute_sink();
+        }
         if let Some(sink) = &mut self.sink {
             let Readers { names, subjects, .. } = &mut self.readers;
             let (node, _boot) = event.place();
@@ -247,8 +256,22 @@ impl Ledger {
         let outcome = self.readers.monitor.finish(at, view, is_complete, &mut self.violations);
         let mut violations = std::mem::take(&mut self.violations);
         violations.order_by_key(|violation| violation.at);
-        self.is_finished = true;
+        self.is_finished = !self.readers.monitor.outlasts_work();
         self.with_fingerprint(Outcome { violations, ..outcome })
+    }
+
+    /// The violations since [`Self::finish`].
+    pub(crate) fn take_late_violations(&mut self) -> Vec<Violation> {
+        std::mem::take(&mut self.violations)
+    }
+
+    /// Leaves events out of the timeline, until one violates an invariant or [`Self::unmute_sink`] is called.
+    pub(crate) fn mute_sink(&mut self) {
+        self.muted_sink = self.sink.take();
+    }
+
+    pub(crate) fn unmute_sink(&mut self) {
+        self.sink = self.sink.take().or(self.muted_sink.take());
     }
 
     /// Gives an outcome the fingerprint of all events so far.

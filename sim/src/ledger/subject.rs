@@ -15,13 +15,14 @@ use crate::words::{count, time};
 const MAX_EFFECTS: usize = 4;
 
 /// A sentence about an effect, and the time at which the effect happened.
-#[derive(PartialEq)]
+#[derive(PartialEq, Clone)]
 struct TimedSentence {
     at: SimTime,
     text: String,
 }
 
 /// What a violation at a node is about, and which effects of faults concern it.
+#[derive(Clone)]
 pub(crate) struct ViolationSubject {
     pub node: NodeId,
     /// A noun phrase, such as `message 3#0 at node 1`.

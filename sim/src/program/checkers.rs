@@ -98,6 +98,10 @@ impl Monitor for ProgramMonitor {
         Some(Box::new(instrument))
     }
 
+    fn outlasts_work(&self) -> bool {
+        true
+    }
+
     fn backlog(&self) -> u64 {
         self.backlog.unresolved()
     }

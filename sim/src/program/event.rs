@@ -1,6 +1,7 @@
 //! [`NodeEvent`], which records what a program decided about a packet. `Peer` emits these events, and
 //! invariants read them with `event.seen::<NodeEvent>()`.
 
+use super::CHALLENGE;
 use crate::ledger::event::{Copy as CopyLabel, DiagramStep, Event, Observation};
 use crate::ledger::names::Names;
 use crate::ledger::observer::{Subject, Subjects};
@@ -64,6 +65,11 @@ impl Observation for NodeEvent {
     fn dispatched(&self) -> Option<MessageId> {
         let Self::Acted { message, .. } = *self else { return None };
         Some(message)
+    }
+
+    fn refused(&self) -> Option<(MessageId, &'static str)> {
+        let Self::Refused { message, in_order: true, why, .. } = *self else { return None };
+        (why != CHALLENGE).then_some((message, why))
     }
 
     fn diagram_step(&self) -> Option<DiagramStep<'_>> {

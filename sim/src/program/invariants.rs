@@ -8,6 +8,7 @@ use super::Abilities;
 use super::prelude::*;
 use super::transport::arrivals::RefusedCopy;
 use crate::cases::CaseCounts;
+use crate::invariants::findings::Findings;
 use crate::invariants::{Effect, EffectCause, Explanation, InvariantKind, View};
 use crate::ledger::mask::EventMask;
 use crate::outcome::Violation;
@@ -85,19 +86,9 @@ pub struct Found<'a> {
     pub at: SimTime,
     /// The nodes' stores, clocks and published state.
     pub view: &'a dyn View,
-    invariant: &'static str,
     violations: &'a mut Vec<Violation>,
-    counts: &'a mut Counts,
+    findings: &'a mut Findings,
     declarations: &'a Declarations,
-    /// The number of tolerated deviations at this event.
-    tolerated_count: u64,
-}
-
-/// The counts of tolerated deviations, coverage points and cases.
-struct Counts {
-    deviations: BTreeMap<&'static str, u64>,
-    points: BTreeMap<&'static str, u64>,
-    cases: CaseCounts,
 }
 
 /// The name by which an external program knows a message. A node sends it with `Peer::observe`.
@@ -166,23 +157,23 @@ impl Found<'_> {
 
     /// Counts a case that the invariant judged, whatever the result.
     pub fn checked(&mut self) {
-        self.counts.cases.checked += 1;
+        self.findings.cases.checked += 1;
     }
 
     /// Counts a case that the invariant applies to but cannot judge.
     pub fn skipped(&mut self) {
-        self.counts.cases.skipped += 1;
+        self.findings.cases.skipped += 1;
     }
 
     /// Counts a case as checked if it can be judged and as skipped otherwise. Returns `can_judge`.
     pub fn checked_if(&mut self, can_judge: bool) -> bool {
-        self.counts.cases.count(can_judge)
+        self.findings.cases.count(can_judge)
     }
 
     /// Reports a violation, optionally at a node.
     pub fn violation(&mut self, node: impl Into<Option<NodeId>>, description: String) {
         self.violations.push(Violation {
-            invariant: self.invariant,
+            invariant: self.findings.invariant,
             at: self.at,
             node: node.into(),
             saw: description,
@@ -226,33 +217,30 @@ impl Found<'_> {
     /// Counts a tolerated deviation instead of a violation. If a case was counted as checked for this event,
     /// it counts as skipped instead.
     pub fn tolerated(&mut self, deviation: &'static str) {
-        self.tolerated_count += 1;
-        *self.counts.deviations.entry(deviation).or_default() += 1;
+        self.findings.tolerate(deviation);
     }
 
     /// Counts a coverage point.
     pub fn reached(&mut self, point: &'static str) {
-        *self.counts.points.entry(point).or_default() += 1;
+        self.findings.reach(point);
     }
 }
 
 /// Adapts a [`Judge`] to the [`Invariant`] trait.
 struct Judged<J> {
     judge: J,
-    counts: Counts,
+    findings: Findings,
     declarations: Declarations,
 }
 
 /// Wraps a [`Judge`] as an [`Invariant`].
 pub fn judged<J: Judge>(judge: J) -> Box<dyn Invariant> {
-    let points = J::POINTS.iter().map(|point| (*point, 0)).collect();
-    let counts = Counts { deviations: BTreeMap::new(), points, cases: CaseCounts::default() };
-    Box::new(Judged { judge, counts, declarations: Declarations::default() })
+    let mut findings = Findings::new(J::ABOUT.id);
+    findings.coverage.extend(J::POINTS.iter().map(|point| (*point, 0)));
+    Box::new(Judged { judge, findings, declarations: Declarations::default() })
 }
 
 impl<J: Judge> Judged<J> {
-    /// Calls the judge with a new [`Found`], and turns one checked case into a skipped one for each
-    /// deviation that the judge tolerates.
     #[inline]
     fn with_found(
         &mut self,
@@ -261,22 +249,11 @@ impl<J: Judge> Judged<J> {
         violations: &mut Vec<Violation>,
         call: impl FnOnce(&mut J, &mut Found<'_>),
     ) {
-        let checked_before = self.counts.cases.checked;
-        let mut found = Found {
-            at,
-            view,
-            invariant: J::ABOUT.id,
-            violations,
-            counts: &mut self.counts,
-            declarations: &self.declarations,
-            tolerated_count: 0,
-        };
+        let checked_before = self.findings.cases.checked;
+        let mut found =
+            Found { at, view, violations, findings: &mut self.findings, declarations: &self.declarations };
         call(&mut self.judge, &mut found);
-        // A judge can tolerate a deviation without having counted a case for it.
-        let newly_checked = found.counts.cases.checked - checked_before;
-        let excused = found.tolerated_count.min(newly_checked);
-        self.counts.cases.checked -= excused;
-        self.counts.cases.skipped += excused;
+        self.findings.end_event(checked_before);
     }
 }
 
@@ -327,15 +304,15 @@ impl<J: Judge> Invariant for Judged<J> {
     }
 
     fn deviations(&self, into: &mut BTreeMap<&'static str, u64>) {
-        into.extend(&self.counts.deviations);
+        into.extend(&self.findings.deviations);
     }
 
     fn coverage(&self, into: &mut BTreeMap<&'static str, u64>) {
-        into.extend(&self.counts.points);
+        into.extend(&self.findings.coverage);
     }
 
     fn cases(&self) -> Option<CaseCounts> {
-        let cases = self.counts.cases;
+        let cases = self.findings.cases;
         let counts_cases = J::COUNTS_CASES || cases != CaseCounts::default();
         counts_cases.then_some(cases)
     }

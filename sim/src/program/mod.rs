@@ -37,7 +37,7 @@ pub use abilities::{Abilities, Forge};
 pub use adapter::protected;
 pub use checks::{Accepted, ActedOnce, Explained, REFUSED_NEW, WITHHELD};
 #[cfg(feature = "external")]
-pub(crate) use checks::{Authentic, Delivers, ServerAccess, UnsavedWrite};
+pub(crate) use checks::{Authentic, Delivers, REFUSES_AFTER_DISK_ERROR, ServerAccess, UnsavedWrite};
 pub use event::NodeEvent;
 pub use guarantee::GUARANTEE_SECTION;
 pub use invariants::{Found, Judge, judged};
@@ -69,11 +69,11 @@ pub mod prelude {
     pub use std::collections::{BTreeMap, BTreeSet};
 }
 
-use crate::invariants::View;
 use crate::metrics::Instrument;
 use crate::plan::cycles::{Cycle, Load};
 use crate::plan::scenario::Scenario;
-use crate::recovery::FullDisk;
+use crate::world::World;
+use crate::world::liveness::{FailedRetry, Reason};
 use bytes::Bytes;
 use prelude::*;
 
@@ -102,8 +102,8 @@ pub trait Program: Send + Sync + 'static {
     const COVERAGE: &'static [Point] = &[];
 
     /// Reasons for which a healthy node may refuse every new message of a sender, such as a full table or a
-    /// quarantine. `recovery/delivers` skips these refusals, so the program's own invariants should check
-    /// them. See also [`WITHHELD`].
+    /// quarantine. `recovery/delivers` only names a node that keeps refusing for one of them, so the program's own
+    /// invariants should check them. See also [`WITHHELD`].
     ///
     /// `program/accepted` still reports them. To exempt a reason from both, use
     /// [`Abilities::expected_refusals`].
@@ -125,6 +125,10 @@ pub trait Program: Send + Sync + 'static {
     /// Whether its nodes can be visited for `recovery/rest`. Only built-in programs can offer that.
     #[doc(hidden)]
     const CHECKS_REST: bool = false;
+
+    /// The refusals from which a saboteur chooses, besides the expected ones.
+    #[doc(hidden)]
+    const OTHER_REFUSALS: &'static [&'static str] = &[];
 
     /// The longest time for which a node keeps something that expires, in milliseconds, if that is known.
     #[doc(hidden)]
@@ -162,10 +166,10 @@ pub trait Program: Send + Sync + 'static {
         None
     }
 
-    /// Whether a full disk still holds records that had expired when their node needed the space.
+    /// Why a built-in program may refuse a retry of `recovery/delivers` even after every lifetime.
     #[doc(hidden)]
-    fn keeps_expired_records(&self, _plan: &Plan, _view: &dyn View, _full: &FullDisk) -> bool {
-        false
+    fn excuse(&self, _world: &World, _retry: &FailedRetry, _refusal: &str) -> Option<Reason> {
+        None
     }
 
     /// Measures the program's own gauges and limits. Throughput, backlog and refusals are measured without

@@ -15,7 +15,8 @@ pub use crate::compat::modules::protection::*;
 #[doc(hidden)]
 pub use vocabulary::{Detectors, Vocabulary};
 
-use crate::invariants::{InvariantSelection, View};
+use crate::invariants::InvariantSelection;
+use crate::invariants::of_world::REST;
 use crate::ledger::Readers;
 use crate::ledger::event::Event;
 use crate::ledger::mask::EventMask;
@@ -23,8 +24,8 @@ use crate::metrics::Instrument;
 use crate::plan::cycles::{Cycle, Load};
 use crate::plan::script::EntryKind;
 use crate::plan::{Draft, Entry, Fault, FaultDescription, Key, LinkPlan, Plan, PlanError, Scenario};
-use crate::recovery::{FullDisk, REST};
 use crate::units::{MessageId, NodeId, SimTime};
+use crate::world::liveness::{FailedRetry, Reason};
 use crate::world::network::{Connection, Frame, Outgoing};
 use crate::world::{Node, World};
 use futures_util::future::BoxFuture;
@@ -148,9 +149,14 @@ pub trait Protection: Send + Sync + 'static {
         None
     }
 
-    /// Whether a full disk still holds records that had expired when their node needed the space.
-    fn keeps_expired_records(&self, _plan: &Plan, _view: &dyn View, _full: &FullDisk) -> bool {
-        false
+    /// Why a retry of `recovery/delivers` may fail, if the protection has a reason of its own that is true now.
+    fn excuse(&self, _world: &World, _retry: &FailedRetry) -> Option<Reason> {
+        None
+    }
+
+    /// The refusals from which a saboteur chooses.
+    fn refusal_reasons(&self) -> Vec<&'static str> {
+        Vec::new()
     }
 
     /// Whether the protection reads and validates this action's `options` itself. If it does not, and the
@@ -201,8 +207,8 @@ pub trait Protection: Send + Sync + 'static {
     /// Performs repetition `ordinal` of the action at this index of the plan.
     fn act(&self, world: &mut World, action_index: u32, ordinal: u32);
 
-    /// Sends one more message like those of its action, to measure a recovery. Without this, recoveries that the
-    /// workload does not show stay lower bounds.
+    /// Sends one more message like those of its action, as a retry or to measure a recovery. Without this,
+    /// unserved routes are skipped, and recoveries that the workload does not show stay lower bounds.
     fn send_probe(&self, _world: &mut World, _message: MessageId, _to: NodeId) {}
 
     /// Called when a timer fires, with the number that the protection passed to [`World::due_at`].
@@ -273,8 +279,11 @@ pub trait Protection: Send + Sync + 'static {
     /// Ends a protection-specific fault.
     fn end_fault(&self, _world: &mut World, _fault_index: usize) {}
 
-    /// Called at the end of the run, to record final events.
+    /// Called at the end of the work, to record final events.
     fn over(&self, _world: &mut World) {}
+
+    /// Called last, after any retries.
+    fn stop_processes(&self, _world: &mut World) {}
 }
 
 /// A copyable handle to a protection. It is compared and serialized by id, and the protection is never freed.

@@ -1,8 +1,8 @@
 //! What a protection declares about itself: its scenario keys, plan fields, invariants and injected bugs.
 
+use crate::invariants::of_world::READY;
 use crate::invariants::{About, Deviation, Point};
 use crate::plan::{Entry, Key, Section};
-use crate::recovery::READY;
 use groundhog_engine::bugs::{Bug, Bugs};
 
 /// The ids of the invariants that detect an injected bug: an outcome invariant, which reads only observed

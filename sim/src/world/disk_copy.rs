@@ -21,11 +21,12 @@ pub(super) struct DiskCopier {
     node: NodeId,
     before: SimTime,
     copy: Option<Disk>,
+    ended_at: Option<SimTime>,
 }
 
 impl World {
     pub(crate) fn request_disk_copy(&mut self, node: NodeId, before: SimTime) {
-        self.disk_copier = Some(Box::new(DiskCopier { node, before, copy: None }));
+        self.disk_copier = Some(Box::new(DiskCopier { node, before, copy: None, ended_at: None }));
     }
 
     /// Call this when time has advanced, and nothing has happened at the new time yet.
@@ -38,10 +39,17 @@ impl World {
         }
     }
 
+    /// Copies the disk now, if the run has not reached the requested time.
+    pub(super) fn copy_disk_at_end(&mut self) {
+        if let Some(copier) = self.disk_copier.as_mut().filter(|copier| copier.copy.is_none()) {
+            copier.copy = Some(self.disks[copier.node.index()].clone());
+            copier.ended_at = Some(self.timeline.now());
+        }
+    }
+
     pub(crate) fn take_disk_copy(&mut self) -> Option<DiskCopy> {
-        let DiskCopier { node, copy, .. } = *self.disk_copier.take()?;
-        let ended_at = copy.is_none().then(|| self.now());
-        let disk = copy.unwrap_or_else(|| self.disks[node.index()].clone());
-        Some(DiskCopy { disk, store_root: self.store_root.clone(), ended_at })
+        self.copy_disk_at_end();
+        let DiskCopier { copy, ended_at, .. } = *self.disk_copier.take()?;
+        Some(DiskCopy { disk: copy?, store_root: self.store_root.clone(), ended_at })
     }
 }

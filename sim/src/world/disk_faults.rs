@@ -82,6 +82,7 @@ impl World {
 
     /// Notes that the fault at `index` has failed calls, and ends it if that uses up its count.
     pub(crate) fn record_failed_calls(&mut self, node: NodeId, index: usize, failures: u64) {
+        self.recovery.record_failed_call(node, self.life(node));
         let id = self.plan.faults[index].id;
         self.faults.without_effect.remove(&id);
         self.record_cause(id, |causes, by| {

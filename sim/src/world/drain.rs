@@ -12,7 +12,7 @@ use crate::plan::Plan;
 use crate::units::SimTime;
 
 /// The shortest timeout: ten minutes.
-const MIN_TIMEOUT_NS: u64 = 600_000_000_000;
+pub(super) const MIN_TIMEOUT_NS: u64 = 600_000_000_000;
 
 /// Waiting for a disk, a processor or a link is not idleness, however slow they are. Endless retries can keep
 /// them busy for ever, so this many such waits add up to the timeout.

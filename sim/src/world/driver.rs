@@ -111,7 +111,7 @@ impl World {
         // The first entry advances time. The others are those that are due at that same time.
         while processed == 0 || (!self.ended && self.timeline.is_due()) {
             let previous = self.now();
-            // The queue is never empty, because it holds an `End`, `Visit` or `Probe` until the run has ended.
+            // The queue is never empty, because it holds an `End`, `Retry`, `Visit` or `Probe` until the run has ended.
             let entry = self.timeline.pop().expect("the end is always due");
             self.count_idle_time(previous);
             self.copy_disk_if_due();
@@ -145,7 +145,7 @@ impl World {
             QueueEntry::Own { number, .. } => self.protection().due(self, number),
             // `drain` is set once the run has passed its planned end with work in progress. The workload has
             // stopped by then, and only its backlog is processed.
-            QueueEntry::Act { .. } if self.drain.is_some() || self.is_resting() => {}
+            QueueEntry::Act { .. } if self.drain.is_some() || self.is_in_aftermath() => {}
             QueueEntry::Act { index, ordinal } => {
                 // The pacer queues the action's later messages, and the protection performs this one.
                 self.pacer.schedule_next(index, &mut self.timeline);
@@ -163,6 +163,8 @@ impl World {
                 self.quiesce();
             }
             QueueEntry::End => self.end_or_drain(),
+            QueueEntry::Retry => self.continue_retries(),
+            QueueEntry::Sabotage(node) => self.begin_sabotage(node),
             QueueEntry::Visit => self.start_or_abandon_visits(),
             QueueEntry::Probe(index) => self.continue_probes(index),
         }

@@ -27,6 +27,7 @@ impl World {
             .with_fault_record(&self.link_delays, &self.explanations);
         self.ledger.record(self.timeline.now(), event, &self.actor, &view);
         self.update_metrics(event);
+        self.follow_routes(event);
     }
 
     #[inline]

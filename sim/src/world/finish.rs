@@ -12,12 +12,8 @@ use crate::units::NodeId;
 use groundhog_engine::identity::tally::TALLY;
 
 impl World {
-    /// Finishes the checks and metrics, and returns the run's outcome. `cut` is why it ended early, if it
-    /// did.
-    pub fn outcome(&mut self, cut: Option<Cut>) -> Outcome {
-        if self.is_resting() {
-            return self.outcome_at_rest(cut);
-        }
+    /// The outcome without what the checks of liveness add. `cut` is why the run ended early, if it did.
+    pub(super) fn outcome_of_work(&mut self, cut: Option<Cut>) -> Outcome {
         let cryptography = cryptography_figure(TALLY.get());
         // Let the protection record its final events, which `record` would ignore after the end.
         self.ended = false;
@@ -35,9 +31,6 @@ impl World {
         }
         // Omit the faults that began but never had an effect.
         outcome.fault_spans.retain(|span| !self.faults.without_effect.contains(&span.fault));
-        if is_complete && self.checks_readiness {
-            self.check_readiness(&mut outcome);
-        }
         if is_complete {
             self.audit_resources();
             self.ineffective.report(&self.plan, &mut outcome);

@@ -167,8 +167,13 @@ impl World {
         self.record(&Event::Booted { node, life, wall });
         self.record_boot_errors(node, clock_change.correct_at);
         self.clock_changed(node, clock_change);
-        // `Protection::live` is the node's main task.
-        machine.start(Task::Open, self.protection().live(Node::new(machine.clone())));
+        let handle = Node::new(machine.clone());
+        let main_task = if self.is_start_sabotaged(node) {
+            Box::pin(async move { handle.open_failed("disk") })
+        } else {
+            self.protection().live(handle)
+        };
+        machine.start(Task::Open, main_task);
     }
 
     /// Executes the crash at `index` in the plan, unless its node is down.

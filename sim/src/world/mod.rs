@@ -9,11 +9,6 @@
 //! *True time* is the simulation's own time, which no clock fault affects.
 
 mod access;
-#[cfg_attr(
-    not(feature = "streams"),
-    allow(dead_code, unused_imports, reason = "only streams uses all of it")
-)]
-pub(crate) mod aftermath;
 mod causes;
 pub mod clock;
 pub(crate) mod completions;
@@ -33,6 +28,11 @@ mod footprint;
 pub(crate) mod history_probe;
 mod lifecycle;
 mod links;
+#[cfg_attr(
+    not(feature = "default"),
+    allow(dead_code, unused_imports, reason = "only the built-in protections use all of it")
+)]
+pub(crate) mod liveness;
 pub(crate) mod logs;
 mod machine;
 pub mod network;
@@ -45,7 +45,6 @@ pub mod probe;
 mod prober;
 pub mod processor;
 mod quiescence;
-mod readiness;
 mod ready_tasks;
 pub(crate) mod recently_accepted;
 mod record;
@@ -79,7 +78,6 @@ pub use machine::Wait;
 pub use node_handle::Node;
 pub use shared::Shared;
 
-use self::aftermath::Aftermath;
 use self::completions::Slots;
 use self::disk::Disk;
 use self::disk_calls::DiskCallMeta;
@@ -88,6 +86,7 @@ use self::drain::Drain;
 use self::faults::ActiveFaults;
 use self::lifecycle::NodeState;
 use self::links::HeldFrame;
+use self::liveness::{Liveness, Recovery};
 use self::network::{Network, UnnoticedClose};
 use self::nondeterminism::InjectedNondeterminism;
 use self::pacer::Pacer;
@@ -106,7 +105,6 @@ use crate::metrics::{CapacityMeter, Meter, UnseenRecovery};
 use crate::plan::Plan;
 use crate::plan::script::IneffectiveItems;
 use crate::protection::Protected;
-use crate::recovery::Recovery;
 use crate::sorted::SortedMap;
 use crate::units::{NodeId, SimTime};
 use bytes::Bytes;
@@ -159,15 +157,13 @@ pub struct World {
     link_delays: LinkDelays,
     /// The causes that invariants have given for their violations.
     explanations: Explanations,
-    /// Whether the invariant `recovery/ready` is checked.
-    checks_readiness: bool,
     /// Present if the invariant `engine/resources` is checked.
     resource_audit: Option<ResourceAudit>,
     /// Whether the disk operations of a node that is not ready yet take practically no time.
     has_instant_boots: bool,
     /// Present once the run has passed its planned end with unfinished work.
     drain: Option<Drain>,
-    aftermath: Aftermath,
+    pub(crate) liveness: Box<Liveness>,
     /// What a second run could probe. It is filled when the outcome is taken.
     pub(crate) unseen_recoveries: Vec<UnseenRecovery>,
     /// Set at the end of a run that keeps it.

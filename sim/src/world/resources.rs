@@ -8,8 +8,8 @@
 use super::World;
 use crate::cases::{self, CaseCounts};
 use crate::invariants::MOST_VIOLATIONS_PER_INVARIANT;
+use crate::invariants::of_world::RESOURCES;
 use crate::outcome::{Outcome, Violation};
-use crate::recovery::RESOURCES;
 use crate::sorted::SortedSet;
 use crate::units::NodeId;
 use crate::words::counted;

@@ -2,11 +2,11 @@
 //!
 //! The type of that queue is `Timeline`. It holds what is still due, unlike the timeline in a report.
 
-use super::aftermath::Aftermath;
 use super::completions::Slots;
 use super::disk::{Disk, DiskConfig};
 use super::faults::ActiveFaults;
 use super::lifecycle::NodeState;
+use super::liveness::{Liveness, Recovery};
 use super::network::Network;
 use super::nondeterminism::InjectedNondeterminism;
 use super::options::RunOptions;
@@ -21,12 +21,12 @@ use super::timeline::{QueueEntry, Timeline};
 use super::view::Explanations;
 use super::{DATA_DIRECTORY, Shared, World};
 use crate::executor;
+use crate::invariants::of_world::RESOURCES;
 use crate::ledger::actor::Actor;
 use crate::ledger::{Ledger, LedgerOptions};
 use crate::metrics::{CapacityMeter, Meter};
 use crate::plan::{Plan, PlanError, When};
 use crate::protection::Setup;
-use crate::recovery::{READY, RESOURCES, Recovery};
 use crate::sorted::SortedMap;
 use crate::units::{NodeId, SimTime};
 use bytes::Bytes;
@@ -91,11 +91,10 @@ impl World {
                 recovery: Recovery::new(&plan),
                 link_delays: LinkDelays::default(),
                 explanations: Explanations::default(),
-                checks_readiness: selected_invariants.takes(READY.id, READY.kind),
                 resource_audit: audits_resources.then(ResourceAudit::default),
                 has_instant_boots: plan.protection.has_instant_boots(&plan),
                 drain: None,
-                aftermath: Aftermath::of(&plan, &selected_invariants),
+                liveness: Liveness::new(&plan, &selected_invariants),
                 unseen_recoveries: Vec::new(),
                 message_log: None,
                 is_abandoned: false,

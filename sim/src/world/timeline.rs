@@ -61,6 +61,9 @@ pub enum QueueEntry {
     End,
     /// The visits of `recovery/rest` begin, or time out.
     Visit,
+    /// The retries of `recovery/delivers` take their next step.
+    Retry,
+    Sabotage(NodeId),
     /// The next probe of the series at this index is due.
     Probe(u32),
 }
@@ -81,6 +84,8 @@ impl QueueEntry {
             Self::CorrectClock(_) => "a clock is corrected",
             Self::Quiesce => "all faults end",
             Self::End => "the run ends",
+            Self::Retry => "an unserved route is retried",
+            Self::Sabotage(_) => "a saboteur stops serving",
             Self::Visit => "a new sender visits each node",
             Self::Probe(_) => "a probe tests whether a sender has recovered",
         }

@@ -19,19 +19,22 @@ use crate::runner::explanation::{describe_violation, explained, severity};
 use crate::runner::recording::simulate_or_record;
 use crate::support::registration::REGISTERED;
 use crate::support::scenario_file::Setting;
-use crate::support::simulate::RunSettings;
+use crate::support::simulate::{RunSettings, run_options};
 use crate::support::target::{self, Source, Target};
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure, Totals};
 use groundhog_sim::outcome::Cut;
 use groundhog_sim::plan::{Dice, Plan};
-use groundhog_sim::run::RunError;
+use groundhog_sim::run::{RunError, run_sabotaged};
 use script::RandomScript;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 
 /// The name under which reports list these runs, which are one phase of a nightly run.
 pub const PHASE: &str = "random settings";
+
+/// The subject of the failure if a run passes although a node has stopped serving.
+const MISSED_SABOTEUR: &str = "saboteur";
 
 /// The work limit of one run, in polls of its tasks. Random settings can make a run arbitrarily large, and
 /// the limit keeps one seed from using up the time of the others. Such a run ends as `Verdict::TooLong`.
@@ -42,6 +45,9 @@ const MAX_SCRIPT_POLLS: u64 = 30_000;
 
 /// The share of random scripts whose recoveries are probed, which takes a second run.
 const PROBED_PER_MILLE: u64 = 100;
+
+/// The share of passing random scripts that are repeated with a saboteur.
+const SABOTAGED_PER_MILLE: u64 = 125;
 
 /// Stops the rare run whose work is not in polls, such as days of millisecond timers outside any node.
 const MAX_REAL_TIME: Duration = Duration::from_secs(10);
@@ -105,7 +111,10 @@ impl RandomRuns<'_> {
         let mut input = RandomInput::new(seed, self.only_scripts);
         let plan = catch_unwind(AssertUnwindSafe(|| input.generate(base_target, self.bugs, seed)));
         let mut verdict = match plan {
-            Ok(Ok(plan)) => self.run_plan(plan, input.max_polls()),
+            Ok(Ok(mut plan)) => match self.run_plan(&mut plan, input.max_polls()) {
+                Verdict::Passed if input.is_sabotaged(seed) => self.repeat_with_saboteur(&plan),
+                verdict => verdict,
+            },
             // Each setting is legal alone, but together they do not form a valid scenario.
             Ok(Err(error)) => Verdict::Contradictory(error),
             Err(_) => incomplete("groundhog itself", "generating the plan panicked"),
@@ -124,14 +133,14 @@ impl RandomRuns<'_> {
     }
 
     /// Runs `plan` within the work limits, and classifies the outcome.
-    fn run_plan(&self, mut plan: Plan, max_polls: u64) -> Verdict {
+    fn run_plan(&self, plan: &mut Plan, max_polls: u64) -> Verdict {
         // Exceeding a ceiling is normally a violation, but here it only shows that the settings go beyond the
         // protection's guarantee. Ceilings change no event, so they are removed for the run and checked
         // separately below.
         let ceilings = std::mem::take(&mut plan.deviations);
         let run_settings = RunSettings { max_polls, ..RunSettings::default() };
         let deadline = self.deadline.min(Instant::now() + MAX_REAL_TIME);
-        let run = || simulate_or_record(&plan, &run_settings);
+        let run = || simulate_or_record(plan, &run_settings);
         let (outcome, recording) =
             match self.monitor.run_until(deadline, &run_settings.stop, self.on_forced_exit, run) {
                 Ok(run) => run,
@@ -142,7 +151,7 @@ impl RandomRuns<'_> {
         if let Some(worst) = outcome.violations.iter().min_by_key(|violation| severity(violation.invariant)) {
             let failure = Failure::new(Exit::Broken, worst.invariant, describe_violation(worst));
             let run_settings = RunSettings { max_polls, ..RunSettings::stopped_by(&self.monitor.stop) };
-            let failure = explained(failure, &plan, &run_settings, recording.as_ref());
+            let failure = explained(failure, plan, &run_settings, recording.as_ref());
             return Verdict::Failed(Box::new(failure));
         }
         match outcome.cut {
@@ -159,9 +168,25 @@ impl RandomRuns<'_> {
         }
         // Violations and early ends were handled above, and the run is not repeated to check its determinism.
         // The only result left besides a pass is that no traffic was checked.
-        match Totals::of_run(&plan, &outcome, false).exit() {
+        match Totals::of_run(plan, &outcome, false).exit() {
             Exit::Passed => Verdict::Passed,
             _ => Verdict::NothingChecked,
+        }
+    }
+
+    /// Repeats a run that has passed with a node that stops serving, so that it must fail.
+    fn repeat_with_saboteur(&self, plan: &Plan) -> Verdict {
+        let run_settings =
+            RunSettings { max_polls: MAX_POLLS, ..RunSettings::stopped_by(&self.monitor.stop) };
+        match run_sabotaged(plan, &run_options(&run_settings, None)) {
+            Ok(Some((_, outcome))) if !outcome.violations.is_empty() => Verdict::CaughtSaboteur,
+            Ok(Some((saboteur, outcome))) if outcome.has_passed() => {
+                let description = format!("the checks of liveness passed although {saboteur}");
+                Verdict::Failed(Box::new(Failure::new(Exit::Broken, MISSED_SABOTEUR, description)))
+            }
+            Ok(Some(_)) => Verdict::TooLong,
+            Ok(None) => Verdict::Passed,
+            Err(error) => incomplete("groundhog itself", &error.to_string()),
         }
     }
 
@@ -215,6 +240,10 @@ impl RandomInput {
         } else {
             Self::Settings(Vec::new())
         }
+    }
+
+    fn is_sabotaged(&self, seed: u64) -> bool {
+        matches!(self, Self::Script(_)) && Dice::new(seed, "is sabotaged", 0).per_mille(SABOTAGED_PER_MILLE)
     }
 
     const fn max_polls(&self) -> u64 {

@@ -11,6 +11,8 @@ use std::collections::BTreeMap;
 /// The result of one run.
 pub enum Verdict {
     Passed,
+    /// It passed, and rightly failed when it was repeated with a saboteur.
+    CaughtSaboteur,
     /// No invariant was violated, but there was nothing to check, for example because no message was
     /// delivered.
     NothingChecked,
@@ -27,6 +29,7 @@ impl std::fmt::Display for Verdict {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Passed => write!(formatter, "passed"),
+            Self::CaughtSaboteur => write!(formatter, "passed, and caught a saboteur"),
             Self::NothingChecked => write!(formatter, "nothing checked"),
             Self::Contradictory(error) => write!(formatter, "refused as contradictory: {error}"),
             Self::TooLong => write!(formatter, "stopped at the work limit"),
@@ -56,6 +59,9 @@ pub struct RandomTally {
     exceeds_guarantee: BTreeMap<&'static str, u64>,
     /// By the most severe invariant that was violated, and then by seed.
     failed: BTreeMap<String, BTreeMap<u64, Failure>>,
+    /// These are among the passed runs.
+    #[serde(default)]
+    caught_saboteurs: u64,
 }
 
 impl RandomTally {
@@ -65,6 +71,10 @@ impl RandomTally {
         self.not_run = self.not_run.saturating_sub(1);
         match verdict {
             Verdict::Passed => self.passed += 1,
+            Verdict::CaughtSaboteur => {
+                self.passed += 1;
+                self.caught_saboteurs += 1;
+            }
             Verdict::NothingChecked => self.nothing_checked += 1,
             Verdict::Contradictory(_) => self.contradictory += 1,
             Verdict::TooLong => self.stopped_at_work_limit += 1,
@@ -83,7 +93,9 @@ impl RandomTally {
         let is_unshrunk = |failure: &Failure| failure.details.iter().all(|(label, _)| *label != MINIMAL_CASE);
         let reported = self.failed.values().filter_map(BTreeMap::first_key_value);
         reported
-            .filter(|(_, failure)| failure.exit == Exit::Broken && is_unshrunk(failure))
+            .filter(|(_, failure)| {
+                failure.exit == Exit::Broken && failure.what != super::MISSED_SABOTEUR && is_unshrunk(failure)
+            })
             .map(|(seed, failure)| (*seed, failure.clone()))
             .collect()
     }
@@ -93,6 +105,7 @@ impl RandomTally {
         self.runs += other.runs;
         self.not_run += other.not_run;
         self.passed += other.passed;
+        self.caught_saboteurs += other.caught_saboteurs;
         self.nothing_checked += other.nothing_checked;
         self.contradictory += other.contradictory;
         self.stopped_at_work_limit += other.stopped_at_work_limit;
@@ -148,6 +161,7 @@ impl RandomTally {
         let row = |result: &str, runs: u64| vec![result.to_owned(), count(runs)];
         let mut rows = vec![
             row("passed", self.passed),
+            row("of these, caught a saboteur", self.caught_saboteurs),
             row("nothing checked", self.nothing_checked),
             row("refused as contradictory", self.contradictory),
             row("stopped at the work limit", self.stopped_at_work_limit),

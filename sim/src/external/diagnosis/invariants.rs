@@ -3,8 +3,8 @@
 use crate::external::boot::event::{ProgramEvent, Step};
 use crate::external::command::settings::is_traced;
 use crate::program::prelude::*;
-use crate::recovery::{has_read_corruption, stored_state_subject};
 use crate::sorted::SortedMap;
+use crate::world::liveness::{has_read_corruption, stored_state_subject};
 
 /// What a run without strace leaves untested.
 pub const NOT_TESTED_WITHOUT_TRACE: &str = "Not tested without tracing: power failures, missing fsyncs, torn writes, crashes during a \

@@ -5,10 +5,17 @@ use crate::plan::keys::program::EXEC;
 use crate::plan::keys::{CRASHES, DISKS};
 use crate::plan::{Action, Dice, DiskFault, DiskOperation, Draft, Draw, FaultKind, Key, When};
 use crate::program::plan_fields::PlanFields;
+use crate::program::{Act, Burst, add_action};
 use crate::units::NodeId;
 
 /// A burst has few messages, so a fault that lets more calls pass would often strike none.
 const MAX_SKIPPED: u32 = 2;
+
+/// The share of errors after which a packet is sent. Its flush can also save what the error has lost, and hide that.
+const FOLLOWED_PER_MILLE: u64 = 500;
+
+/// The time that this packet gets before the restart.
+const PACKET_US: u64 = 50_000;
 
 /// The operation that a fault fails in an external program. `None` if it fails none, or cannot be injected.
 pub const fn failed_operation(fault: DiskFault) -> Option<DiskOperation> {
@@ -46,7 +53,8 @@ pub fn add_defaults(draft: &mut Draft) {
 }
 
 /// Aims each error at a program's calls, and restarts its node when the fault ends. The restart shows what the
-/// program has only remembered, and lets one recover that stops working after an error.
+/// program has only remembered, and lets one recover that stops working after an error. A packet before the
+/// restart shows whether it has stopped.
 pub fn adapt(draft: &mut Draft) {
     for index in 0..draft.faults.len() {
         let FaultKind::Disk { mut node, fault, skip, count, .. } = draft.faults[index].kind else { continue };
@@ -55,29 +63,41 @@ pub fn adapt(draft: &mut Draft) {
         while draft.server == Some(node) {
             node = draft.other_than(node, &mut dice);
         }
-        if draft.steady.is_none() {
-            node = move_to_burst(draft, index, &mut dice).unwrap_or(node);
-        }
+        let route = if draft.steady.is_none() { move_to_burst(draft, index, &mut dice) } else { None };
+        node = route.map_or(node, |(_, receiver)| receiver);
         let skip = skip % (MAX_SKIPPED + 1);
         draft.faults[index].kind = FaultKind::Disk { node, fault, operations: vec![operation], skip, count };
         // Steady traffic measures the faults that were asked for, and no others.
-        if let Some(until_us) = draft.faults[index].until_us.filter(|_| draft.steady.is_none()) {
+        if let Some(mut until_us) = draft.faults[index].until_us.filter(|_| draft.steady.is_none()) {
+            if let Some((sender, to)) = route
+                && until_us + PACKET_US <= draft.chaos_us
+                && draft.dice("exec-packet-after-error", index as u64).per_mille(FOLLOWED_PER_MILLE)
+            {
+                add_action(
+                    draft,
+                    until_us,
+                    sender,
+                    &Act::Send(Burst { to, count: 1, every_us: 0, bytes: 16 }),
+                );
+                until_us += PACKET_US;
+            }
             let death = draft.sample_crash_kind(&mut dice);
             draft.add_crash(When::Time { us: until_us.saturating_sub(1) }, node, death, &mut dice);
         }
     }
 }
 
-/// Starts a fault with a random burst, because a program uses its disk only for a request. Returns the receiver.
-fn move_to_burst(draft: &mut Draft, index: usize, dice: &mut Dice) -> Option<NodeId> {
+/// Starts a fault with a random burst, because a program uses its disk only for a request. Returns the burst's
+/// sender and receiver.
+fn move_to_burst(draft: &mut Draft, index: usize, dice: &mut Dice) -> Option<(NodeId, NodeId)> {
     let is_burst = |action: &&Action| action.at_us < draft.chaos_us && action.act.number("count") > 0;
     let bursts = Vec::from_iter(draft.actions.iter().filter(is_burst));
     let burst = dice.pick(&bursts)?;
     let from_us = burst.at_us;
-    let receiver = NodeId(burst.act.number("to") as u16);
+    let route = (burst.node, NodeId(burst.act.number("to") as u16));
     let fault = &mut draft.faults[index];
     let When::Time { us: earlier_from_us } = fault.at else { return None };
     fault.until_us = Some((from_us + fault.until_us? - earlier_from_us).min(draft.chaos_us));
     fault.at = When::Time { us: from_us };
-    Some(receiver)
+    Some(route)
 }

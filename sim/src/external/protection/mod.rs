@@ -29,9 +29,10 @@ use crate::plan::{Draft, Fault, FaultDescription, FaultKind, NodePlan, PlanError
 use crate::program::attacks::{Attack, after_faults};
 use crate::program::plan_fields::PlanFields;
 use crate::program::prelude::*;
-use crate::program::{Abilities, default_invariants, protected};
+use crate::program::{Abilities, REFUSES_AFTER_DISK_ERROR, default_invariants, protected};
 use crate::protection::{EXTERNAL_ID, Protected, Protection, Setup, Vocabulary};
 use crate::words::round_time;
+use crate::world::liveness::{FailedRetry, Reason};
 use crate::world::network::Frame;
 use crate::world::{Node, World};
 use bytes::Bytes;
@@ -53,6 +54,7 @@ impl Program for Proxy {
     const ID: &'static str = EXTERNAL_ID;
     const SECTIONS: &'static [Section] = &[ExecKeys::SECTION.before(&EXEC.cpu_us)];
     const OPTIONAL_SECTIONS: &'static [Section] = &[ExecKeys::SECTION.starting_at(&EXEC.cpu_us)];
+    const DEVIATIONS: &'static [Deviation] = &[REFUSES_AFTER_DISK_ERROR];
 
     /// A plan does not depend on the program, so it has every attack. An attack has no effect unless the
     /// program declares the matching ability, such as `authenticates`.
@@ -217,10 +219,13 @@ impl Protection for Supervised {
         }
     }
 
-    /// Counts the effects of a service and kills all processes at the end of a run.
+    /// Counts the effects of a service.
     fn over(&self, world: &mut World) {
         self.inner.over(world);
         http::end_run(world);
+    }
+
+    fn stop_processes(&self, world: &mut World) {
         let stop = |node: &NodePlan| sessions::of(world, node.id).with(Session::stop);
         if let Err(cause) = world.plan.nodes.iter().try_for_each(stop) {
             world.abort(cause);
@@ -289,6 +294,17 @@ impl Protection for Supervised {
 
     fn live(&self, node: Node) -> BoxFuture<'static, ()> {
         self.inner.live(node)
+    }
+
+    fn send_probe(&self, world: &mut World, message: MessageId, to: NodeId) {
+        // A second run of real processes would not measure the same recovery, so they get only retries.
+        if world.is_in_aftermath() {
+            self.inner.send_probe(world, message, to);
+        }
+    }
+
+    fn excuse(&self, world: &World, retry: &FailedRetry) -> Option<Reason> {
+        self.inner.excuse(world, retry)
     }
 
     fn first_due_us(&self, world: &World, action_index: u32) -> u64 {

@@ -1,6 +1,7 @@
 //! Adapts a boxed `Invariant` to the `Checker` trait, so that `Checkers` can run it.
 
 use super::{Checker, CheckerCounts};
+use crate::invariants::findings::Findings;
 use crate::invariants::{Invariant, View};
 use crate::ledger::event::Event;
 use crate::ledger::mask::EventMask;
@@ -44,11 +45,12 @@ impl Checker for Box<dyn Invariant> {
     }
 
     fn counts(&mut self, _: &Self::Context<'_>) -> CheckerCounts {
-        let mut counts = CheckerCounts { invariant: self.about().id, ..CheckerCounts::default() };
-        self.deviations(&mut counts.deviations);
-        self.coverage(&mut counts.coverage);
-        counts.figures = self.figures();
-        counts.cases = self.cases();
-        counts
+        let mut findings = Findings::new(self.about().id);
+        self.deviations(&mut findings.deviations);
+        self.coverage(&mut findings.coverage);
+        let figures = self.figures();
+        let cases = self.cases();
+        findings.cases = cases.unwrap_or_default();
+        CheckerCounts { findings, counts_cases: cases.is_some(), figures }
     }
 }

@@ -132,6 +132,12 @@ pub trait Observation: Reported {
         None
     }
 
+    /// The new message that the node refuses in this event, with the reason.
+    #[doc(hidden)]
+    fn refused(&self) -> Option<(MessageId, &'static str)> {
+        None
+    }
+
     /// The messages that it concerns, even if its text does not show their names.
     #[doc(hidden)]
     fn mentioned(&self) -> &[MessageId] {

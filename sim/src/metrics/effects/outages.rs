@@ -12,7 +12,7 @@ use rustc_hash::FxHashMap;
 /// The end of an outage is seen if its bounds differ by at most the recovery time, divided by this.
 pub(crate) const PRECISION_DIVISOR: u64 = 32;
 
-/// A [probe](crate::world::aftermath) repeats an action under an ordinal from this one on.
+/// A [probe](crate::world::liveness) repeats an action under an ordinal from this one on.
 pub(crate) const FIRST_PROBE: u32 = 1 << 31;
 
 pub(super) const fn is_probe(message: MessageId) -> bool {

@@ -7,18 +7,21 @@
 mod own_keys;
 mod sections;
 
+use super::WITHHELD;
 use super::attacks::{self, Attack};
 use super::checkers::ProgramMonitor;
 use super::checks::{Accepted, AcceptedAsGuaranteed, ActedOnce, Authentic, Delivers, RefusalBound};
 use super::event::MessageRoutes;
 use super::guarantee::Guarantee;
 use super::metrics::ProgramInstrument;
+use super::peer::NUMBERS_USED_UP;
 use super::plan_fields::PlanFields;
 use super::tested_topics::TestedTopics;
 use super::transport::{self, Transport};
 use super::{Abilities, Act, Judge, Peer, Program, drills, judged, record_damage, settle_time, workload};
 use crate::accounts::account;
-use crate::invariants::{About, Invariant, InvariantSelection, NoPanic, NoThread, PerBoot, View};
+use crate::invariants::of_world::{READY, RESOURCES, REST};
+use crate::invariants::{About, Invariant, InvariantSelection, NoPanic, NoThread, PerBoot};
 use crate::ledger::names::{AccountOf, Names};
 use crate::ledger::{Readers, mask::EventMask};
 use crate::metrics::Instrument;
@@ -31,8 +34,8 @@ use crate::plan::script::EntryKind;
 use crate::plan::traffic::Traffic;
 use crate::plan::{Draft, Entry, Fault, FaultDescription, FaultKind, Plan, PlanError, Section};
 use crate::protection::{Detectors, Protected, Protection, Setup, Vocabulary};
-use crate::recovery::{FullDisk, READY, RESOURCES, REST};
 use crate::units::{MessageId, NodeId};
+use crate::world::liveness::{FailedRetry, Reason, Symptom};
 use crate::world::network::Frame;
 use crate::world::{DATA_DIRECTORY, Node, World};
 use bytes::Bytes;
@@ -87,7 +90,7 @@ fn all_invariants<P: Program>(program: &P, guarantee: Guarantee) -> Vec<Box<dyn 
     }
     all.push(Box::<PerBoot<NoPanic>>::default());
     all.push(Box::<PerBoot<NoThread>>::default());
-    all.push(judged(Delivers::new(P::EXPECTED_REFUSALS, P::LEASE_KEY)));
+    all.push(judged(Delivers::default()));
     all
 }
 
@@ -270,8 +273,27 @@ impl<P: Program> Protection for ProgramProtection<P> {
         self.program.retry_time_s(load)
     }
 
-    fn keeps_expired_records(&self, plan: &Plan, view: &dyn View, full: &FullDisk) -> bool {
-        self.program.keeps_expired_records(plan, view, full)
+    fn excuse(&self, world: &World, retry: &FailedRetry) -> Option<Reason> {
+        let refusal = match retry.symptom {
+            Symptom::Refused(refusal) => refusal,
+            Symptom::Lost(cause) => return (cause == NUMBERS_USED_UP).then_some(Reason::Declared),
+        };
+        let abilities = &world.protection_state::<Transport>().abilities[retry.node.index()];
+        let is_expected = P::EXPECTED_REFUSALS.contains(&refusal) || abilities.expects_refusal(refusal);
+        if P::CHECKS_REST {
+            // What a built-in program expects must end when something expires.
+            self.program.excuse(world, retry, refusal).or(is_expected.then_some(Reason::Temporary))
+        } else if is_expected {
+            Some(Reason::Declared)
+        } else {
+            // A probe times the recovery of a replica.
+            PlanFields::of(&world.plan).server.map(|_| Reason::Temporary)
+        }
+    }
+
+    fn refusal_reasons(&self) -> Vec<&'static str> {
+        let all = P::EXPECTED_REFUSALS.iter().chain(P::OTHER_REFUSALS).copied();
+        all.filter(|reason| *reason != WITHHELD).collect()
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {

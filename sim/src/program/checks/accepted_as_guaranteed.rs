@@ -15,6 +15,12 @@ use crate::program::service_events::{Fact, Finding};
 use crate::sorted::{SortedMap, SortedSet};
 use std::any::Any;
 
+pub(crate) const REFUSES_AFTER_DISK_ERROR: Deviation = Deviation {
+    id: "refuses-after-disk-error",
+    means: "The program refused a new packet although none of its disk calls for that packet had failed. Some correct stores stop after a disk error until they are restarted.",
+    invariants: &[Accepted::ID],
+};
+
 /// Replaces [`Accepted`] in a run with a guarantee, or whose program declares `Abilities` such as expected
 /// refusals. The exceptions need state, which that unit struct cannot hold.
 #[derive(Default)]
@@ -115,6 +121,13 @@ impl AcceptedAsGuaranteed {
         let Some(route) = self.pending.get(&message).copied() else { return found.checked() };
         let refusal = Refusal { node, message, copy, why };
         match self.guarantee.new_packets {
+            _ if why != CHALLENGE
+                && !found.is_expected(node, why)
+                && self.server_requests.has_stopped(node, message) =>
+            {
+                found.checked();
+                found.tolerated(REFUSES_AFTER_DISK_ERROR.id);
+            }
             NewPackets::MayRefuse => found.skipped(),
             NewPackets::Challenge | NewPackets::AlwaysChallenge if why == CHALLENGE => {
                 found.checked();

@@ -15,6 +15,8 @@ mod tests;
 
 pub use accepted::Accepted;
 pub(super) use accepted_as_guaranteed::AcceptedAsGuaranteed;
+#[cfg(feature = "external")]
+pub(crate) use accepted_as_guaranteed::REFUSES_AFTER_DISK_ERROR;
 pub use acted_once::ActedOnce;
 #[cfg(feature = "external")]
 pub(crate) use acted_once::UnsavedWrite;

@@ -6,7 +6,7 @@
 
 use crate::program::plan_fields::PlanFields;
 use crate::program::prelude::*;
-use crate::sorted::SortedSet;
+use crate::sorted::{SortedMap, SortedSet};
 use std::any::Any;
 
 /// An observation about the requests of a replica.
@@ -20,6 +20,12 @@ pub(crate) enum ServerAccess {
     MetFault,
     /// A write or a flush of the node has failed. It may refuse until it accepts again or restarts.
     DiskError,
+}
+
+#[derive(PartialEq)]
+enum Trouble {
+    Server,
+    Disk,
 }
 
 struct Request {
@@ -40,7 +46,7 @@ pub(super) struct ServerRequests {
     /// Whether `recovery/delivers` limits how long a replica keeps refusing.
     is_recovery_timed: bool,
     /// The replicas that have accepted nothing since they met a fault.
-    recovering: SortedSet<NodeId>,
+    recovering: SortedMap<NodeId, Trouble>,
 }
 
 impl ServerRequests {
@@ -61,7 +67,7 @@ impl ServerRequests {
                     request.has_met_fault = true;
                 }
                 if self.is_recovery_timed {
-                    self.recovering.insert(node);
+                    self.recovering.insert(node, Trouble::Server);
                 }
             }
             Some(ServerAccess::DiskError) => {
@@ -69,7 +75,7 @@ impl ServerRequests {
                     request.has_met_fault = true;
                     request.may_have_recorded = true;
                 }
-                self.recovering.insert(node);
+                self.recovering.insert(node, Trouble::Disk);
             }
             None => {}
         }
@@ -117,8 +123,16 @@ impl ServerRequests {
 
     /// Whether a fault permits `node` to refuse the message.
     pub fn excuses(&self, node: NodeId, message: MessageId) -> bool {
+        self.has_met_fault(node, message) || self.recovering.contains_key(&node)
+    }
+
+    /// Whether only the disk error of another request permits that.
+    pub fn has_stopped(&self, node: NodeId, message: MessageId) -> bool {
+        self.recovering.get(&node) == Some(&Trouble::Disk) && !self.has_met_fault(node, message)
+    }
+
+    fn has_met_fault(&self, node: NodeId, message: MessageId) -> bool {
         self.current.iter().any(|request| request.is_for(node, message) && request.has_met_fault)
-            || self.recovering.contains(&node)
             || self.is_in_doubt(message)
     }
 

@@ -274,7 +274,11 @@ impl Drill {
         let has_failed = self.last_message.is_some() && self.last_sent_at >= deadline && is_idle(world);
         if self.accepted_at.is_some() || has_failed {
             let Self { to, accepted_at, last_message, .. } = *self;
-            world.observe(to, &ProbeResult { to, began, accepted_at, last_message });
+            let sender = world.plan.actions[index as usize].node;
+            match (accepted_at, world.likely_reason(sender, to)) {
+                (None, Some(reason)) => world.liveness.excuse_route(to, reason),
+                _ => world.observe(to, &ProbeResult { to, began, accepted_at, last_message }),
+            }
             return true;
         }
         let interval_ns = SHORTEST_PROBE_INTERVAL_NS.max((now.0 - began.0) / PROBE_INTERVAL_DIVISOR);

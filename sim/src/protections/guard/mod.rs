@@ -8,6 +8,7 @@
 mod calls;
 mod causes;
 mod cycles;
+mod excuse;
 mod format;
 mod generated_stores;
 mod inherited;
@@ -19,7 +20,6 @@ mod node;
 mod observed;
 mod opening;
 mod probes;
-mod space;
 mod tampering;
 mod two_stores;
 mod visit;
@@ -29,7 +29,6 @@ pub use observed::Observed;
 #[doc(hidden)]
 pub use crate::compat::keys::guard::*;
 
-use crate::invariants::View;
 use crate::metrics::Instrument;
 use crate::plan::Scenario;
 use crate::plan::cycles::{Cycle, Load};
@@ -38,7 +37,8 @@ use crate::program::has_replays;
 use crate::program::prelude::*;
 use crate::program::settle_time;
 use crate::protections::probes::PROBER;
-use crate::recovery::FullDisk;
+use crate::world::World;
+use crate::world::liveness::{FailedRetry, Reason};
 use bytes::Bytes;
 use format::{CURRENT_VERSION, LEGACY_VERSION};
 use groundhog_engine::identity::Did;
@@ -163,6 +163,7 @@ impl Program for Guard {
     // `guard/true-refusal` and `guard/verdict` check each of these.
     const EXPECTED_REFUSALS: &'static [&'static str] =
         &["stale", "future", "replay", "floor", "quarantined", "full", "unsupported", "unproven"];
+    const OTHER_REFUSALS: &'static [&'static str] = &[excuse::NOT_DURABLE];
     const LEASE_KEY: Option<&'static str> = Some(format::LEASE_KEY);
     const PEER_KEY: Option<fn(Did) -> Arc<str>> = Some(format::canonical_key);
 
@@ -209,8 +210,8 @@ impl Program for Guard {
         Some(0.0)
     }
 
-    fn keeps_expired_records(&self, plan: &Plan, view: &dyn View, full: &FullDisk) -> bool {
-        space::keeps_expired_records(plan, view, full)
+    fn excuse(&self, world: &World, retry: &FailedRetry, refusal: &str) -> Option<Reason> {
+        excuse::of(world, retry, refusal)
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {

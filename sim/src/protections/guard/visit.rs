@@ -4,11 +4,10 @@ use super::Config;
 use super::calls::ObservedGuard;
 use super::format::{self, LEASE_KEY, canonical_key};
 use super::node::NETWORK;
-use super::space::holds_two_journals;
 use crate::invariants::{RecordImage, View};
 use crate::ledger::effects::JournalImage;
 use crate::units::NodeId;
-use crate::world::aftermath::{Answer, Visit, visitor_keys};
+use crate::world::liveness::{Answer, Reason, Visit, visitor_keys};
 use bytes::Bytes;
 use groundhog_engine::commit::CommitError;
 use groundhog_engine::guard::envelope::Envelope;
@@ -45,21 +44,19 @@ pub(super) async fn run(observed: Arc<ObservedGuard>) -> Visit {
     let unsupported =
         loaded.iter().filter(|record| kind_of(&record.image) == RecordKind::Unsupported).count();
     let idle_peers = guard.counters().active_peers.saturating_sub(unsupported + usize::from(verdict.is_ok()));
-    let live_records = live.len() + records.len() - count(RecordKind::Unproven);
-    let cannot_compact = config.has_journal(peer.id(), peer.life())
-        && !peer.node.shared().with(|world| holds_two_journals(&world.plan, &config, live_records));
     let answer = match verdict.map_err(|refused| refused.reason) {
         Ok(_) => Answer::Served,
-        // Only a compaction could remove what has expired.
-        Err(reason) if is_disk_full(&reason) && cannot_compact => return Visit::skipped(reason.id()),
-        Err(reason) if is_disk_full(&reason) => Answer::FullDisk(reason.id()),
-        Err(reason @ Refusal::Full { .. }) if unsupported > 0 => Answer::NoRoom(reason.id()),
+        Err(reason) if is_disk_full(&reason) => {
+            return Visit::skipped(Answer::Excused(reason.id(), Reason::NoSpace));
+        }
+        Err(reason @ Refusal::Full { .. }) if unsupported >= config.limits.max_peers => {
+            Answer::Excused(reason.id(), Reason::Full)
+        }
         Err(reason) => Answer::Refused(reason.id()),
     };
     // A peer whose inherited records have different regimes is restored as dormant, and they are its only state.
     let unproven = count(RecordKind::Unproven).saturating_sub(ALIASES * guard.counters().dormant_peers);
     let expired_records = (unproven + count(RecordKind::Durable)).saturating_sub(ALIASES * unsupported);
-    let idle_peers = answer.unless_rolled_back(idle_peers);
     Visit { answer, expired: vec![(idle_peers, "idle peer"), (expired_records, "expired record")] }
 }
 
@@ -76,7 +73,7 @@ fn stored_records(view: &dyn View, node: NodeId, except: &[RecordName]) -> Vec<R
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum RecordKind {
+pub(super) enum RecordKind {
     /// It stays until an operator clears it.
     Unsupported,
     /// It has a sequence of a counter in memory.
@@ -88,7 +85,7 @@ enum RecordKind {
 }
 
 impl RecordKind {
-    fn of(image: &RecordImage, own_version: u64) -> Self {
+    pub fn of(image: &RecordImage, own_version: u64) -> Self {
         let RecordImage::Whole { value, .. } = image else { return Self::Other };
         match format::decode(value)[..] {
             [version, ..] if version > own_version => Self::Unsupported,

@@ -24,6 +24,8 @@ use crate::plan::cycles::{Cycle, Load};
 use crate::plan::{Key, Scenario};
 use crate::program::prelude::*;
 use crate::program::{WITHHELD, settle_time};
+use crate::world::World;
+use crate::world::liveness::{FailedRetry, Reason};
 use groundhog_engine::receipts::ReceiptsConfig;
 use serde::Deserialize;
 use std::num::{NonZeroU32, NonZeroUsize};
@@ -140,6 +142,14 @@ impl Program for Receipts {
     fn longest_lifetime_ms(&self, plan: &Plan) -> Option<u64> {
         let Config { handler_ms, timing, .. } = plan.config.read_validated();
         Some(timing.longest_send_ms() + timing.deferred_ceiling_ms + handler_ms)
+    }
+
+    fn excuse(&self, world: &World, retry: &FailedRetry, refusal: &str) -> Option<Reason> {
+        match refusal {
+            WITHHELD if world.plan.config.number("failed_writes_per_mille") > 0 => Some(Reason::Lossy),
+            "introduction-rate-exhausted" if retry.has_rival(world) => Some(Reason::Full),
+            _ => None,
+        }
     }
 
     fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {

@@ -24,6 +24,8 @@ use crate::plan::cycles::{Cycle, Load};
 use crate::program::prelude::*;
 use crate::program::settle_time;
 use crate::protections::probes::PROBER;
+use crate::world::World;
+use crate::world::liveness::{FailedRetry, Reason};
 use calls::ProbedRegistry;
 use node::client::Client;
 use node::server::Server;
@@ -136,6 +138,20 @@ impl Program for Registry {
     fn longest_lifetime_ms(&self, plan: &Plan) -> Option<u64> {
         let config: Config = plan.config.read_validated();
         Some((config.lifetime_limit_s() + 1) * 1_000 + config.authentication_ms + config.handler_ms)
+    }
+
+    fn excuse(&self, world: &World, retry: &FailedRetry, refusal: &str) -> Option<Reason> {
+        let config: Config = world.plan.config.read_validated();
+        // An expiry has 32 bits, so no message is valid after the year 2106.
+        let has_expiry = u32::try_from(world.wall_now(retry.from).0 / 1_000 + config.valid_for_s).is_ok();
+        let expiry_ms = (retry.sent_at.as_us() / 1_000_000 + config.valid_for_s + 1) * 1_000;
+        match refusal {
+            "full" if config.entry_limit() == 0 => Some(Reason::Settings),
+            "full" if retry.has_rival(world) => Some(Reason::Full),
+            "expired" if world.now().as_us() / 1_000 >= expiry_ms || !has_expiry => Some(Reason::Settings),
+            "too-far" if config.valid_for_s > config.lifetime_limit_s() => Some(Reason::Settings),
+            _ => None,
+        }
     }
 
     fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {

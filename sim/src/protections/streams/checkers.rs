@@ -39,6 +39,7 @@ pub struct StreamsMonitor {
     collector: Collector,
     checkers: Checkers<MonitorChecker>,
     audit: Arc<Audit>,
+    is_finished: bool,
 }
 
 impl StreamsMonitor {
@@ -59,6 +60,7 @@ impl StreamsMonitor {
             checkers: Checkers::new(invariants.chain(counters)),
             // This audit checks nothing. `with_audit` replaces it.
             audit: Audit::new(&InvariantSelection::None),
+            is_finished: false,
         }
     }
 
@@ -70,6 +72,10 @@ impl StreamsMonitor {
 }
 
 impl ledger::Monitor for StreamsMonitor {
+    fn outlasts_work(&self) -> bool {
+        true
+    }
+
     fn backlog(&self) -> u64 {
         // A message that is neither dispatched nor lost for a known cause would be `Unexplained`, and so is
         // in the backlog.
@@ -92,7 +98,9 @@ impl ledger::Monitor for StreamsMonitor {
         // check the event against, such as custody, which they must see as it was before the event.
         self.model.before_monitors(at, event, view);
         let now = Now { at, view, model: &self.model };
-        self.collector.event(event, &now);
+        if !self.is_finished {
+            self.collector.event(event, &now);
+        }
         self.checkers.event(event, &now, violations);
         if self.audit.has_mismatches() {
             for mismatch in self.audit.take_mismatches() {
@@ -127,6 +135,7 @@ impl ledger::Monitor for StreamsMonitor {
         self.model.numbers.forget_event();
         let now = Now { at, view, model: &self.model };
         let mut outcome = self.collector.finish(&now);
+        self.is_finished = true;
         for result in self.audit.take_mismatches().into_iter().chain(self.audit.totals()) {
             self.checkers.observe(&result, &now, violations);
         }

@@ -8,14 +8,13 @@ use super::coverage::{COVERAGE_POINTS, CoveragePoint};
 use super::event::Event;
 use super::model::SharedModel;
 use super::subject::Subject;
-use crate::cases::CaseCounts;
 use crate::figures::Figure;
 use crate::invariants::View;
+use crate::invariants::findings::Findings;
 use crate::ledger::mask::EventMask;
 use crate::outcome::Violation;
 use crate::protections::streams::Plan;
 use crate::units::{NodeId, SimTime};
-use std::collections::BTreeMap;
 use std::ops::Deref;
 
 /// Reads typed streams events, with access to the shared model.
@@ -72,60 +71,50 @@ impl Deref for Now<'_> {
 
 /// Collects the findings of one monitor.
 pub struct Found {
-    /// The invariant's id, or empty if the monitor checks none.
-    pub(super) invariant: &'static str,
+    pub(super) core: Findings,
     /// The time of the current event.
     pub(super) at: SimTime,
     /// The violations from the current event, each with the record that it is about, if it names one.
     pub(super) pending: Vec<(Violation, Option<Subject>)>,
-    /// The number of deviations that were tolerated during the current event. After the event, the monitor's
-    /// caller resets it, and moves up to that many of the event's cases from checked to skipped.
-    pub(super) excused: u64,
-    /// How often each deviation has been tolerated in the whole run, by id.
-    pub(super) deviations: BTreeMap<&'static str, u64>,
-    /// The numbers of checked and skipped cases.
-    pub(super) cases: CaseCounts,
     /// How often each coverage point was reached. Boxing this array keeps `Found` small, so that the `Found`s
     /// of all monitors, which every event touches, fit into few cache lines.
     reached: Box<[u64; COVERAGE_POINTS.len()]>,
-    /// The same for the points that the released [`CoveragePoint`] has no variant for, by id.
-    reached_by_id: BTreeMap<&'static str, u64>,
 }
 
 impl Found {
     pub(super) fn new(invariant: &'static str) -> Self {
         Self {
-            invariant,
+            core: Findings::new(invariant),
             at: SimTime(0),
             pending: Vec::new(),
-            excused: 0,
-            deviations: BTreeMap::new(),
-            cases: CaseCounts::default(),
             reached: Box::new([0; COVERAGE_POINTS.len()]),
-            reached_by_id: BTreeMap::new(),
         }
     }
 
     /// Counts a case that the invariant judged, whatever the result.
     pub fn checked(&mut self) {
-        self.cases.checked += 1;
+        self.core.cases.checked += 1;
     }
 
     /// Counts a case that the invariant applies to but cannot judge.
     pub fn skipped(&mut self) {
-        self.cases.skipped += 1;
+        self.core.cases.skipped += 1;
     }
 
     /// Counts a case as checked if it can be judged and as skipped otherwise. Returns `can_judge`.
     pub fn checked_if(&mut self, can_judge: bool) -> bool {
-        self.cases.count(can_judge)
+        self.core.cases.count(can_judge)
     }
 
     /// Reports a violation, at `node` if one is given. Does nothing if `description` is `None`.
     pub fn violation(&mut self, node: impl Into<Option<NodeId>>, description: impl Into<Option<String>>) {
         if let Some(description) = description.into() {
-            let violation =
-                Violation { invariant: self.invariant, at: self.at, node: node.into(), saw: description };
+            let violation = Violation {
+                invariant: self.core.invariant,
+                at: self.at,
+                node: node.into(),
+                saw: description,
+            };
             self.pending.push((violation, None));
         }
     }
@@ -143,15 +132,14 @@ impl Found {
             return self.tolerated(deviation);
         }
         let violation =
-            Violation { invariant: self.invariant, at: self.at, node: Some(node), saw: description };
+            Violation { invariant: self.core.invariant, at: self.at, node: Some(node), saw: description };
         self.pending.push((violation, subject.into()));
     }
 
     /// Counts a tolerated deviation instead of a violation. Such a case is no evidence that the invariant
     /// holds. If it was counted as checked, it is therefore recounted as skipped when the event ends.
     pub fn tolerated(&mut self, deviation: &'static str) {
-        *self.deviations.entry(deviation).or_default() += 1;
-        self.excused += 1;
+        self.core.tolerate(deviation);
     }
 
     /// Counts a coverage point.
@@ -168,13 +156,12 @@ impl Found {
 
     /// Counts a coverage point that is not a [`CoveragePoint`].
     pub(crate) fn reached_id(&mut self, id: &'static str) {
-        *self.reached_by_id.entry(id).or_default() += 1;
+        self.core.reach(id);
     }
 
-    /// How often each coverage point was reached; those never reached are absent.
+    /// How often each [`CoveragePoint`] was reached; those never reached are absent.
     pub(super) fn coverage(&self) -> impl Iterator<Item = (&'static str, u64)> {
         let reached = COVERAGE_POINTS.iter().zip(*self.reached).filter(|(_, count)| *count > 0);
-        let by_id = self.reached_by_id.iter().map(|(id, count)| (*id, *count));
-        reached.map(|(point, count)| (point.id, count)).chain(by_id)
+        reached.map(|(point, count)| (point.id, count))
     }
 }

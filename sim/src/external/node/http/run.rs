@@ -75,6 +75,8 @@ pub fn end_run(world: &mut World) {
         let node = NodeId(0);
         world.record_event(&ProgramEvent { node, life: world.life(node), step: Step::Unmatched(sample) });
     }
+    // Retries may follow.
+    deliveries::of(world).with(|taken| *taken = deliveries);
 }
 
 /// The messages that their senders still retry, the jobs to come, and the next count.

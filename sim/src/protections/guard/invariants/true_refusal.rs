@@ -92,8 +92,12 @@ impl TrueRefusal {
     fn needs_reference_model(&self, decision: &Decision) -> bool {
         let config = &self.history.config;
         let inherits = config.inherits(decision.node, decision.signed.sender);
+        let free_entries = config.limits.max_peers.saturating_sub(decision.other_senders);
         match decision.refusal {
-            Some("full") => config.inherited_peers > 0 || config.is_probed(decision.node),
+            Some("full") => {
+                config.is_probed(decision.node)
+                    || (1..=config.unobserved_peers(decision.node)).contains(&free_entries)
+            }
             Some("floor") => inherits && decision.signed.sequence <= inherited::MAX_SEQUENCE,
             Some("quarantined") if decision.may_be_evicted => true,
             Some("quarantined" | "unsupported" | "unproven") => inherits,

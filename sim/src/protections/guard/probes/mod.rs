@@ -110,7 +110,7 @@ impl Prober {
         let sender = self.dice.below(self.senders.len() as u64) as usize;
         self.pause(sender).await;
         // Further probes would keep their senders from expiring.
-        if self.peer.node.alive(|world| world.is_resting()) == Some(true) {
+        if self.peer.node.alive(|world| world.is_in_aftermath()) == Some(true) {
             std::future::pending::<()>().await;
         }
         match self.dice.below(20) {

@@ -5,7 +5,7 @@
 //! The check begins when the run has *settled*: all faults have ended, and so has every send that began
 //! during them. From then on, a node needs one handler run for each copy in its backlog and one for each new
 //! message. If it has started more than that and its backlog has still not shrunk, retries sustain the
-//! overload. The check is disabled if receipts are lost or late, because retries are then justified.
+//! overload. A node is skipped if its receipts are lost or late, because retries are then justified.
 
 use super::steps::{ReceiverStep, Step, receiver_step};
 use super::{SECOND_NS, Timing, note};
@@ -13,8 +13,8 @@ use crate::invariants::ClockSpan;
 use crate::ledger::mask::{EventMask, event_kinds};
 use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
-use crate::sorted::SortedMap;
-use crate::units::FrameNumber;
+use crate::sorted::{SortedMap, SortedSet};
+use crate::units::{FrameNumber, REPLAYED};
 use rustc_hash::FxHashMap;
 
 /// The coverage point for a large backlog that has drained.
@@ -25,16 +25,16 @@ pub(super) const LOAD_FELL: &str = "receipts/load-fell";
 pub struct LoadFalls {
     timing: Timing,
     faults_ended_at: Option<SimTime>,
-    /// Set once repeated work is justified, for example because receipts have been lost or late since the
-    /// faults ended. Also set after a violation.
-    is_disabled: bool,
+    /// The receivers whose repeated work is justified, for example because their receipts have been lost or late
+    /// since the faults ended, and those that have been reported.
+    skipped: SortedSet<NodeId>,
     /// The shortest receipt window in true time, given the clocks of the nodes that have sent since the
     /// faults ended.
     shortest_window_ns: u64,
     /// The longest that a send can take with all its retries, in true time, given the same clocks.
     longest_send_ns: u64,
-    /// When each frame that is in flight was sent.
-    in_flight: FxHashMap<FrameNumber, SimTime>,
+    /// When each frame that is in flight was sent, and the node that handles its message.
+    in_flight: FxHashMap<FrameNumber, (SimTime, NodeId)>,
     /// When each attempt that no engine has accepted yet was sent, by message and `copy` number.
     unaccepted: FxHashMap<(MessageId, u32), SimTime>,
     /// The longest that a receipt can wait for its signature.
@@ -43,6 +43,7 @@ pub struct LoadFalls {
     seen_capacity: u64,
     /// Each message that has arrived, with its receiver.
     accepted_messages: PagedMap<(NodeId, MessageId), ()>,
+    accepted_counts: SortedMap<NodeId, u64>,
     nodes: SortedMap<NodeId, NodeLoad>,
     /// The rows of the report's table, by simulated minute.
     minutes: SortedMap<u64, MinuteStats>,
@@ -102,23 +103,31 @@ impl LoadFalls {
         self.longest_send_ns = self.longest_send_ns.max(clocks.longest_ns(self.timing.longest_send_ns()));
     }
 
-    /// Disables the check if a message or a receipt took so long from `sent_at` that the window closes.
-    fn record_transit(&mut self, sent_at: SimTime, now: SimTime) {
+    fn skip_after_faults(&mut self, receiver: NodeId) {
+        if self.faults_ended_at.is_some() {
+            self.skipped.insert(receiver);
+        }
+    }
+
+    /// Skips the receiver if a message or a receipt took so long from `sent_at` that the window closes.
+    fn record_transit(&mut self, receiver: NodeId, sent_at: SimTime, now: SimTime) {
         let Some(faults_ended_at) = self.faults_ended_at else { return };
         // Only the delay since the faults ended counts. Assume that the way back takes as long.
         let round_trip_ns = 2 * (now.0 - sent_at.max(faults_ended_at).0);
-        self.is_disabled |= round_trip_ns.saturating_add(self.max_signing_ns) > self.shortest_window_ns;
+        if round_trip_ns.saturating_add(self.max_signing_ns) > self.shortest_window_ns {
+            self.skipped.insert(receiver);
+        }
     }
 
-    /// Disables the check if this delivery can make a correct node handle a message again. That is so if the
+    /// Skips the receiver if this delivery can make a correct node handle a message again. That is so if the
     /// frame is late, or is a duplicate that the seen table may have evicted.
-    fn record_delivery(&mut self, now: SimTime, frame: FrameNumber, duplicate: bool) {
-        let sent_at = self.in_flight.remove(&frame).unwrap_or(now);
-        self.record_transit(sent_at, now);
-        // A seen table evicts entries only when it is full. The messages of all receivers are counted
-        // together here, which errs on the side of disabling the check.
-        let seen_table_may_have_evicted = self.accepted_messages.len() as u64 > self.seen_capacity;
-        self.is_disabled |= duplicate && seen_table_may_have_evicted && self.faults_ended_at.is_some();
+    fn record_delivery(&mut self, now: SimTime, frame: FrameNumber, to: NodeId, duplicate: bool) {
+        let (sent_at, receiver) = self.in_flight.remove(&frame).unwrap_or((now, to));
+        self.record_transit(receiver, sent_at, now);
+        // A seen table evicts entries only when it is full.
+        if duplicate && self.accepted_counts.get(&to) > Some(&self.seen_capacity) {
+            self.skip_after_faults(to);
+        }
     }
 
     fn has_settled(&self, now: SimTime) -> bool {
@@ -132,7 +141,7 @@ impl LoadFalls {
         if step == Step::Accepted
             && let Some(sent_at) = self.unaccepted.remove(&(message, copy))
         {
-            self.record_transit(sent_at, found.at);
+            self.record_transit(node, sent_at, found.at);
         }
         let is_settled = self.has_settled(found.at);
         let load = self.nodes.entry(node).or_default();
@@ -146,6 +155,7 @@ impl LoadFalls {
                 load.backlog += 1;
                 let is_new = u64::from(self.accepted_messages.insert((node, message), ()).is_none());
                 load.new_messages += is_new;
+                *self.accepted_counts.entry(node).or_default() += 1;
                 minute.new_messages += is_new;
             }
             Step::HandlerStarted => {
@@ -159,15 +169,17 @@ impl LoadFalls {
             Step::Answered | Step::Finished => return,
         }
         if is_settled {
-            found.checked_if(!self.is_disabled);
+            // If a receipt follows its handler, a slow handler makes it late, which justifies retries.
+            let is_checked =
+                found.checked_if(!self.skipped.contains(&node) && !self.timing.is_receipt_after_handler());
             if load.backlog == 0 && initial_backlog >= MIN_OVERLOAD {
                 found.reached(LOAD_FELL);
                 // The work on the old backlog must not count against a later burst.
                 *load = NodeLoad { initial_backlog: Some(0), ..NodeLoad::default() };
-            } else if !self.is_disabled && load.is_overload_sustained(initial_backlog) {
+            } else if is_checked && load.is_overload_sustained(initial_backlog) {
                 load.report_overload(node, found);
                 // Report the violation only once.
-                self.is_disabled = true;
+                self.skipped.insert(node);
             }
         } else {
             load.discard_counts();
@@ -186,9 +198,6 @@ impl Judge for LoadFalls {
 
     fn begin(&mut self, plan: &Plan) {
         self.timing = plan.config.read_validated();
-        // A scenario can make receivers send each receipt only after the handler. A slow handler then makes
-        // the receipt late, which justifies retries.
-        self.is_disabled = self.timing.is_receipt_after_handler();
         self.shortest_window_ns = u64::MAX;
         // A sender's waiting sends can all arrive at once. The receiver signs a receipt for each, so the last
         // receipt waits for all of those signatures.
@@ -207,22 +216,29 @@ impl Judge for LoadFalls {
             }
             // A frame without a message may be a receipt. If one is lost after the faults have ended, its
             // message is rightly sent again.
-            Event::FrameLost { message: None, .. } => self.is_disabled |= self.faults_ended_at.is_some(),
-            Event::FrameSent { frame, from, message, copy, .. } => {
-                self.in_flight.insert(frame, now);
+            Event::FrameLost { message: None, frame, .. } => {
+                if let Some((_, receiver)) = self.in_flight.remove(&frame) {
+                    self.skip_after_faults(receiver);
+                }
+            }
+            Event::FrameSent { frame, from, to, message, copy, .. } => {
+                let is_receipt = message.is_none() && copy != REPLAYED;
+                self.in_flight.insert(frame, (now, if is_receipt { from } else { to }));
                 self.unaccepted.extend(message.map(|message| ((message, copy), now)));
                 if self.faults_ended_at.is_some() {
                     let sender_clocks_now = found.view.clock_span(from, now, now);
                     self.widen_bounds(sender_clocks_now);
                 }
             }
-            Event::FrameDelivered { frame, duplicate, .. } => self.record_delivery(now, frame, duplicate),
+            Event::FrameDelivered { frame, to, duplicate, .. } => {
+                self.record_delivery(now, frame, to, duplicate)
+            }
             Event::Died { node, .. } => drop(self.nodes.remove(&node)),
             _ => {}
         }
         // A receipt that could not be written counts as lost.
-        if let Some(NodeEvent::Noted { what: note::ANSWER_FAILED, .. }) = event.seen::<NodeEvent>() {
-            self.is_disabled |= self.faults_ended_at.is_some();
+        if let Some(NodeEvent::Noted { what: note::ANSWER_FAILED, node, .. }) = event.seen::<NodeEvent>() {
+            self.skip_after_faults(node);
         }
         if let Some(step) = receiver_step(event) {
             self.check_step(step, found);

@@ -7,6 +7,7 @@ use crate::program::Message;
 use crate::protections::receipts::Config;
 use crate::protections::receipts::calls::{ObservedReceipts, SendBegan, SendResult};
 use crate::protections::receipts::invariants::note;
+use crate::world::liveness::is_retry;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
 use groundhog_engine::receipts::{self as engine, Cause, Jitter, Kind, Sender};
@@ -19,7 +20,9 @@ impl Device {
         // The low half of the random number gives the jitter of the two retries, and the high half the kind.
         let random = self.peer.random(random_purpose(message.id));
         let jitter = Jitter([random as u16, (random >> 16) as u16]);
-        let kind = self.kind_for_sample((random >> 32) % 1_000);
+        // A retry must not depend on an introduction that the workload may never make.
+        let must_introduce = is_retry(message.id) && !self.config.timing.are_peers_introduced();
+        let kind = if must_introduce { Kind::Reply } else { self.kind_for_sample((random >> 32) % 1_000) };
         let to = self.peer.account_of(message.to);
         let id = self.assign_wire_id(message);
         // Lets timelines match the engine's wire id to the workload's message.

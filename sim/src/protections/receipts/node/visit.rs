@@ -2,7 +2,7 @@
 
 use super::Device;
 use crate::protections::receipts::calls::{CopyTag, ObservedReceipts};
-use crate::world::aftermath::{Answer, Visit};
+use crate::world::liveness::{Answer, Visit};
 use bytes::Bytes;
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::frame::Frame;

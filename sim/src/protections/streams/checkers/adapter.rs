@@ -70,23 +70,10 @@ impl MonitorChecker {
         Self::new(plan, NO_INVARIANT, monitor)
     }
 
-    /// Recounts as skipped the cases of the current event that were *excused*, that is, that ended in a
-    /// tolerated deviation. `checked_before` is the number of checked cases before the event.
-    fn recount_excused_cases(&mut self, checked_before: u64) {
-        let cases = &mut self.findings.cases;
-        let checked_in_this_event = cases.checked - checked_before;
-        // A monitor can tolerate a deviation without having counted a case. The minimum keeps such a
-        // deviation from changing the count of an earlier event.
-        let excused = std::mem::take(&mut self.findings.excused).min(checked_in_this_event);
-        cases.checked -= excused;
-        cases.skipped += excused;
-    }
-
     /// Processes what the monitor has just found. Each violation gets an explanation from the history of its
     /// subject.
     #[cold]
-    fn report(&mut self, checked_before: u64, now: &Now<'_>, violations: &mut Vec<Violation>) {
-        self.recount_excused_cases(checked_before);
+    fn report(&mut self, now: &Now<'_>, violations: &mut Vec<Violation>) {
         for (violation, subject) in std::mem::take(&mut self.findings.pending) {
             let subject = subject.or_else(|| subject_of_event(violation.node?, now));
             if let Some(subject) = subject {
@@ -126,10 +113,11 @@ impl Checker for MonitorChecker {
             return;
         }
         self.findings.at = now.at;
-        let checked_before = self.findings.cases.checked;
+        let checked_before = self.findings.core.cases.checked;
         self.monitor.event(event, now, &mut self.findings);
-        if !self.findings.pending.is_empty() || self.findings.excused > 0 {
-            self.report(checked_before, now, violations);
+        self.findings.core.end_event(checked_before);
+        if !self.findings.pending.is_empty() {
+            self.report(now, violations);
         }
     }
 
@@ -137,7 +125,7 @@ impl Checker for MonitorChecker {
     fn observe(&mut self, result: &AuditResult, now: &Self::Context<'_>, violations: &mut Vec<Violation>) {
         match *result {
             AuditResult::Mismatch { invariant, node, ref description }
-                if invariant == self.findings.invariant =>
+                if invariant == self.findings.core.invariant =>
             {
                 violations.push(Violation {
                     invariant,
@@ -146,11 +134,11 @@ impl Checker for MonitorChecker {
                     saw: description.clone(),
                 });
             }
-            AuditResult::Reached { invariant, point } if invariant == self.findings.invariant => {
+            AuditResult::Reached { invariant, point } if invariant == self.findings.core.invariant => {
                 self.findings.reached_id(point);
             }
-            AuditResult::Compared { invariant, count } if invariant == self.findings.invariant => {
-                self.findings.cases.checked += count;
+            AuditResult::Compared { invariant, count } if invariant == self.findings.core.invariant => {
+                self.findings.core.cases.checked += count;
             }
             _ => {}
         }
@@ -158,21 +146,18 @@ impl Checker for MonitorChecker {
 
     fn check_end(&mut self, now: &Self::Context<'_>, violations: &mut Vec<Violation>) {
         self.findings.at = now.at;
-        let checked_before = self.findings.cases.checked;
+        let checked_before = self.findings.core.cases.checked;
         self.monitor.end(now, &mut self.findings);
-        self.report(checked_before, now, violations);
+        self.findings.core.end_event(checked_before);
+        self.report(now, violations);
     }
 
     fn counts(&mut self, now: &Self::Context<'_>) -> CheckerCounts {
-        let Found { invariant, cases, .. } = self.findings;
+        let mut findings = self.findings.core.clone();
+        findings.coverage.extend(self.findings.coverage().chain(self.monitor.coverage()));
         // Built-in invariants all count their cases, so a count of zero is meaningful for them.
-        let is_built_in = INVARIANTS.iter().any(|entry| entry.about.id == invariant);
-        CheckerCounts {
-            invariant,
-            deviations: self.findings.deviations.clone(),
-            coverage: self.findings.coverage().chain(self.monitor.coverage()).collect(),
-            cases: (is_built_in || cases != CaseCounts::default()).then_some(cases),
-            figures: self.monitor.figures(now),
-        }
+        let is_built_in = INVARIANTS.iter().any(|entry| entry.about.id == findings.invariant);
+        let counts_cases = is_built_in || findings.cases != CaseCounts::default();
+        CheckerCounts { findings, counts_cases, figures: self.monitor.figures(now) }
     }
 }

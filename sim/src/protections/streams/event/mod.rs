@@ -172,6 +172,15 @@ impl Observation for Observed {
     }
 
     /// These events show only a stream and a sequence, which several messages can share.
+    fn refused(&self) -> Option<(MessageId, &'static str)> {
+        match *self {
+            Self::ReserveAnswered { message, refusal, .. } => Some((message, refusal?)),
+            Self::Unverified { message, reason, .. } => Some((message?, reason)),
+            Self::Answered { message, answer, .. } => Some((message?, answer.refusal()?)),
+            _ => None,
+        }
+    }
+
     fn mentioned(&self) -> &[MessageId] {
         match self {
             Self::Arrived { message, .. }

@@ -149,6 +149,16 @@ pub enum Answer {
 }
 
 impl Answer {
+    pub(super) const fn refusal(self) -> Option<&'static str> {
+        match self {
+            Self::Verdict(verdict) if verdict.dispatches() => None,
+            Self::Verdict(verdict) => Some(verdict.id()),
+            Self::Refused(reason) => Some(reason),
+            Self::FailedBatch => Some("persistence"),
+            Self::Unscheduled => Some("unscheduled"),
+        }
+    }
+
     /// Whether the transaction may be dispatched: the window admitted it, or it is redelivered mail in
     /// custody.
     pub const fn dispatches(self) -> bool {

@@ -6,8 +6,8 @@
 
 use super::prelude::Monitor;
 use super::*;
+use crate::invariants::of_world::{READY, REST};
 use crate::invariants::{About, NoPanic, NoThread};
-use crate::recovery::{READY, REST};
 use groundhog_engine::bugs::Bug;
 
 /// One invariant of the catalogue.

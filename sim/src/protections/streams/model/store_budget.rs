@@ -12,7 +12,7 @@ const MAX_NEW_RECORD_BYTES: u64 = 256;
 /// this much for each record if both stream tables are full.
 pub(crate) const MAX_FRAME_BYTES: u64 = 404;
 /// The most that one request adds to a store.
-const MAX_GROWTH_BYTES: u64 = MAX_NEW_RECORD_BYTES + MAX_FRAME_BYTES;
+pub(crate) const MAX_GROWTH_BYTES: u64 = MAX_NEW_RECORD_BYTES + MAX_FRAME_BYTES;
 
 /// The budget, in bytes, with which a node opens its store. Each boot passes it to
 /// [`StoreBudget::opened`] directly, without recording an event.

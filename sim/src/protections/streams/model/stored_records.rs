@@ -6,10 +6,8 @@
 
 use super::prelude::*;
 use super::record_format::{parse, storage_key};
-use crate::recovery::deletable_records;
 use groundhog_engine::store::name::record_name;
 use groundhog_engine::streams::window::Window;
-use std::ops::Range;
 
 /// The number of sequences that a window covers.
 pub const WINDOW_SLOTS: u64 = 32;
@@ -126,22 +124,6 @@ pub fn read_record(image: &RecordImage) -> Option<Stored> {
 /// Whether the image is a valid record that belongs under `name`, rather than the record of another stream.
 pub fn is_in_place(name: RecordName, image: &RecordImage) -> bool {
     read_record(image).is_some_and(|record| record_name_of(record.table(), record.key()) == name)
-}
-
-/// The earliest spent time among the deletable receiver records on a node's disk.
-pub(crate) fn earliest_spent_on_disk(view: &dyn View, node: NodeId) -> Option<WallMs> {
-    let spent_time = |name| match read_record(&view.visible_image(node, name))? {
-        Stored::Receiver { spent, .. } => Some(spent),
-        _ => None,
-    };
-    deletable_records(view, node).filter_map(spent_time).min()
-}
-
-/// Whether the node's clock was certainly past `spent` throughout a period that ends now.
-pub(crate) fn was_spent_at(view: &dyn View, node: NodeId, spent: WallMs, period: Range<SimTime>) -> bool {
-    let errors = view.clock_span(node, period.start, period.end);
-    let elapsed_ms = (period.end.0 - period.start.0).div_ceil(1_000_000);
-    view.wall_clock(node, period.end) > Some(spent.plus_ms(elapsed_ms + errors.behind_ms + errors.ahead_ms))
 }
 
 /// The last sequence that the image of a sender's record covers.

@@ -12,6 +12,7 @@
 
 mod adversary;
 pub(super) mod attacks;
+mod excuse;
 mod faults;
 mod hostile;
 mod losses;

@@ -4,10 +4,10 @@
 //! The callbacks receive a `GeneralPlan`, which holds a protection's own parts as JSON. `StreamsPlan::of`
 //! parses those parts into the types of streams.
 
-use super::node;
 use super::prelude::*;
 use super::set_up::set_up_run;
-use crate::invariants::{InvariantSelection, View};
+use super::{excuse, node};
+use crate::invariants::InvariantSelection;
 use crate::metrics::Instrument;
 use crate::plan::cycles::{Cycle, Load};
 use crate::plan::script::EntryKind;
@@ -18,16 +18,15 @@ use crate::protection::{Protection, Setup, Vocabulary};
 use crate::protections::streams::metrics::instrument::StreamsInstrument;
 use crate::protections::streams::model::lifespan::{CLOCK_TOLERANCE_MS, RELAY_INBOX_MAX_MS};
 use crate::protections::streams::model::specified::MAX_LIFETIME_MS;
-use crate::protections::streams::model::stored_records::{earliest_spent_on_disk, was_spent_at};
 use crate::protections::streams::workload::fault::ParsedFault;
 use crate::protections::streams::workload::hostile::HostileBurst;
 use crate::protections::streams::workload::{draft, lost_mail, overtaking, script, settle_time};
 use crate::protections::streams::{
     Act, Own, Plan as StreamsPlan, Streams, VOCABULARY, config, coverage, cycles,
 };
-use crate::recovery::FullDisk;
 use crate::words::time;
 use crate::world::Node;
+use crate::world::liveness::{FailedRetry, Reason};
 use futures_util::future::BoxFuture;
 
 impl Protection for Streams {
@@ -124,9 +123,12 @@ impl Protection for Streams {
         cycles::retry_time_s(load)
     }
 
-    fn keeps_expired_records(&self, _plan: &GeneralPlan, view: &dyn View, full: &FullDisk) -> bool {
-        let earliest = earliest_spent_on_disk(view, full.node);
-        earliest.is_some_and(|spent| was_spent_at(view, full.node, spent, full.at..full.now))
+    fn excuse(&self, world: &World, retry: &FailedRetry) -> Option<Reason> {
+        excuse::of(world, retry)
+    }
+
+    fn refusal_reasons(&self) -> Vec<&'static str> {
+        excuse::REFUSALS.to_vec()
     }
 
     /// Creates the collector of a run's throughput metrics.
@@ -158,6 +160,9 @@ impl Protection for Streams {
 
     fn send_probe(&self, world: &mut World, message: MessageId, _to: NodeId) {
         let index = world.plan.actions.partition_point(|action| action.id < message.action);
+        if world.is_in_aftermath() {
+            StreamsWorld(world).renew_old_delegations();
+        }
         self.act(world, index as u32, message.ordinal);
     }
 

@@ -70,6 +70,13 @@ impl StreamsWorld<'_> {
     /// Puts a frame from `peer` into the lane of its class at `node`. A new lane is added to `new_lanes`,
     /// so that the node starts a task to read it.
     pub(super) fn push_to_lane(&mut self, peer: NodeId, node: NodeId, inbound: Box<Inbound>) {
+        if inbound.tag.name.destination == node
+            && let Some(reason) = self.sabotaged_refusal(node)
+        {
+            let life = self.life(node);
+            self.record_observed(&Observed::Unverified { message: inbound.message, node, life, reason });
+            return self.finish_inbound(node, &inbound);
+        }
         let class = inbound.class;
         let volatile = self.volatile(node);
         let lane = volatile.lanes.entry((peer, class)).or_insert_with(|| {

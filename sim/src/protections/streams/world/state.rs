@@ -121,6 +121,8 @@ pub(super) struct NodeState {
 /// The state that a node loses when it crashes.
 #[derive(Default)]
 pub(super) struct VolatileState {
+    /// The budget with which this boot has opened its store.
+    pub(super) budget_bytes: u64,
     /// Connection changes that the node has not applied yet.
     pub connection_changes: Queue<ConnectionChange>,
     /// Received frames by peer and class. They are boxed because each is moved many times.

@@ -14,6 +14,7 @@ use crate::metrics::Site;
 use crate::protections::streams::event::transaction::Transaction;
 use crate::protections::streams::{Act, Flood, MailAct, ParsedAct};
 use crate::sorted::SortedSet;
+use crate::world::liveness::is_retry;
 use crate::world::nondeterminism::InjectedNondeterminism;
 use smallvec::SmallVec;
 use std::collections::VecDeque;
@@ -129,7 +130,7 @@ impl StreamsWorld<'_> {
             return self.record(&Event::NotSent { message, node, cause: LossCause::NOT_READY });
         }
         // The burst can make every Nth caller give up while it waits for its sequence number.
-        let gives_up = is_every_nth(burst.cancel_reserve_every, message.ordinal);
+        let gives_up = is_every_nth(burst.cancel_reserve_every, message);
         let give_up_at = gives_up.then(|| now.plus_ns(burst.cancel_after_us.saturating_mul(1_000)));
         if let Some(at) = give_up_at {
             let life = self.life(node);
@@ -233,7 +234,7 @@ pub(super) fn burst_of(plan: &Plan, message: MessageId) -> &Burst {
     }
 }
 
-/// Whether `ordinal` is the last of a group of `n`. Always false if `n` is 0.
-pub(super) const fn is_every_nth(n: u32, ordinal: u32) -> bool {
-    n > 0 && (ordinal + 1).is_multiple_of(n)
+/// Whether a message of the workload is the last of a group of `n`. Always false if `n` is 0.
+pub(super) const fn is_every_nth(n: u32, message: MessageId) -> bool {
+    n > 0 && (message.ordinal + 1).is_multiple_of(n) && !is_retry(message)
 }

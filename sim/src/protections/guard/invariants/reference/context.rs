@@ -7,8 +7,8 @@ use crate::ledger::subject::ViolationSubject;
 use crate::protections::guard::Config;
 use crate::protections::guard::calls::{Call, Step};
 use crate::protections::guard::invariants::records::GuardRecord;
-use crate::recovery::stored_state_subject;
 use crate::units::{NodeId, SimTime};
+use crate::world::liveness::stored_state_subject;
 use groundhog_engine::host::observe::RecordName;
 
 /// The inputs of one node at the time of an event.

@@ -2,12 +2,10 @@
 //!
 //! A disk error *dooms* the batch that meets it. The batch first waits for its other operations, so it can
 //! fail much later, even after all faults have ended. A message that joins it meanwhile is lost through no
-//! fault of the engine. Each error excuses only one batch failure. A full disk excuses none while it holds spent
-//! records.
+//! fault of the engine. Each error excuses only one batch failure.
 
 use super::DueMessage;
 use crate::protections::streams::invariants::prelude::*;
-use crate::protections::streams::model::stored_records::{earliest_spent_on_disk, was_spent_at};
 use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::host::disk::DiskErrorKind;
 
@@ -20,12 +18,6 @@ pub(super) struct DoomedBatches {
     excused_until: SortedMap<NodeId, SimTime>,
     /// For each message that failed with a batch, its node's `excused_until` at the time of the failure.
     excused_until_by_message: SortedMap<MessageId, SimTime>,
-    /// For each node whose latest doomed batch has only lacked space, the time of that batch's first error.
-    full_since: SortedMap<NodeId, SimTime>,
-    /// The node and its `full_since` for each message that failed only for lack of space.
-    lacked_space: SortedMap<MessageId, (NodeId, SimTime)>,
-    /// The result of [`earliest_spent_on_disk`] at the end of the run.
-    earliest_spent: SortedMap<NodeId, Option<WallMs>>,
 }
 
 impl DoomedBatches {
@@ -36,12 +28,7 @@ impl DoomedBatches {
             Event::World(World::DiskAnswered { node, error: Some(error), injected, .. })
                 if injected || error == DiskErrorKind::NoSpace || now.is_store_removed(node, now.view) =>
             {
-                let is_first_error = self.failing_nodes.insert(node);
-                if injected || error != DiskErrorKind::NoSpace {
-                    self.full_since.remove(&node);
-                } else if is_first_error {
-                    self.full_since.insert(node, now.at);
-                }
+                self.failing_nodes.insert(node);
                 self.excused_until.insert(node, now.at);
             }
             // The doomed batch ended with the previous boot.
@@ -68,19 +55,7 @@ impl DoomedBatches {
         }
         if let (Some(message), Some(excused_until)) = (message, self.excused_until.get(&node)) {
             self.excused_until_by_message.insert(message, *excused_until);
-            if let Some(since) = self.full_since.get(&node) {
-                self.lacked_space.insert(message, (node, *since));
-            }
         }
-    }
-
-    /// The node whose full disk has failed the message, if it still has a record that was spent by then. Call this at
-    /// the end of the run.
-    pub(super) fn needlessly_full_node(&mut self, due: &DueMessage, now: &Now<'_>) -> Option<NodeId> {
-        let &(node, since) = self.lacked_space.get(&due.message)?;
-        let earliest =
-            *self.earliest_spent.entry(node).or_insert_with(|| earliest_spent_on_disk(now.view, node));
-        was_spent_at(now.view, node, earliest?, since..now.at).then_some(node)
     }
 
     /// Whether the message failed with a doomed batch, having been sent no later than that batch's rollback.

@@ -13,7 +13,6 @@ mod routes;
 use super::excuses;
 use super::prelude::*;
 use crate::protections::streams::model::deliveries::{DeliveryStatus, STILL_HELD};
-use crate::recovery::KEEPS_EXPIRED;
 use crate::sorted::{SortedMap, SortedSet};
 use doomed_batches::DoomedBatches;
 use overtaking::Overtaking;
@@ -83,7 +82,7 @@ impl Monitor for Delivered {
             }) if is_lossy(self.latest_link, &now.plan) => {
                 self.dropped_by_lossy_link.insert(*message);
             }
-            Event::World(World::Intended { .. }) if now.at < settled_at => findings.skipped(),
+            Event::World(World::Intended { .. }) if now.at < settled_at => findings.core.skip("settling"),
             Event::World(World::Intended { message, node, to, lane }) => {
                 let relay = now.burst(*message).and_then(|(_, burst)| burst.via);
                 let mut path = [Some(*node), Some(*to), relay].into_iter().flatten();
@@ -92,7 +91,7 @@ impl Monitor for Delivered {
                     let ends = (*node, *to, (*lane).into());
                     self.due.push(DueMessage { message, ends, sent_at: now.at, relay });
                 } else {
-                    findings.skipped();
+                    findings.core.skip(LossCause::NOT_READY.id());
                 }
             }
             Event::Seen(Observed::Unverified { message: Some(message), reason, .. }) => {
@@ -137,36 +136,26 @@ impl Monitor for Delivered {
 
 impl Delivered {
     /// Checks that the message was dispatched, or was lost for a reason that the guarantee allows.
-    fn check_outcome(&mut self, due: &DueMessage, now: &Now<'_>, findings: &mut Found) {
+    fn check_outcome(&self, due: &DueMessage, now: &Now<'_>, findings: &mut Found) {
         // The message's final status in the shared model, which is `NotIntended` if it was never offered.
         let status = now.fates.ending(due.message);
-        let full_node = self.doomed_batches.needlessly_full_node(due, now);
-        if status == DeliveryStatus::Lost(LossCause::FAILED_BATCH)
-            && full_node.is_none()
-            && self.is_batch_failure_explained(due)
+        if let DeliveryStatus::Lost(cause) = status
+            && self.excuse_loss(due, cause, now, findings)
         {
-            return findings.skipped();
+            // The case is counted here, so a deviation must not recount another.
+            findings.core.end_event(findings.core.cases.checked);
+            return findings.core.skip(cause.id());
         }
         findings.checked();
         let cause_id = match status {
             DeliveryStatus::NotIntended | DeliveryStatus::Dispatched => return,
-            DeliveryStatus::Lost(cause) if self.excuse_loss(due, cause, now, findings) => return,
             DeliveryStatus::Lost(cause) => cause.id(),
             DeliveryStatus::Held => STILL_HELD,
             DeliveryStatus::Unexplained => "no known cause",
         };
         let DueMessage { message, ends: (from, to, class), .. } = *due;
         let detail = "was not dispatched, though it was due after all faults had ended";
-        let space = full_node.map(|node| format!(" at {node}; {KEEPS_EXPIRED}")).unwrap_or_default();
-        findings.violation(
-            to,
-            format!("{class} message {message} from {from} to {to} {detail}: {cause_id}{space}"),
-        );
-    }
-
-    /// Whether the message's batch failed because the store was at its budget or the disk had an error.
-    fn is_batch_failure_explained(&self, due: &DueMessage) -> bool {
-        self.over_budget.contains(&due.message) || self.doomed_batches.explains_failure_of(due)
+        findings.violation(to, format!("{class} message {message} from {from} to {to} {detail}: {cause_id}"));
     }
 
     /// Returns whether the loss is acceptable, and counts the tolerated deviation if it is one.
@@ -183,17 +172,21 @@ impl Delivered {
             findings.tolerated(deviation);
             return true;
         }
-        self.is_permitted(due.message, cause, &now.plan)
+        self.is_permitted(due, cause, &now.plan)
     }
 
     /// Whether the protection is allowed to lose the message for this cause.
-    fn is_permitted(&self, message: MessageId, cause: LossCause, plan: &Plan) -> bool {
+    fn is_permitted(&self, due: &DueMessage, cause: LossCause, plan: &Plan) -> bool {
+        let message = due.message;
         match cause {
             // The caller gave up, the message was refused, or it found its lane or its handler's mailbox full.
             LossCause::CALLER_GONE
             | LossCause::REFUSED
             | LossCause::LANE_FULL
             | LossCause::DROP_AFTER_ADMISSION => true,
+            LossCause::FAILED_BATCH => {
+                self.over_budget.contains(&message) || self.doomed_batches.explains_failure_of(due)
+            }
             LossCause::LINK_LOSS => self.dropped_by_lossy_link.contains(&message),
             LossCause::VERDICT => self.overtaking.explains_refusal_of(message),
             LossCause::HOP_BUDGET => self.routes.has_spent_hop_budget(message, plan),

@@ -35,6 +35,7 @@ impl StreamsWorld<'_> {
         if let Some(slots) = planned.slots {
             config.slots = slots;
         }
+        self.volatile(node).budget_bytes = capacity_bytes;
         // Pass the budget to the invariants. This records no event.
         self.observe(node, &OpenedWithBudget(capacity_bytes));
         config

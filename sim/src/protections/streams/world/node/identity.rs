@@ -26,6 +26,7 @@ pub struct Identity {
     pub signer: Arc<Signer>,
     /// How often the delegatee has been replaced.
     rotations: u64,
+    issued: WallMs,
 }
 
 impl Identity {
@@ -35,17 +36,29 @@ impl Identity {
         let did = account.public().did();
         let issued = WallMs(EPOCH_MS - SET_UP_BEFORE_MS);
         let signer = delegate(plan, node, &account, FIRST_DELEGATEE_KEY, issued);
-        Self { account, did, signer, rotations: 0 }
+        Self { account, did, signer, rotations: 0, issued }
     }
 }
 
 impl StreamsWorld<'_> {
+    /// Replaces each delegation that has used half of its lifetime, as an application would.
+    pub(in crate::protections::streams::world) fn renew_old_delegations(&mut self) {
+        let half_ms = self.streams().plan.config.delegation_lifetime_ms / 2;
+        let now = WallMs(EPOCH_MS + self.now().as_us() / 1_000);
+        for node in (0..).map(NodeId).take(self.streams().nodes.len()) {
+            if self.streams().nodes[node.index()].identity.issued.plus_ms(half_ms) <= now {
+                self.rotate_delegatee(node);
+            }
+        }
+    }
+
     /// Delegates the node's account to a new key.
     pub(in crate::protections::streams::world) fn rotate_delegatee(&mut self, node: NodeId) {
         let issued = self.wall_now(node);
         let RunState { plan, nodes, .. } = self.streams_mut();
         let identity = &mut nodes[node.index()].identity;
         identity.rotations += 1;
+        identity.issued = issued;
         identity.signer =
             delegate(plan, node, &identity.account, FIRST_DELEGATEE_KEY + identity.rotations, issued);
     }

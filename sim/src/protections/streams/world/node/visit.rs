@@ -1,23 +1,21 @@
 //! The [`Visit`] of a streams node.
 
 use super::Process;
-use crate::invariants::{EffectKind, FileId, RecordImage, View};
-use crate::protections::streams::model::record_format;
 use crate::protections::streams::model::specified::MAX_LIFETIME_MS;
+use crate::protections::streams::world::excuse::{Holdings, is_store_removed};
 use crate::protections::streams::world::prelude::*;
-use crate::world::aftermath::{Answer, Visit, visitor_keys};
+use crate::world::liveness::{Answer, Reason, Visit, visitor_keys};
 use groundhog_engine::commit::CommitError;
 use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::store::StoreError;
 use groundhog_engine::streams::key::Table;
 use groundhog_engine::streams::message::MessageKind;
 use groundhog_engine::streams::node::{self, Application, Connection, Source, Step, Transport};
-use groundhog_engine::streams::record::Stored;
 use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
 use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::streams::{AdmitError, Refusal};
-use groundhog_engine::units::{Sequence, WallMs};
+use groundhog_engine::units::Sequence;
 use std::sync::{Mutex, OnceLock};
 
 /// The documented number of spent streams that one admission retires.
@@ -34,8 +32,10 @@ pub(super) async fn run(process: Arc<Process>) -> Visit {
     let source = connection.as_ref().map_or(Source::OUT_OF_BAND, Connection::source);
     let limits = process.plan.config.slot_limits();
     let share = if connection.is_some() { limits.floor + limits.pool } else { limits.self_share };
-    let before = Holdings::read(&process, began);
-    let may_be_full = share == 0 || before.damaged + before.live > 0;
+    let holdings = || process.with_world(|world| Holdings::read(world, process.node, began));
+    let before = holdings();
+    let may_be_full =
+        share == 0 || before.live > 0 || before.damaged >= process.plan.config.stream_capacity as usize;
 
     // The last message finds every spent stream retired, so its answer counts.
     let mut messages_left = streams().div_ceil(RETIRED_PER_ADMISSION);
@@ -52,11 +52,11 @@ pub(super) async fn run(process: Arc<Process>) -> Visit {
         sequence.0 += 1;
     };
     if let Answer::Refused(reason) = answer
-        && is_store_removed(&process)
+        && process.with_world(|world| is_store_removed(world, process.node))
     {
-        return Visit::skipped(reason);
+        return Visit::skipped(Answer::Excused(reason, Reason::Damaged));
     }
-    let after = Holdings::read(&process, began);
+    let after = holdings();
     let chunked =
         process.engine.read_reassembly(|buffers| buffers.expiries().filter(|at| *at < began).count());
     let expired = vec![
@@ -67,13 +67,6 @@ pub(super) async fn run(process: Arc<Process>) -> Visit {
         (chunked, "expired chunked message"),
     ];
     Visit { answer, expired }
-}
-
-/// Whether a fault has removed the store under the running node, which must then refuse until it restarts.
-fn is_store_removed(process: &Process) -> bool {
-    let effects =
-        process.with_world(|world| world.view().effects_on(process.node, FileId::Store, process.life));
-    effects.iter().any(|effect| effect.kind == EffectKind::Removed && effect.life == process.life)
 }
 
 fn sign(process: &Process, sequence: Sequence) -> Bytes {
@@ -97,42 +90,6 @@ fn sign(process: &Process, sequence: Sequence) -> Bytes {
     Payload::sign(transaction, &signer, network, crypto).encoded().clone()
 }
 
-/// The files of a store, apart from the records of its own streams, which never expire.
-#[derive(Default)]
-struct Holdings {
-    live: usize,
-    spent: usize,
-    /// Records that stay until an operator clears them.
-    damaged: usize,
-    /// The markers of records that were removed.
-    markers: usize,
-}
-
-impl Holdings {
-    fn read(process: &Process, now: WallMs) -> Self {
-        let node = process.node;
-        process.with_world(|world| {
-            let view = world.view();
-            let mut holdings = Self::default();
-            let records = view.visible_records(node).into_iter().map(|(name, _)| name);
-            for name in records.chain(view.visible_orphan_markers(node)) {
-                match view.visible_image(node, name) {
-                    _ if view.loaded_record(node, name).is_bad() => holdings.damaged += 1,
-                    RecordImage::Absent => holdings.markers += 1,
-                    RecordImage::Torn => holdings.damaged += 1,
-                    RecordImage::Whole { value, .. } => match record_format::parse(&value) {
-                        Ok(Stored::Sender { .. }) => {}
-                        Ok(Stored::Receiver { spent, .. }) if spent < now => holdings.spent += 1,
-                        Ok(Stored::Receiver { .. }) => holdings.live += 1,
-                        Err(_) => holdings.damaged += 1,
-                    },
-                }
-            }
-            holdings
-        })
-    }
-}
-
 /// A lane that closes after one frame, and the application that receives it.
 struct OneFrame {
     frame: Mutex<Option<Bytes>>,
@@ -146,12 +103,16 @@ impl OneFrame {
     fn answer_for(&self, refusal: &Refusal) -> Answer {
         let reason = refusal.id();
         match refusal {
-            Refusal::StorageUnavailable => Answer::NoRoom(reason),
-            Refusal::StreamCapacityExceeded { .. } if self.may_be_full => Answer::NoRoom(reason),
+            Refusal::StorageUnavailable => Answer::Excused(reason, Reason::Settings),
+            Refusal::StreamCapacityExceeded { .. } if self.may_be_full => {
+                Answer::Excused(reason, Reason::Full)
+            }
             Refusal::Commit(CommitError::Failed(batch)) => match &batch.source {
-                StoreError::Disk(error) if error.kind == DiskErrorKind::NoSpace => Answer::FullDisk(reason),
+                StoreError::Disk(error) if error.kind == DiskErrorKind::NoSpace => {
+                    Answer::Excused(reason, Reason::NoSpace)
+                }
                 StoreError::StorageBudgetExhausted { .. }
-                | StoreError::StorageValueExceedsCapacity { .. } => Answer::NoRoom(reason),
+                | StoreError::StorageValueExceedsCapacity { .. } => Answer::Excused(reason, Reason::Full),
                 _ => Answer::Refused(reason),
             },
             _ => Answer::Refused(reason),

@@ -102,7 +102,7 @@ impl Application<TrackedFrame> for SimLane<'_> {
         }
         let message = inbound.message?;
         let burst = burst_of(&self.process.plan, message);
-        if !is_every_nth(burst.cancel_admit_every, message.ordinal) {
+        if !is_every_nth(burst.cancel_admit_every, message) {
             return None;
         }
         let timeout = Duration::from_micros(burst.cancel_after_us);

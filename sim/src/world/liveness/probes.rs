@@ -3,7 +3,6 @@
 //! A *probe* repeats the message that failed last. Probes follow at growing intervals until one is served. They
 //! must begin while the plan is still running, where they would change it, so they get a second run of their own.
 
-use super::Aftermath;
 use crate::metrics::UnseenRecovery;
 use crate::metrics::outages::{FIRST_PROBE, Outage, PRECISION_DIVISOR};
 use crate::units::{Life, MessageId, SimTime};
@@ -36,7 +35,7 @@ impl Series {
     }
 }
 
-pub(in crate::world) struct Probes {
+pub(super) struct Probes {
     series: Vec<Series>,
     /// The index of the series of each probe, in the order of their ordinals.
     sent: Vec<usize>,
@@ -59,23 +58,22 @@ impl World {
         let (outages, _) = self.meter.as_mut().expect("the first run had outages").outages();
         outages.has_probes = true;
         let probes = Probes { unfinished: all.len(), series: all, sent: Vec::new(), deadline: None };
-        self.aftermath = Aftermath::Probes(probes);
+        self.liveness.probes = Some(probes);
     }
 
     fn probes(&mut self) -> &mut Probes {
-        let Aftermath::Probes(probes) = &mut self.aftermath else { unreachable!("this is the second run") };
-        probes
+        self.liveness.probes.as_mut().expect("this is the second run")
     }
 
     pub(super) fn await_probes(&mut self) {
-        self.probes().deadline = Some(self.now().plus_ns(self.aftermath_ns()));
+        self.probes().deadline = Some(self.now().plus_ns(self.every_lifetime_ns()));
         self.ended = self.probes().unfinished == 0;
     }
 
     /// Ends a series, or sends its next probe.
     pub(in crate::world) fn continue_probes(&mut self, index: u32) {
         let now = self.now();
-        let (Aftermath::Probes(probes), Some(meter)) = (&mut self.aftermath, &mut self.meter) else {
+        let (Some(probes), Some(meter)) = (&mut self.liveness.probes, &mut self.meter) else {
             unreachable!("this is the second run")
         };
         let series = &mut probes.series[index as usize];
@@ -110,7 +108,7 @@ impl World {
     }
 
     fn series_of(&mut self, message: MessageId) -> Option<&mut Series> {
-        let Aftermath::Probes(probes) = &mut self.aftermath else { return None };
+        let probes = self.liveness.probes.as_mut()?;
         Some(&mut probes.series[probes.sent[message.ordinal.checked_sub(FIRST_PROBE)? as usize]])
     }
 

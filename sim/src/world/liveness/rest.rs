@@ -1,16 +1,12 @@
 //! Checks the invariant `recovery/rest`.
 //!
-//! The outcome is taken when the work is done, so no metric and no other invariant sees the aftermath. At its end,
-//! each node gets a *visit*: a task in which a new sender calls its engine, and which then counts what has expired.
+//! After the retries and one more wait for every lifetime, each node gets a *visit*: a task in which a new sender
+//! calls its engine, and which then counts what has expired.
 
-use super::Aftermath;
+use super::{Reason, stored_state_subject};
 use crate::accounts::derive_key;
-use crate::cases::{self, CaseCounts};
-use crate::invariants::{InvariantSelection, MOST_VIOLATIONS_PER_INVARIANT, View};
+use crate::invariants::of_world::REST;
 use crate::ledger::actor::Task;
-use crate::outcome::{Cut, Outcome, Violation};
-use crate::plan::Plan;
-use crate::recovery::{REST, stored_state_subject};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::NodeId;
 use crate::words::counted;
@@ -20,9 +16,6 @@ use futures_util::future::BoxFuture;
 use groundhog_engine::identity::signing::KeyPair;
 use std::sync::Arc;
 use std::time::Duration;
-
-/// Nothing is timed while the nodes come to rest, so a period grows to a quarter of the time so far.
-pub(super) const PERIOD_DIVISOR: u64 = 4;
 
 /// A visit hangs if it takes a year. The slowest disk needs weeks to remove a full table.
 const VISIT_TIMEOUT_NS: u64 = 365 * 86_400 * 1_000_000_000;
@@ -37,17 +30,15 @@ pub(crate) fn visitor_keys() -> KeyPair {
 pub(crate) enum Answer {
     Served,
     Refused(&'static str),
-    /// Refused at a limit that may have no room even without anything that has expired.
-    NoRoom(&'static str),
-    /// The same, if the limit is the disk.
-    FullDisk(&'static str),
+    /// Refused for a reason that can hold even without anything that has expired.
+    Excused(&'static str, Reason),
 }
 
 impl Answer {
     /// The expired entries of a table in memory that count against the node. A batch that finds no space is undone
     /// with its removals, so only their files must be gone then.
     pub const fn unless_rolled_back(self, entries: usize) -> usize {
-        if matches!(self, Self::FullDisk(_)) { 0 } else { entries }
+        if matches!(self, Self::Excused(_, Reason::NoSpace)) { 0 } else { entries }
     }
 }
 
@@ -59,8 +50,8 @@ pub(crate) struct Visit {
 
 impl Visit {
     /// The visit of a node that can write nothing until an operator helps, so that it cannot remove anything either.
-    pub const fn skipped(reason: &'static str) -> Self {
-        Self { answer: Answer::NoRoom(reason), expired: Vec::new() }
+    pub const fn skipped(answer: Answer) -> Self {
+        Self { answer, expired: Vec::new() }
     }
 
     /// Completes a sentence that starts with the node, if the visit shows a violation.
@@ -68,10 +59,10 @@ impl Visit {
         let expired = self.expired.iter().filter(|(count, _)| *count > 0);
         let held = Vec::from_iter(expired.map(|(count, noun)| counted(*count as u64, noun))).join(" and ");
         match self.answer {
-            Answer::Served | Answer::NoRoom(_) | Answer::FullDisk(_) if held.is_empty() => None,
+            Answer::Served | Answer::Excused(..) if held.is_empty() => None,
             Answer::Served => Some(format!("served a new sender, but still held {held}")),
             Answer::Refused(reason) if held.is_empty() => Some(format!("refused a new sender as {reason}")),
-            Answer::Refused(reason) | Answer::NoRoom(reason) | Answer::FullDisk(reason) => {
+            Answer::Refused(reason) | Answer::Excused(reason, _) => {
                 Some(format!("refused a new sender as {reason}, and still held {held}"))
             }
         }
@@ -79,25 +70,11 @@ impl Visit {
 }
 
 #[derive(Default)]
-pub(in crate::world) struct Rest {
-    is_selected: bool,
+pub(super) struct Rest {
     /// The task that visits the latest boot of each node.
     visitors: SortedMap<NodeId, (Node, BoxFuture<'static, ()>)>,
-    /// The outcome at the end of the work.
-    outcome: Option<Outcome>,
     /// The nodes whose visits are in progress.
     visited: SortedSet<NodeId>,
-    counts: CaseCounts,
-    violations: Vec<Violation>,
-}
-
-impl Aftermath {
-    pub(in crate::world) fn of(plan: &Plan, invariants: &InvariantSelection) -> Self {
-        if !plan.ending().checks_rest {
-            return Self::None;
-        }
-        Self::Rest(Box::new(Rest { is_selected: invariants.takes(REST.id, REST.kind), ..Rest::default() }))
-    }
 }
 
 impl Node {
@@ -121,7 +98,7 @@ impl Node {
         visit: fn(Arc<S>) -> F,
     ) {
         self.alive(|world| {
-            let Aftermath::Rest(rest) = &mut world.aftermath else { return };
+            let Some(rest) = &mut world.liveness.rest else { return };
             let node = self.clone();
             let state = Arc::downgrade(state);
             let task = async move {
@@ -135,20 +112,17 @@ impl Node {
 
 impl World {
     fn rest(&mut self) -> &mut Rest {
-        let Aftermath::Rest(rest) = &mut self.aftermath else { unreachable!("the plan checks rest") };
-        rest
+        self.liveness.rest.as_mut().expect("the plan checks rest")
     }
 
-    /// Whether the work is done, and the run continues only to check rest.
-    pub(crate) fn is_resting(&self) -> bool {
-        matches!(&self.aftermath, Aftermath::Rest(rest) if rest.outcome.is_some())
-    }
-
+    /// Ends the run unless it checks rest.
     pub(super) fn begin_rest(&mut self) {
-        let outcome = self.outcome(None);
-        self.rest().outcome = Some(outcome);
-        self.ended = false;
-        self.timeline.schedule(self.now().plus_ns(self.aftermath_ns()), QueueEntry::Visit);
+        match self.liveness.rest {
+            Some(_) => {
+                self.timeline.schedule(self.now().plus_ns(self.every_lifetime_ns()), QueueEntry::Visit)
+            }
+            None => self.ended = true,
+        }
     }
 
     /// Starts the visits, or gives up on those that are in progress.
@@ -169,17 +143,18 @@ impl World {
             let (machine, task) = self.rest().visitors.remove(&node).expect("each boot registers a visit");
             self.rest().visited.insert(node);
             machine.start(Task::Program { does: "visitor", of: "", peer: None }, task);
-        } else if self.may_be_unready(node) {
-            self.rest().counts.skipped += 1;
+        } else if let Some(reason) = self.reason_to_be_unready(node) {
+            self.liveness.count(REST, Some(reason));
         } else {
             self.report_unrest(node, "still failed to start");
         }
     }
 
     fn end_visit(&mut self, node: NodeId, visit: &Visit) {
-        match visit.problem() {
-            Some(problem) => self.report_unrest(node, &problem),
-            None => _ = self.rest().counts.count(visit.answer == Answer::Served),
+        match (visit.problem(), visit.answer) {
+            (Some(problem), _) => self.report_unrest(node, &problem),
+            (None, Answer::Excused(_, reason)) => self.liveness.count(REST, Some(reason)),
+            (None, _) => self.liveness.count(REST, None),
         }
         self.rest().visited.remove(&node);
         self.ended = self.rest().visited.is_empty();
@@ -187,22 +162,6 @@ impl World {
 
     fn report_unrest(&mut self, node: NodeId, problem: &str) {
         let saw = format!("after every lifetime had passed, {node} {problem}");
-        let violation = Violation { invariant: REST.id, at: self.now(), node: Some(node), saw };
-        let view = self.view();
-        view.explain(&violation, stored_state_subject(&view, node).explain(&view, self.now()));
-        self.rest().counts.checked += 1;
-        self.rest().violations.push(violation);
-    }
-
-    /// The outcome of a run that [is resting](Self::is_resting).
-    pub(in crate::world) fn outcome_at_rest(&mut self, cut: Option<Cut>) -> Outcome {
-        let Rest { is_selected, outcome, counts, violations, .. } = std::mem::take(self.rest());
-        let mut outcome = outcome.expect("the work is done");
-        self.ended = true;
-        if is_selected {
-            outcome.violations.extend(violations.into_iter().take(MOST_VIOLATIONS_PER_INVARIANT));
-            cases::add_to_outcome(&mut outcome, REST.id, counts);
-        }
-        self.ledger.with_fingerprint(Outcome { cut, ..outcome })
+        self.report_violation(REST, self.now(), stored_state_subject(&self.view(), node), saw);
     }
 }

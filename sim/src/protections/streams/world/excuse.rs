@@ -1,0 +1,144 @@
+//! The facts behind each [`Reason`] for which a streams node may stay out of service.
+
+use super::prelude::*;
+use crate::invariants::{EffectKind, FileId, RecordImage, View};
+use crate::metrics::WITHHELD;
+use crate::protections::streams::model::record_format;
+use crate::protections::streams::model::store_budget::MAX_GROWTH_BYTES;
+use crate::protections::streams::model::stored_records::{is_in_place, record_name_of};
+use crate::world::liveness::{FailedRetry, Reason, Symptom};
+use groundhog_engine::streams::key::Table;
+use groundhog_engine::streams::record::Stored;
+use groundhog_engine::units::WallMs;
+
+/// The refusals that can last, from which a saboteur chooses.
+pub(super) const REFUSALS: &[&str] = &[
+    "persistence",
+    "stream-unavailable",
+    "storage-unavailable",
+    "stream-capacity-exceeded",
+    "message-rate-exhausted",
+    "expired",
+    "from-the-future",
+    "stale",
+];
+
+pub(super) fn of(world: &World, retry: &FailedRetry) -> Option<Reason> {
+    let plan = &world.protection_state::<RunState>().plan;
+    let burst = burst_of(plan, retry.message);
+    match retry.symptom {
+        // The sender's own answer has the reason.
+        Symptom::Refused(WITHHELD) => Some(Reason::Temporary),
+        // `streams/delivered` and the models limit how long a refusal lasts.
+        Symptom::Refused(refusal) => of_refusal(world, retry, refusal).or(Some(Reason::Temporary)),
+        Symptom::Lost(_) if burst.via.is_some_and(|relay| !world.is_ready(relay)) => Some(Reason::Stopped),
+        // The simulator routes these messages, within the scenario's limits on hops and connections.
+        Symptom::Lost(LossCause::NO_ROUTE | LossCause::HOP_BUDGET) => Some(Reason::Settings),
+        Symptom::Lost(_) => None,
+    }
+}
+
+fn of_refusal(world: &World, retry: &FailedRetry, refusal: &str) -> Option<Reason> {
+    let RunState { plan, nodes, .. } = world.protection_state();
+    let node = retry.node;
+    let config = &plan.config;
+    let bytes = u64::from(burst_of(plan, retry.message).bytes);
+    let (is_true, reason) = match refusal {
+        "persistence" if retry.has_lacked_space(world) => (true, Reason::NoSpace),
+        "persistence" if is_store_removed(world, node) => (true, Reason::Damaged),
+        "persistence" => {
+            let needed_bytes = world.view().store_use(node).bytes + MAX_GROWTH_BYTES;
+            (needed_bytes > nodes[node.index()].volatile.budget_bytes, Reason::Full)
+        }
+        "stream-unavailable" | "sequence-exhausted" => (has_bad_record(world, retry), Reason::Damaged),
+        "stream-capacity-exceeded" => (is_table_full(world, retry), Reason::Full),
+        "quota-table-capacity-exhausted" => (retry.has_rival(world), Reason::Full),
+        "storage-unavailable" => (plan.nodes_without_store.contains(&node), Reason::Settings),
+        "byte-rate-exhausted" => {
+            (config.quota.is_some_and(|quota| bytes >= quota.byte_burst), Reason::Settings)
+        }
+        "expired" | "spent" => (retry.age_ms(world) >= config.transaction_lifetime_ms, Reason::Settings),
+        "delegation-expired" => (2 * retry.age_ms(world) >= config.delegation_lifetime_ms, Reason::Settings),
+        // Reassembly also charges for each chunk.
+        "peer-full" | "reassembly-full" => {
+            let limit = config.links.chunks.map(|chunks| chunks.peer_cost_bytes.min(chunks.cost_bytes));
+            (limit.is_some_and(|limit| 2 * bytes >= limit), Reason::Settings)
+        }
+        _ => return None,
+    };
+    is_true.then_some(reason)
+}
+
+/// Whether a fault has removed the store under the running node, which must then refuse until it restarts.
+pub(super) fn is_store_removed(world: &World, node: NodeId) -> bool {
+    let life = world.life(node);
+    let effects = world.view().effects_on(node, FileId::Store, life);
+    effects.iter().any(|effect| effect.kind == EffectKind::Removed && effect.life == life)
+}
+
+/// Whether the node could not restore the record of the retry's stream.
+fn has_bad_record(world: &World, retry: &FailedRetry) -> bool {
+    let RunState { plan, nodes, .. } = world.protection_state();
+    let Burst { class, route, .. } = *burst_of(plan, retry.message);
+    let table = if retry.node == retry.from { Table::Sender } else { Table::Receiver };
+    // A lookup is signed for its first hop.
+    let destinations = if route == Route::Search { &nodes[..] } else { &nodes[retry.to.index()..][..1] };
+    destinations.iter().any(|destination| {
+        let stream = StreamKey {
+            network_id: NetworkId(plan.config.network_id),
+            origin: nodes[retry.from.index()].identity.did,
+            destination: destination.identity.did,
+            class,
+        };
+        let record = world.view().loaded_record(retry.node, record_name_of(table, &stream));
+        record.is_bad() || (record.image != RecordImage::Absent && !is_in_place(record.name, &record.image))
+    })
+}
+
+fn is_table_full(world: &World, retry: &FailedRetry) -> bool {
+    let plan = &world.protection_state::<RunState>().plan;
+    let Holdings { own, live, damaged, .. } = Holdings::read(world, retry.node, world.wall_now(retry.node));
+    let capacity = plan.config.stream_capacity as usize;
+    if retry.node == retry.from {
+        return own + damaged >= capacity;
+    }
+    let limits = plan.config.slot_limits();
+    let is_signalling = burst_of(plan, retry.message).route == Route::OutOfBand;
+    let least_share = if is_signalling { limits.self_share } else { limits.floor + limits.pool.min(1) };
+    live + damaged >= capacity || live >= least_share as usize
+}
+
+/// The files of a store.
+#[derive(Default)]
+pub(super) struct Holdings {
+    /// The records of the node's own streams, which never expire.
+    own: usize,
+    pub live: usize,
+    pub spent: usize,
+    /// Records that stay until an operator clears them.
+    pub damaged: usize,
+    /// The markers of records that were removed.
+    pub markers: usize,
+}
+
+impl Holdings {
+    pub fn read(world: &World, node: NodeId, now: WallMs) -> Self {
+        let view = world.view();
+        let mut holdings = Self::default();
+        let records = view.visible_records(node).into_iter().map(|(name, _)| name);
+        for name in records.chain(view.visible_orphan_markers(node)) {
+            match view.visible_image(node, name) {
+                _ if view.loaded_record(node, name).is_bad() => holdings.damaged += 1,
+                RecordImage::Absent => holdings.markers += 1,
+                RecordImage::Torn => holdings.damaged += 1,
+                RecordImage::Whole { value, .. } => match record_format::parse(&value) {
+                    Ok(Stored::Sender { .. }) => holdings.own += 1,
+                    Ok(Stored::Receiver { spent, .. }) if spent < now => holdings.spent += 1,
+                    Ok(Stored::Receiver { .. }) => holdings.live += 1,
+                    Err(_) => holdings.damaged += 1,
+                },
+            }
+        }
+        holdings
+    }
+}

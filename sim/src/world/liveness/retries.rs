@@ -1,0 +1,333 @@
+//! Checks `recovery/delivers`, by sending new messages in rounds on each route that has not been served.
+//!
+//! A route that is refused without a [`Reason`] must be served within the first rounds. Any other is retried until
+//! every lifetime has passed, and then the final rounds decide.
+
+use super::routes::Route;
+use super::{FailedRetry, Reason, Symptom, stored_state_subject};
+use crate::invariants::of_world::DELIVERS;
+use crate::ledger::event::Event;
+use crate::ledger::loss::LossCause;
+use crate::ledger::subject::ViolationSubject;
+use crate::metrics::WITHHELD;
+use crate::sorted::{SortedMap, SortedSet};
+use crate::units::{MessageId, NodeId, SimTime};
+use crate::words::{counted, round_time};
+use crate::world::timeline::QueueEntry;
+use crate::world::{World, drain};
+use std::cell::RefCell;
+
+/// A retry repeats the action of its route's latest message, under an ordinal from this one on.
+const FIRST_RETRY: u32 = 3_000_000_000;
+
+const SECOND_NS: u64 = 1_000_000_000;
+
+/// The waits after the first rounds.
+const SHORT_WAITS_NS: [u64; 3] = [SECOND_NS / 100, SECOND_NS / 10, 10 * SECOND_NS];
+
+/// Two waits for every lifetime follow, because the retry between them can start a quarantine.
+const FIRST_FINAL_ROUND: usize = SHORT_WAITS_NS.len() + 2;
+
+/// A node may notice a past fault only when it next uses its disk, and then refuses that message and the next.
+const DECISIVE_ROUNDS: usize = 3;
+
+/// The final rounds continue up to this one while only a lossy link has kept the retries from their receiver.
+const LAST_ROUND: usize = 200;
+
+/// The longest wait for the last retries, if a disk, a processor or a link is still busy: a year.
+const MAX_BUSY_NS: u64 = 365 * 86_400 * SECOND_NS;
+
+pub(crate) const fn is_retry(message: MessageId) -> bool {
+    message.ordinal >= FIRST_RETRY
+}
+
+/// An observation through which a program's checker adds advice and causes to a violation.
+pub(crate) struct RefusalReport {
+    pub reason: &'static str,
+    pub text: RefCell<String>,
+    pub subject: RefCell<ViolationSubject>,
+}
+
+#[derive(Clone, Copy)]
+struct Failure {
+    at: SimTime,
+    node: NodeId,
+    symptom: Symptom,
+    reason: Option<Reason>,
+}
+
+/// How much a failure reveals. The highest one decides a route.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Evidence {
+    Loss,
+    LossByChance,
+    Refusal,
+    Explained,
+}
+
+impl Failure {
+    const fn evidence(self) -> Evidence {
+        match (self.reason, self.symptom) {
+            (None, Symptom::Lost(_)) => Evidence::Loss,
+            (Some(Reason::Lossy), _) => Evidence::LossByChance,
+            (None, Symptom::Refused(_)) => Evidence::Refusal,
+            (Some(_), _) => Evidence::Explained,
+        }
+    }
+}
+
+struct Series {
+    repeats: MessageId,
+    sent: u64,
+    /// The retries that were refused without a reason since the last one that had a reason.
+    refused: SortedSet<MessageId>,
+    /// The retries of the final rounds that were not lost by chance.
+    spared: SortedSet<MessageId>,
+    /// What decides the route. The final rounds begin without it.
+    failure: Option<Failure>,
+}
+
+impl Series {
+    fn is_overdue(&self) -> bool {
+        self.refused.len() >= DECISIVE_ROUNDS
+    }
+
+    fn reason(&self) -> Option<Reason> {
+        self.failure?.reason
+    }
+
+    fn takes_part_in(&self, round: usize) -> bool {
+        let is_unlucky = self.reason() == Some(Reason::Lossy) && round <= LAST_ROUND;
+        !self.is_overdue() && (round < FIRST_FINAL_ROUND + DECISIVE_ROUNDS || is_unlucky)
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Retries {
+    began_at: SimTime,
+    lifetimes_ns: u64,
+    unserved: SortedMap<Route, Series>,
+    /// The route and the time of each retry, in the order of their ordinals.
+    sent: Vec<(Route, SimTime)>,
+    next_round: usize,
+    /// The routes that the current round has yet to retry.
+    due: Vec<Route>,
+    rounds_ended_at: Option<SimTime>,
+    /// The nodes that have served a retry. The final rounds begin with none.
+    pub serving: SortedSet<NodeId>,
+}
+
+impl Retries {
+    fn retry_of(&self, message: MessageId) -> Option<(Route, SimTime)> {
+        self.sent.get(message.ordinal.checked_sub(FIRST_RETRY)? as usize).copied()
+    }
+
+    const fn is_final(&self) -> bool {
+        self.next_round > FIRST_FINAL_ROUND
+    }
+
+    fn begin_round(&mut self) {
+        let round = self.next_round;
+        self.next_round += 1;
+        if round == FIRST_FINAL_ROUND {
+            self.serving.clear();
+        }
+        for (route, series) in self.unserved.iter_mut().filter(|(_, series)| series.takes_part_in(round)) {
+            if round == FIRST_FINAL_ROUND {
+                series.failure = None;
+            }
+            self.due.push(*route);
+        }
+    }
+
+    /// The time from a retry to the next. Later rounds are spread out, so that their own load is no cause of refusals.
+    fn pause_ns(&self) -> u64 {
+        match (SHORT_WAITS_NS.get(self.next_round - 1), self.due.is_empty()) {
+            (Some(_), false) => 0,
+            (Some(&wait_ns), true) => wait_ns,
+            (None, true) if !self.is_final() => self.lifetimes_ns,
+            (None, _) => SECOND_NS,
+        }
+    }
+
+    /// Whether a violation is likely, so that a timeline should show the retries.
+    fn is_suspicious(&self) -> bool {
+        let is_late = self.next_round > FIRST_FINAL_ROUND + 1;
+        self.unserved
+            .values()
+            .any(|series| !series.refused.is_empty() || (is_late && series.reason().is_none()))
+    }
+}
+
+impl World {
+    pub(super) fn begin_retries(&mut self) {
+        // The three long waits together give a program as much time as its backlog has had.
+        let settle_ns = (self.plan.end_us - self.plan.quiesce_us).saturating_mul(1_000);
+        let mut lifetimes_ns = settle_ns.max(drain::MIN_TIMEOUT_NS) / 3;
+        if !self.has_hidden_state() {
+            lifetimes_ns = lifetimes_ns.max(self.every_lifetime_ns());
+        }
+        let mut retries = Retries { began_at: self.now(), lifetimes_ns, ..Retries::default() };
+        for (route, traffic) in self.liveness.routes.sorted() {
+            let Some(is_served) = self.is_served(&traffic) else { continue };
+            let unready = [route.from, route.to].into_iter().filter(|node| !self.is_ready(*node));
+            // Only a lack of space ends by itself.
+            let obstacle =
+                unready.map(|node| self.reason_to_be_unready(node)).find(|why| *why != Some(Reason::NoSpace));
+            match obstacle {
+                _ if is_served => self.liveness.count(DELIVERS, None),
+                Some(Some(reason)) => self.liveness.count(DELIVERS, Some(reason)),
+                // `recovery/ready` has reported that node.
+                Some(None) => {}
+                None => {
+                    let series = Series {
+                        repeats: traffic.latest,
+                        sent: 0,
+                        refused: SortedSet::new(),
+                        spared: SortedSet::new(),
+                        failure: None,
+                    };
+                    retries.unserved.insert(route, series);
+                }
+            }
+        }
+        self.liveness.retries = Some(retries);
+        self.continue_retries();
+    }
+
+    /// Sends the next retry, waits for the last ones, or judges the routes.
+    pub(in crate::world) fn continue_retries(&mut self) {
+        let now = self.now();
+        let Some(retries) = &mut self.liveness.retries else { return };
+        if retries.unserved.is_empty() {
+            return self.end_retries();
+        }
+        if retries.due.is_empty() {
+            retries.begin_round();
+            if retries.is_suspicious() {
+                self.ledger.unmute_sink();
+            }
+        }
+        let Some(route) = retries.due.pop() else {
+            let waited_ns = now.0 - retries.rounds_ended_at.get_or_insert(now).0;
+            if waited_ns > 0 && (!self.timeline.is_hardware_busy() || waited_ns > MAX_BUSY_NS) {
+                return self.end_retries();
+            }
+            return self
+                .timeline
+                .schedule(now.plus_ns(retries.lifetimes_ns.max(waited_ns)), QueueEntry::Retry);
+        };
+        self.timeline.schedule(now.plus_ns(retries.pause_ns()), QueueEntry::Retry);
+        if let Some(series) = retries.unserved.get(&route) {
+            let message = MessageId { ordinal: FIRST_RETRY + retries.sent.len() as u32, ..series.repeats };
+            retries.sent.push((route, now));
+            self.protection().send_probe(self, message, route.to);
+        }
+    }
+
+    pub(super) fn follow_retries(&mut self, event: &Event<'_>) {
+        let Some(retries) = &mut self.liveness.retries else { return };
+        match *event {
+            Event::Intended { message, .. } if let Some((route, _)) = retries.retry_of(message) => {
+                let is_final = retries.is_final();
+                let series = retries.unserved.get_mut(&route).expect("only an unserved route is retried");
+                series.sent += 1;
+                if is_final {
+                    series.spared.insert(message);
+                }
+            }
+            Event::NotSent { message, node, cause: LossCause::REFUSED } => {
+                self.record_failure(message, Some(node), Symptom::Refused(WITHHELD));
+            }
+            Event::NotSent { message, cause, .. }
+            | Event::FrameLost { message: Some(message), cause, .. } => {
+                self.record_failure(message, None, Symptom::Lost(cause));
+            }
+            Event::Seen { event } if let Some((message, reason)) = event.refused() => {
+                self.record_failure(message, event.place().0, Symptom::Refused(reason));
+            }
+            Event::Seen { event } => {
+                let Some((route, _)) = event.dispatched().and_then(|message| retries.retry_of(message))
+                else {
+                    return;
+                };
+                retries.serving.extend(event.place().0);
+                if retries.unserved.remove(&route).is_none() {
+                    return;
+                }
+                if retries.unserved.is_empty() {
+                    self.timeline.schedule(self.now(), QueueEntry::Retry);
+                }
+                self.liveness.count(DELIVERS, None);
+            }
+            _ => {}
+        }
+    }
+
+    fn record_failure(&mut self, message: MessageId, refuser: Option<NodeId>, symptom: Symptom) {
+        let retries = self.liveness.retries.as_ref().expect("the retries are in progress");
+        let Some((route @ Route { from, to, .. }, sent_at)) = retries.retry_of(message) else { return };
+        let retry = FailedRetry { message, from, to, sent_at, node: refuser.unwrap_or(to), symptom };
+        let has_lapsed = |reason| reason == Reason::Temporary && retries.is_final();
+        let (node, reason) = self.reason_to_fail(&retry).filter(|(_, reason)| !has_lapsed(*reason)).unzip();
+        let failure = Failure { at: self.now(), node: node.unwrap_or(retry.node), symptom, reason };
+
+        let retries = self.liveness.retries.as_mut().expect("the retries are in progress");
+        let is_final = retries.is_final();
+        let Some(series) = retries.unserved.get_mut(&route) else { return };
+        match failure.evidence() {
+            Evidence::Refusal => _ = series.refused.insert(message),
+            Evidence::Explained => series.refused.clear(),
+            Evidence::LossByChance => _ = series.spared.remove(&message),
+            Evidence::Loss => {}
+        }
+        // Before the final rounds, the reason of an earlier retry may have lapsed.
+        let supersedes = !is_final && failure.evidence() == Evidence::Refusal;
+        if supersedes || series.failure.is_none_or(|earlier| earlier.evidence() < failure.evidence()) {
+            series.failure = Some(failure);
+        }
+    }
+
+    fn end_retries(&mut self) {
+        let Retries { unserved, began_at, .. } =
+            self.liveness.retries.take().expect("the retries are in progress");
+        for (route, mut series) in unserved {
+            // Chance explains nothing if a retry got through.
+            series
+                .failure
+                .take_if(|failure| failure.reason == Some(Reason::Lossy) && !series.spared.is_empty());
+            match series.failure {
+                // A third-party protection need not implement `send_probe`.
+                _ if series.sent == 0 => self.liveness.count(DELIVERS, Some(Reason::Settings)),
+                Some(Failure { node, reason: Some(reason), .. }) => self.liveness.excuse_route(node, reason),
+                _ => self.report_unserved(route, &series, began_at),
+            }
+        }
+        self.begin_rest();
+    }
+
+    fn report_unserved(&mut self, Route { from, to, .. }: Route, series: &Series, began_at: SimTime) {
+        let (at, node) = series.failure.map_or((self.now(), to), |failure| (failure.at, failure.node));
+        let mut subject = stored_state_subject(&self.view(), node);
+        let fate = match series.failure.map(|failure| failure.symptom) {
+            None => "never decided".to_owned(),
+            Some(Symptom::Lost(cause)) => format!("lost ({})", cause.id()),
+            Some(Symptom::Refused(reason)) => {
+                let refuser = if node == to { String::new() } else { format!(" by {node}") };
+                let text = format!("refused as {reason}{refuser}").into();
+                let report = RefusalReport { reason, text, subject: subject.into() };
+                if self.has_hidden_state() {
+                    self.observe(node, &report);
+                }
+                subject = report.subject.into_inner();
+                report.text.into_inner()
+            }
+        };
+        let sent = counted(series.sent, "new message");
+        let period = round_time(at.as_us() - began_at.as_us());
+        let saw = format!(
+            "{to} acted on none of {sent} from {from} in {period} after all faults had ended: they were {fate}"
+        );
+        self.report_violation(DELIVERS, at, subject, saw);
+    }
+}
