@@ -9,6 +9,7 @@ mod disk_conformance;
 mod disk_faults;
 mod disk_images;
 mod disk_model;
+mod excuses;
 mod faults_together;
 mod floods;
 mod keys;

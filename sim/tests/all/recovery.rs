@@ -144,11 +144,13 @@ fn a_node_that_is_ready_but_delivers_nothing_new_fails() {
 }
 
 #[test]
-fn slow_recovery_and_declared_refusals_pass_and_count_as_skipped() {
+fn a_slow_recovery_is_awaited_and_a_declared_refusal_is_named() {
     for behaviour in [Behaviour::ReopensSlowly, Behaviour::RefusesAfterRestart("declared")] {
         let outcome = run_behaviour(behaviour, SOME_CRASHES);
         assert!(outcome.has_passed(), "{:?}", outcome.violations);
-        assert!(outcome.counted("cases-skipped", "recovery/delivers") > 0);
+        let has_recovered = behaviour == Behaviour::ReopensSlowly;
+        assert_eq!(outcome.counted("cases-skipped", "recovery/delivers") == 0, has_recovered);
+        assert_eq!(outcome.counted("unserved", "declared-refusal") == 0, has_recovered);
         // One case for each of the four nodes.
         assert_eq!(outcome.counted("cases-checked", "recovery/ready"), 4);
     }

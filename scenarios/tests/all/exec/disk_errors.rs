@@ -27,3 +27,20 @@ fn a_program_may_refuse_or_exit_after_a_disk_error_but_not_accept() {
     project.assert_run(&retries, exit::FAILED, "fails with EIO");
     project.assert_run(&exec("errors", "exits"), exit::SUCCESS, "exits");
 }
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_disk_error_excuses_a_stop_only_if_it_has_caused_that() {
+    let scenario = "format = 1\nname = 'one'\nnodes = 2\ntime = { chaos_ms = 200, settle_ms = 100 }\n\
+        guarantee.new_packets = 'may-refuse'\nload = { bursts = 0, after_quiesce_bursts = 4, messages = 1 }\n\
+        script = [{ at_us = '10ms', do = 'send', node = 0, to = 1, count = 5, every_us = '20ms' },\n\
+        { at_us = '20ms', do = 'no-space', node = 1, lasts_us = '20ms' }]";
+    let project = Project::new()
+        .with_file("one.toml", scenario)
+        .with_file("full_disk.py", include_str!("full_disk.py"));
+    let exec =
+        |mode: &str| format!("exec --scenario one.toml --seed 0 --no-shrink -- python3 full_disk.py {mode}");
+    let output = project.assert_run(&exec("stops"), exit::SUCCESS, "node 1 (awaits-restart)");
+    assert!(output.contains("refuses-after-disk-error"), "{output}");
+    project.assert_run(&exec("tires"), exit::FAILED, "even without the disk errors");
+}

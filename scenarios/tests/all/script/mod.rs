@@ -1,6 +1,7 @@
 //! Scenarios with a `[[script]]`.
 
 mod edited_plans;
+mod excuses;
 mod guard_records;
 mod large;
 mod random;

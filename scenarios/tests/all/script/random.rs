@@ -8,6 +8,7 @@ fn assert_no_false_alarm(runs: u64) {
     assert_exit(&output, exit::SUCCESS, "");
     let tally = stdout_json(&output);
     assert!(tally["passed"].as_u64().unwrap() * 4 >= runs * 3, "{tally}");
+    assert!(tally["caught_saboteurs"].as_u64().unwrap() > 0, "{tally}");
 }
 
 #[test]

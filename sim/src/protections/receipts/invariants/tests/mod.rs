@@ -253,6 +253,17 @@ fn a_backlog_that_grows_despite_enough_handler_runs_is_a_violation() {
 }
 
 #[test]
+fn a_failed_receipt_excuses_only_the_overload_of_its_own_node() {
+    let with = |note: TestEvent| {
+        let mut history = load_history(/* copies_per_s */ 3, /* handlers_per_s */ 2);
+        history.insert(history.partition_point(|(ms, _)| *ms < 2), (2, note));
+        history
+    };
+    assert_satisfies(LoadFalls::default(), &with(ReceiverNotes(note::ANSWER_FAILED, FIRST)));
+    assert_violates(LoadFalls::default(), &with(SendEnds(note::ANSWER_FAILED, FIRST)));
+}
+
+#[test]
 fn every_injected_bug_is_listed() {
     assert!(BUGS.iter().map(|(bug, _)| bug).eq(bugs::ALL));
 }

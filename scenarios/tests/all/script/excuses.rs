@@ -1,0 +1,79 @@
+//! Each reason to stay out of service excuses the route that it is true of, and no node that has stopped serving.
+
+use super::Scripted;
+use crate::common::exit;
+use groundhog_sim::cases::SKIP_REASONS;
+use groundhog_sim::run::{RunOptions, run, run_sabotaged};
+use groundhog_sim::units::NodeId;
+
+/// Node 0 serves node 1 throughout, so it is the one that is sabotaged.
+const SERVED: &str = "do = 'send', at_us = '100ms', node = 1, to = 0, count = 4, every_us = '100ms'";
+const TROUBLED: &str = "do = 'send', at_us = '150ms', node = 2, to = 0, count = 3, every_us = '100ms'";
+
+/// Enough for every manner of sabotage.
+const SEEDS: u64 = 24;
+
+#[track_caller]
+fn assert_excuses_no_saboteur(reason: &str, keys: &str, entries: &[&str]) {
+    let mut plan = Scripted::new(keys, &[&[SERVED], entries].concat()).plan("");
+    plan.quiesce_us = 390_000;
+    if reason == "lossy-link" {
+        plan.links.iter_mut().filter(|link| link.b == NodeId(2)).for_each(|link| link.loss_per_mille = 1_000);
+    }
+    let outcome = run(&plan, RunOptions::default()).unwrap();
+    assert_eq!(outcome.violations, [], "{keys}");
+    assert!(outcome.counted(SKIP_REASONS, reason) > 0, "{keys}: {:?}", outcome.figures.get(SKIP_REASONS));
+    for seed in 0..SEEDS {
+        plan.seed = seed;
+        let (saboteur, outcome) = run_sabotaged(&plan, &RunOptions::default()).unwrap().unwrap();
+        assert!(!outcome.violations.is_empty(), "{keys}: {saboteur}");
+    }
+}
+
+#[test]
+fn a_stopped_node_excuses_no_other() {
+    let leave = "do = 'leave', at_us = '200ms', node = 2";
+    assert_excuses_no_saboteur("stopped", "ring.successors = 2", &[TROUBLED, leave]);
+}
+
+#[test]
+fn a_damaged_record_excuses_only_its_own_route() {
+    let damage = "do = 'record-truncated', at_us = '200ms', node = 0, of = { origin = 2 }";
+    assert_excuses_no_saboteur("damaged-data", "", &[TROUBLED, damage]);
+}
+
+#[test]
+fn a_full_table_or_disk_excuses_only_what_does_not_fit() {
+    let sends = ["control", "storage", "e2e", "application"].iter().zip(1..).map(|(class, turn)| {
+        format!("do = 'send', at_us = '1{turn}0ms', node = 2, to = 3, class = '{class}'")
+    });
+    let sends = Vec::from_iter(sends);
+    let sends = Vec::from_iter(sends.iter().map(String::as_str));
+    assert_excuses_no_saboteur("full-table", "config.store_budget_bytes = 700", &sends);
+    assert_excuses_no_saboteur(
+        "no-space",
+        "machines = { disk_capacity_bytes = '16KiB', block_bytes = 4096 }",
+        &sends,
+    );
+}
+
+#[test]
+fn settings_and_links_excuse_only_the_messages_that_they_stop() {
+    let large = format!("{TROUBLED}, bytes = 2000");
+    let quota = "config = { quota_messages_per_s = 100, quota_byte_burst = 1000 }";
+    assert_excuses_no_saboteur("impossible-settings", quota, &[&large]);
+    for protection in ["streams", "guard", "registry", "receipts"] {
+        assert_excuses_no_saboteur("lossy-link", &format!("protection = '{protection}'"), &[TROUBLED]);
+    }
+}
+
+#[test]
+fn the_verdict_names_a_node_only_if_its_refusals_never_end() {
+    let damage = "do = 'record-truncated', at_us = '200ms', node = 0, of = { origin = 2 }";
+    let streams = Scripted::new("", &[TROUBLED, damage]);
+    streams.assert("run test.toml", exit::SUCCESS, "never served again by node 0 (damaged-data)");
+    streams.assert("run test.toml -v", exit::SUCCESS, "Skipped checks of liveness");
+    let quarantine = damage.replace("of = { origin = 2 }", "peer = 2");
+    let guard = Scripted::new("protection = 'guard'", &[TROUBLED, &quarantine]);
+    assert!(!guard.assert("run test.toml", exit::SUCCESS, "").contains("never served"));
+}
