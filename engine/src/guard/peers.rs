@@ -56,7 +56,7 @@ pub(super) struct Peers {
     lease_name: RecordName,
     /// When idle peers were last removed.
     cleaned_at: MonotonicNs,
-    /// When the disk was last full. The peers that had expired by then may have no record any more.
+    /// When the disk was last full. The peers that were idle by then may have no record any more.
     gave_up_at: Option<MonotonicNs>,
     /// When the quarantine of all peers began, including unknown ones.
     all_quarantined_since: Option<MonotonicNs>,
@@ -130,7 +130,7 @@ impl Peers {
     ) -> Result<Place, Refusal> {
         if let Some(gave_up_at) = self.gave_up_at
             && let Some(sender) = self.peers.get(&record_name(&arriving.storage_key))
-            && sender.is_expired(gave_up_at, &self.config)
+            && sender.is_idle(gave_up_at, &self.config)
         {
             // Its window would accept a late message without writing the record again.
             self.remove_idle(arriving.now.max(gave_up_at), staging);
@@ -372,7 +372,9 @@ impl State for Peers {
         });
         let mut expired = Vec::new();
         for (name, peer) in self.peers.iter().chain(replaced) {
-            if peer.is_expired(now, &self.config) {
+            // A pending cleanup has evicted it from a full table of dormant peers.
+            let is_evicted = peer.is_dormant && self.peers.get(&name).is_none();
+            if is_evicted || peer.is_expired(now, &self.config) {
                 expired.push(name);
                 expired.extend(&peer.aliases);
             }

@@ -228,8 +228,15 @@ pub(super) async fn create_directories(host: &Host, root: &DiskPath) -> Result<(
 async fn try_create_directories(host: &Host, root: &DiskPath) -> Result<(), DiskError> {
     let mut path = DiskPath::root();
     for name in root.as_str().split('/').filter(|name| !name.is_empty()) {
-        path = path.join(name);
-        match host.create_directory(&path).await {
+        let parent = path;
+        path = parent.join(name);
+        let mut created = host.create_directory(&path).await;
+        if created.as_ref().is_err_and(|error| error.kind == DiskErrorKind::NoSpace) {
+            // The directories that failed opens have removed may hold their space until that is durable.
+            host.flush_directory(&parent).await?;
+            created = host.create_directory(&path).await;
+        }
+        match created {
             Ok(()) => {}
             Err(error) if error.kind == DiskErrorKind::AlreadyExists => {}
             Err(error) => return Err(error),

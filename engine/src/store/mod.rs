@@ -197,6 +197,8 @@ pub struct FileStore {
     leftovers: BTreeSet<RecordName>,
     /// Whether a file was unlinked since the last directory flush, so that its space may not be free yet.
     has_unflushed_unlinks: bool,
+    /// Temporary files whose removal has failed. A full disk or the next open tries again.
+    stale_temporaries: BTreeSet<DiskPath>,
     /// What the open has yet to write. No batch is written before that.
     repairs: Option<Box<repair::Repairs>>,
 }

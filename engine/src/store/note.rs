@@ -35,6 +35,9 @@ const LINE_BYTES: usize = 64;
 /// A line is blank, or has a file name padded to this length, its CRC-32 in hex, and a line feed.
 const NAME_BYTES: usize = LINE_BYTES - 9;
 
+/// A note with at most this many lines takes one block on any disk.
+const LINES_PER_SECTOR: usize = 8;
+
 /// The note of an open store.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Note {
@@ -42,6 +45,8 @@ pub(super) struct Note {
     /// A file keeps its line for as long as it is listed, so that an interrupted write cannot lose it.
     lines: Vec<Option<Listed>>,
     has_failed_write: bool,
+    /// The most lines that were ever written. The file never shrinks.
+    most_lines: usize,
 }
 
 impl Note {
@@ -83,6 +88,11 @@ impl Note {
         self.file.is_some()
     }
 
+    /// Whether a new note could take less space. One that is not open is from an earlier boot, and has any length.
+    pub(super) const fn may_waste_space(&self) -> bool {
+        !self.is_open() || self.most_lines > LINES_PER_SECTOR
+    }
+
     async fn write(&mut self, host: &Host, mut files: BTreeSet<Listed>) -> Result<(), DiskError> {
         let mut lines: Vec<_> =
             self.lines.iter().map(|line| line.filter(|file| files.remove(file))).collect();
@@ -96,6 +106,7 @@ impl Note {
         }
         let file = self.file.as_ref().expect("the note is open").handle;
         let bytes: Vec<u8> = lines.iter().flat_map(|line| encode(*line)).collect();
+        self.most_lines = self.most_lines.max(lines.len());
         let written = host.write(file, 0, bytes.into()).await;
         self.has_failed_write = written.is_err();
         if written.is_ok() {

@@ -106,6 +106,7 @@ impl FileStore {
             uncertain_records: BTreeSet::new(),
             leftovers: BTreeSet::new(),
             has_unflushed_unlinks: false,
+            stale_temporaries: BTreeSet::new(),
             repairs: None,
         }
     }
@@ -133,7 +134,9 @@ impl FileStore {
         self.remove_temporaries(&listing.temporaries).await?;
         self.check_budget_at_open(&listing)?;
         let mut scan = self.scan(&mut listing).await?;
-        let may_free_space = !listing.records.is_empty() && !self.bugs.has(Bug::OpenNeedsSpace);
+        let is_empty =
+            listing.records.is_empty() && listing.note_budgets.is_empty() && listing.temporaries.is_empty();
+        let may_free_space = !is_empty && !self.bugs.has(Bug::OpenNeedsSpace);
         match self.repair(&scan, &listing).await {
             Ok(()) => {}
             Err(error) if error.kind == DiskErrorKind::NoSpace && may_free_space => {

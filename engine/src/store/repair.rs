@@ -17,7 +17,7 @@ use crate::host::observe::{BatchNumber, RecordName, Step};
 use std::collections::BTreeSet;
 
 /// The number of records in a group. Their copies take 256 KiB in blocks of 4 KiB.
-const REWRITTEN_AT_ONCE: usize = 64;
+pub(super) const REWRITTEN_AT_ONCE: usize = 64;
 
 /// The most records whose files a repair lists one by one, which takes up to 128 KiB.
 const MAX_LISTED: usize = 1_024;
@@ -37,7 +37,7 @@ pub(super) struct Repairs {
     /// In order of name.
     remaining: Vec<Repair>,
     group_size: usize,
-    as_range: bool,
+    pub(super) as_range: bool,
     pub(super) outdated_notes: Vec<DiskPath>,
 }
 
@@ -112,12 +112,12 @@ impl FileStore {
         result
     }
 
-    /// Frees the temporary files of a failed repair. The next open removes any that remain.
+    /// Frees the temporary files of a failed repair.
     async fn discard_copies(&mut self, names: &[RecordName]) {
-        let _ = self.host.remove(&self.root.join(NOTE_TEMPORARY)).await;
+        self.discard(&[self.root.join(NOTE_TEMPORARY)]).await;
         for &name in names {
-            let _ = self.host.remove(&temporary_path(&self.root, name, self.next_batch)).await;
-            let _ = self.host.remove(&marker_temporary_path(&self.root, name)).await;
+            self.discard(&[temporary_path(&self.root, name, self.next_batch)]).await;
+            self.discard(&[marker_temporary_path(&self.root, name)]).await;
         }
         let _ = self.flush_root().await;
     }

@@ -4,12 +4,14 @@
 //! no batch and is never undone. The owner may keep an expired record in memory, and remove or write it later.
 //!
 //! Listing the markers in the note could need space, so the note is deleted first. By the rule of [`super::note`],
-//! that lists every file. The next batch or repair creates a new note.
+//! that lists every file. The next batch or repair creates a new note. That is also the only way to shorten a note
+//! which a large batch has enlarged.
 
 use super::FileStore;
+use super::bounded::{KEEP_GOING, run_each};
 use super::name::{NOTE_TEMPORARY, marker_path, note_path};
 use super::write::remove_entry;
-use crate::host::disk::{DiskError, DiskErrorKind};
+use crate::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use crate::host::observe::RecordName;
 
 /// Returns the owner's expired records. A store calls it only if its disk is full.
@@ -18,12 +20,30 @@ pub(crate) type FindExpired<'a> = &'a (dyn Fn() -> Vec<RecordName> + Sync);
 /// The most records that share a flush. A crash or an error leaves no more than these without a marker.
 const DELETED_AT_ONCE: usize = 64;
 
+/// Bounds the memory for temporary files on a disk that fails every removal.
+const MAX_STALE: usize = 65_536;
+
 pub(super) fn warn_of_full_disk(error: &DiskError) {
     tracing::warn!(topic = "full-disk", %error, "nothing is accepted until there is space or records expire");
 }
 
 impl FileStore {
-    /// Durably deletes the expired records, and the files that await removal. Returns whether there were any.
+    /// Removes temporary files, and remembers those that stay.
+    pub(super) async fn discard(&mut self, paths: &[DiskPath]) {
+        let host = &self.host;
+        let jobs = Vec::from_iter(paths.iter().map(|path| async move { (path, host.remove(path).await) }));
+        run_each(host, jobs.into_iter(), |(path, removed)| {
+            if removed.is_err_and(|error| error.kind != DiskErrorKind::NotFound)
+                && self.stale_temporaries.len() < MAX_STALE
+            {
+                self.stale_temporaries.insert(path.clone());
+            }
+            KEEP_GOING
+        })
+        .await;
+    }
+
+    /// Durably deletes the expired records, a long note and the files that await removal. Returns whether there were any.
     pub(super) async fn free_space(&mut self, mut expired: Vec<RecordName>) -> Result<bool, DiskError> {
         for &name in &expired {
             self.remove_unmarked_bad_record(name);
@@ -31,6 +51,12 @@ impl FileStore {
         expired.retain(|name| self.index.contains_key(name));
         expired.sort_unstable();
         expired.dedup();
+        let stale = Vec::from_iter(std::mem::take(&mut self.stale_temporaries));
+        self.discard(&stale).await;
+        self.has_unflushed_unlinks |= !stale.is_empty();
+        if !expired.is_empty() || self.note.may_waste_space() {
+            self.delete_notes().await?;
+        }
         if expired.is_empty() {
             self.unlink_pending().await;
             let has_unlinked = self.has_unflushed_unlinks;
@@ -40,7 +66,6 @@ impl FileStore {
             }
             return Ok(has_unlinked);
         }
-        self.delete_notes().await?;
         let mut unmarked = Vec::new();
         for group in expired.chunks(DELETED_AT_ONCE) {
             unmarked.extend(self.delete_marked(group).await?);
@@ -51,6 +76,11 @@ impl FileStore {
 
     async fn delete_notes(&mut self) -> Result<(), DiskError> {
         std::mem::take(&mut self.note).close();
+        self.has_unflushed_unlinks = true;
+        if let Some(repairs) = &mut self.repairs {
+            // The new note then needs one line for all of them.
+            repairs.as_range = true;
+        }
         remove_entry(&self.host, &self.root.join(NOTE_TEMPORARY)).await?;
         if let Some(repairs) = &self.repairs {
             self.remove_temporaries(&repairs.outdated_notes).await?;

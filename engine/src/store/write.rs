@@ -12,8 +12,9 @@
 
 use super::bounded::{KEEP_GOING, run_each, try_run_all};
 use super::claim::create_directories;
-use super::name::{marker_path, record_name, record_path, temporary_path};
+use super::name::{NOTE_TEMPORARY, marker_path, record_name, record_path, temporary_path};
 use super::note::Listed;
+use super::repair::REWRITTEN_AT_ONCE;
 use super::space::FindExpired;
 use super::{BatchError, FileStore, Put, Removal, StoreError, frame};
 use crate::bugs::Bug;
@@ -70,14 +71,22 @@ impl FileStore {
             let error = DiskError { kind: DiskErrorKind::BadHandle, operation, path: self.root.clone() };
             return Err(BatchError { batch, landed: false, source: error.into() });
         }
-        let mut result = self.write_or_clean_up(batch, puts, removals, room).await;
+        let mut result = self.write_or_clean_up(batch, puts, 0, removals, room).await;
         if let Err(first) = &result
             && first.source.is_disk_full()
             && !self.bugs.has(Bug::FullDiskKeepsExpired)
-            && self.free_space(find_expired()).await == Ok(true)
         {
-            let retried = self.write_or_clean_up(batch, puts, removals, room).await;
-            result = retried.map_err(|error| BatchError { landed: error.landed || first.landed, ..error });
+            // Replacing records in groups is worth a second attempt, which needs the space of the first.
+            self.has_unflushed_unlinks |= puts.len() - self.new_records(puts).len() > 1;
+            if self.free_space(find_expired()).await == Ok(true) {
+                let (mut ordered, new): (Vec<_>, Vec<_>) =
+                    puts.iter().cloned().partition(|put| self.index.contains_key(&put.name));
+                let grouped = if ordered.len() > 1 { ordered.len() } else { 0 };
+                ordered.extend(new);
+                let retried = self.write_or_clean_up(batch, &ordered, grouped, removals, room).await;
+                result =
+                    retried.map_err(|error| BatchError { landed: error.landed || first.landed, ..error });
+            }
         }
         // A failed batch has unlinked its temporary files.
         self.has_unflushed_unlinks |= result.is_err();
@@ -96,10 +105,12 @@ impl FileStore {
         self.limit_leftovers(puts, room).await
     }
 
+    /// The first `grouped` of `puts` replace records, [in groups](Self::replace_in_groups).
     async fn write_or_clean_up(
         &mut self,
         batch: BatchNumber,
         puts: &[Put],
+        grouped: usize,
         removals: &[Removal],
         room: usize,
     ) -> Result<(), BatchError> {
@@ -115,7 +126,7 @@ impl FileStore {
             // If this fails, so do the operations that follow.
             let _ = create_directories(&self.host, &self.root).await;
         }
-        let written = self.write_and_flush(batch, puts, removals, &temporaries, &mut progress).await;
+        let written = self.write_and_flush(batch, puts, grouped, removals, &temporaries, &mut progress).await;
         let Err(source) = written else {
             self.apply_durable_batch(batch, puts, removals);
             return Ok(());
@@ -126,9 +137,10 @@ impl FileStore {
             self.track_failed_batch(puts, removals);
         }
         if !matches!(source, StoreError::StorageRootMissing { .. }) {
-            // Remove the temporary files that were not renamed. The next open removes any that remain.
-            let unused = &temporaries[progress.renamed_files..];
-            run_each(&self.host, unused.iter().map(|path| self.host.remove(path)), |_| KEEP_GOING).await;
+            self.discard(&temporaries[progress.renamed_files..]).await;
+            if !self.note.is_open() {
+                self.discard(&[self.root.join(NOTE_TEMPORARY)]).await;
+            }
         }
         Err(BatchError { batch, landed: may_be_on_disk, source })
     }
@@ -188,6 +200,7 @@ impl FileStore {
         &mut self,
         batch: BatchNumber,
         puts: &[Put],
+        grouped: usize,
         removals: &[Removal],
         temporaries: &[DiskPath],
         progress: &mut Progress,
@@ -206,11 +219,13 @@ impl FileStore {
         // Write the temporary files and the note concurrently. A failure here leaves the records unchanged.
         let files = self.files_to_list(puts, &removed);
         let mut note = self.note.clone();
-        let jobs = puts.iter().zip(temporaries).map(|(put, path)| self.write_put(batch, put, path));
+        let jobs =
+            puts.iter().zip(temporaries).skip(grouped).map(|(put, path)| self.write_put(batch, put, path));
         let listing = note.list(&self.host, &self.root, self.capacity_bytes, files);
         let (written, listed) = join(try_run_all(&self.host, jobs), listing).await;
         self.note = note;
         written.and(listed).map_err(|error| self.to_store_error(error))?;
+        self.replace_in_groups(batch, &puts[..grouped], temporaries, progress).await?;
 
         // Change the markers and the records, then make all of it durable with one directory flush.
         progress.has_started_changes = true;
@@ -222,13 +237,7 @@ impl FileStore {
         for name in &removed {
             ignore_directory(remove_entry(&self.host, &self.path_to_unlink_first(*name)).await)?;
         }
-        let records = puts.iter().map(|put| record_path(&self.root, put.name));
-        let mut on_renamed = || {
-            let table = puts[progress.renamed_files].table;
-            progress.renamed_files += 1;
-            self.report_step(Step::Renamed, batch, Roles::of([table]));
-        };
-        self.host.rename_all(temporaries.iter().cloned().zip(records).collect(), &mut on_renamed).await?;
+        self.rename_puts(batch, &puts[grouped..], &temporaries[grouped..], progress).await?;
         if self.bugs.has(Bug::OneFlushForMarkerAndRecord) {
             self.unmarked.extend(self.new_records(puts));
             self.create_markers().await;
@@ -243,6 +252,52 @@ impl FileStore {
         }
         self.report_step(Step::DirectoryFlushed, batch, count_records_by_table(puts, removals));
         Ok(())
+    }
+
+    /// Durably replaces records in the largest groups that fit on the disk. Each frees the space for the next, so
+    /// a batch of any size needs space for only one copy.
+    async fn replace_in_groups(
+        &mut self,
+        batch: BatchNumber,
+        puts: &[Put],
+        temporaries: &[DiskPath],
+        progress: &mut Progress,
+    ) -> Result<(), StoreError> {
+        let mut group_size = REWRITTEN_AT_ONCE;
+        while progress.renamed_files < puts.len() {
+            let range = progress.renamed_files..puts.len().min(progress.renamed_files + group_size);
+            let group = &puts[range.clone()];
+            let paths = &temporaries[range];
+            let jobs = group.iter().zip(paths).map(|(put, path)| self.write_put(batch, put, path));
+            match try_run_all(&self.host, jobs).await {
+                Ok(()) => self.rename_puts(batch, group, paths, progress).await?,
+                Err(error) if error.kind == DiskErrorKind::NoSpace && group.len() > 1 => {
+                    self.discard(paths).await;
+                    group_size = group.len() / 2;
+                }
+                Err(error) => return Err(self.to_store_error(error)),
+            }
+            self.flush_root().await.map_err(|error| self.to_store_error(error))?;
+        }
+        Ok(())
+    }
+
+    async fn rename_puts(
+        &self,
+        batch: BatchNumber,
+        puts: &[Put],
+        temporaries: &[DiskPath],
+        progress: &mut Progress,
+    ) -> Result<(), DiskError> {
+        progress.has_started_changes = true;
+        let first = progress.renamed_files;
+        let records = puts.iter().map(|put| record_path(&self.root, put.name));
+        let mut on_renamed = || {
+            let table = puts[progress.renamed_files - first].table;
+            progress.renamed_files += 1;
+            self.report_step(Step::Renamed, batch, Roles::of([table]));
+        };
+        self.host.rename_all(temporaries.iter().cloned().zip(records).collect(), &mut on_renamed).await
     }
 
     /// The files that a batch changes, and those whose earlier changes no flush has covered.

@@ -3,6 +3,7 @@
 use crate::common::{groundhog_in, reports_violation, stdout};
 
 const OPEN_NEEDS_SPACE: &str = "--bug open-needs-space";
+const KEEPS_EXPIRED: &str = "--bug full-disk-keeps-expired";
 
 /// Runs a scenario with these keys and script entries, and returns its output.
 fn run(keys: &str, script: &[String], options: &str) -> String {
@@ -48,7 +49,7 @@ fn the_first_message_after_a_flood_is_spent_is_delivered() {
 fn a_full_disk_excuses_a_node_only_while_its_records_are_live() {
     assert_passed(&run_flooded(&[send(50, 2, 1), restart(100)], OPEN_NEEDS_SPACE));
     let output = run_flooded(&[send(50, 2, 1), restart(800)], OPEN_NEEDS_SPACE);
-    assert!(reports_violation(&output, "recovery/ready"), "{output}");
+    assert!(reports_violation(&output, "recovery/space"), "{output}");
 }
 
 #[test]
@@ -62,8 +63,9 @@ fn the_losses_count_under_the_flood_that_filled_the_disk() {
 
 /// Thirty peers fill the disk of the guard at node 0, and are idle an hour after its latest start.
 fn run_crowded(store: &str, script: &[String]) -> String {
+    let capacity = if store == "files" { 20_000 } else { 8_800 };
     let keys = format!(
-        "protection = 'guard'\nnodes = 32\nmachines.disk_capacity_bytes = 20000\n\
+        "protection = 'guard'\nnodes = 32\nmachines.disk_capacity_bytes = {capacity}\n\
          guard = {{ store = '{store}', journal_spare_bytes = 0 }}"
     );
     let crowd = Vec::from_iter((1..=30).map(|peer| send(peer, peer, 0)));
@@ -99,11 +101,12 @@ fn delivered(output: &str) -> u32 {
 
 #[test]
 fn idle_peers_on_a_full_disk_excuse_no_refusal() {
-    let command = "run guard-full-disk --seed 0 --no-shrink --bug never-forgets --set guard.store=journal \
-        --set machines.disk_capacity_bytes=17000 --set crashes.at_time=0";
-    let folder = tempfile::tempdir().unwrap();
-    let output = stdout(&groundhog_in(folder.path(), &Vec::from_iter(command.split_whitespace())));
-    assert!(output.contains("recovery/delivers"), "{output}");
+    let keys = "protection = 'guard'\nnodes = 92\nmachines.disk_capacity_bytes = 23500\n\
+        guard = { store = 'journal', journal_spare_bytes = 0, inherited_peers = 2 }";
+    let mut script = Vec::from_iter((1..=90).map(|peer| send(peer, peer, 0)));
+    script.extend([send(1, 0, 91), send(9_000, 91, 0)]);
+    let output = run(keys, &script, "--bug never-forgets");
+    assert!(reports_violation(&output, "recovery/space"), "{output}");
 }
 
 #[test]
@@ -113,4 +116,61 @@ fn a_journal_that_a_burst_has_enlarged_shrinks_on_a_full_disk() {
     let mut script = Vec::from_iter((1..=3).flat_map(|at_s| (1..=30).map(move |peer| send(at_s, peer, 0))));
     script.push("{ at_us = '10s', do = 'send', node = 1, to = 0, count = 40, every_us = '1s' }".to_owned());
     assert_eq!(delivered(&run(keys, &script, "")), 130);
+}
+
+#[test]
+fn a_fault_excuses_only_the_space_and_the_batch_that_it_has_struck() {
+    for fault in ["failed-directory-flush", "lying-flush", "flipped-bit", "no-space"] {
+        let fault = format!("{{ at_us = '1050ms', do = '{fault}', node = 0, lasts_us = '15ms' }}");
+        let script = [fault, send(900, 2, 0)];
+        assert_passed(&run_flooded(&script, ""));
+        let output = run_flooded(&script, KEEPS_EXPIRED);
+        assert!(reports_violation(&output, "recovery/space"), "{output}");
+    }
+}
+
+#[test]
+fn a_flood_in_one_batch_leaves_no_note_that_fills_the_disk() {
+    let keys =
+        "nodes = 3\nmachines = { disk_capacity_bytes = 12000, flush_us = 200000, concurrent_files = 1 }";
+    let flood = "{ at_us = '1s', do = 'flood', node = 1, to = 0, count = 90, every_us = '1ms' }".to_owned();
+    for mut script in [vec![], vec![restart(20)]] {
+        script.extend([flood.clone(), send(30, 2, 0)]);
+        assert_passed(&run(keys, &script, "--require undelivered==0"));
+    }
+}
+
+#[test]
+fn a_full_table_becomes_dormant_without_space_for_a_second_copy() {
+    for (store, capacity) in [("files", 42_000), ("journal", 16_000)] {
+        let keys = format!(
+            "protection = 'guard'\nnodes = 22\nmachines.disk_capacity_bytes = {capacity}\n\
+             guard = {{ store = '{store}', journal_spare_bytes = 0, asks_for_counter = 1, max_peers = 20 }}"
+        );
+        // The first message of each peer only starts its migration.
+        let mut script = Vec::from_iter((1..=20).map(|peer| send(peer, peer, 0)));
+        script.extend([send(9_000, 21, 0), send(9_700, 21, 0)]);
+        assert_eq!(delivered(&run(&keys, &script, "")), 1, "{store}");
+    }
+}
+
+#[test]
+fn a_journal_beside_which_no_file_fits_is_shortened() {
+    let keys = "protection = 'guard'\nnodes = 21\nmachines.disk_capacity_bytes = 21500\n\
+        guard = { store = 'journal', journal_spare_bytes = 16384 }";
+    // Sixteen commits use up the room.
+    for mut script in [vec![], vec![restart(165)]] {
+        script.extend((1..=20).map(|peer| send(10 * peer, peer, 0)));
+        assert_eq!(delivered(&run(keys, &script, "")), 20);
+    }
+}
+
+#[test]
+fn interrupted_first_opens_do_not_use_up_the_disk() {
+    let fault =
+        "{ at_us = 0, do = 'process-crash', node = 0, step = 'open-directory-flushed', down_us = '10ms', \
+        repeat = 16, repeat_every_us = '10ms' }"
+            .to_owned();
+    let keys = "protection = 'guard'\nnodes = 2\nmachines.disk_capacity_bytes = 8000";
+    assert_eq!(delivered(&run(keys, &[fault, send(20, 1, 0)], "")), 1);
 }

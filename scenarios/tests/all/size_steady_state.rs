@@ -38,8 +38,8 @@ const CYCLES: &str = "
     guard | max<50ms | machines.flush_us=10ms,28ms | traffic.senders=1 traffic.rate_per_s=1 guard.lease_length=50
     guard | max<50ms | machines.flush_directory_us=1ms,60ms | traffic.senders=1 traffic.rate_per_s=1 guard.store=journal \
         guard.journal_spare_bytes=32k guard.lease_length=1M
-    guard | refused==0 | machines.disk_capacity_bytes=200k,70k | traffic.senders=1 traffic.rate_per_s=1 guard.store=journal \
-        guard.journal_spare_bytes=32k
+    guard | max<100ms | machines.disk_capacity_bytes=200k,70k | traffic.senders=1 traffic.rate_per_s=1 guard.store=journal \
+        guard.journal_spare_bytes=32k machines.flush_directory_us=40ms guard.lease_length=1M
     guard | disk-space<100KiB | guard.journal_spare_bytes=32k,64k | traffic.senders=1 traffic.rate_per_s=1 guard.store=journal \
         machines.disk_capacity_bytes=1M
     streams | refused==0 | traffic.rate_per_s=8,9 | traffic.senders=1
@@ -81,12 +81,21 @@ fn senders_start_within_their_leases_so_that_a_short_run_has_its_share_of_renewa
 #[test]
 fn the_long_run_finds_cycles_that_the_trials_miss() {
     let journal = "guard.store=journal guard.journal_spare_bytes=64k traffic.senders=1 traffic.rate_per_s=1 \
-                   traffic.warmup_ms=1s traffic.duration_ms=10s";
+                   traffic.warmup_ms=1s traffic.duration_ms=10s machines.flush_directory_us=40ms guard.lease_length=1M";
     let drift = "traffic.rate_per_s=2.01 traffic.start_ms=1400 traffic.duration_ms=5s registry.valid_for_s=4 registry.tries=1";
-    // A compaction needs room for two files of 68 KiB and the markers. Five seconds hold 11 messages only once in 100 s.
+    // A compaction flushes the directory only once if two files of 68 KiB and the markers fit.
+    // Five seconds hold 11 messages only once in 100 s.
     for (question, settings, needed) in [
-        ("steady-guard --vary machines.disk_capacity_bytes=50k..1M", journal, 139_264..160_000),
-        ("steady-guard --vary machines.disk_capacity_bytes=50k,100k,200k", journal, 204_800..204_801),
+        (
+            "steady-guard --vary machines.disk_capacity_bytes=50k..1M --require max<100ms",
+            journal,
+            139_264..160_000,
+        ),
+        (
+            "steady-guard --vary machines.disk_capacity_bytes=50k,100k,200k --require max<100ms",
+            journal,
+            204_800..204_801,
+        ),
         ("steady-registry --vary registry.max_entries=5..100", drift, 11..12),
     ] {
         let result = prove(&format!("{question} --require undelivered==0"), 300, settings, exit::SUCCESS);
@@ -99,16 +108,16 @@ fn the_long_run_finds_cycles_that_the_trials_miss() {
 
 #[test]
 fn the_traffic_of_a_long_run_continues_after_a_script() {
-    let settings = "guard.store=journal guard.journal_spare_bytes=64k traffic.senders=1 traffic.rate_per_s=1 \
-                    script.0.do=slow-disk script.0.node=receiver script.0.at_us=5s script.0.lasts_us=2s";
+    let settings = "registry.valid_for_s=100 registry.tries=1 traffic.rate_per_s=1 traffic.warmup_ms=1s traffic.duration_ms=10s \
+                    script.0.do=slow-processor script.0.node=receiver script.0.at_us=5s script.0.lasts_us=2s";
     for requirement in ["undelivered==0", "undelivered<=20%", "p90<1s"] {
         let question = format!(
-            "steady-guard --vary machines.disk_capacity_bytes=50k..1M --require {requirement} --precision 10 \
+            "steady-registry --vary registry.max_entries=5..400 --require {requirement} --precision 10 \
              --seeds 1 --confirm-seeds 4"
         );
         let result = prove(&question, 300, settings, exit::SUCCESS);
-        // A compaction needs room for two files of 68 KiB.
-        assert!(result["last_good"].as_u64() >= Some(139_264), "{result}");
+        // The ids of 100 s are valid at once, and most of them arrive after the script.
+        assert!(result["last_good"].as_u64() >= Some(75), "{result}");
     }
 }
 

@@ -35,6 +35,7 @@ pub(crate) const REST: About = About {
 /// The invariants whose checkers also read what follows the work of a run: its retries, probes and rest.
 pub(crate) const LASTING: &[&str] = &[
     DELIVERS.id,
+    "recovery/space",
     "engine/no-panic",
     "engine/no-thread",
     "streams/at-most-once",

@@ -42,6 +42,31 @@ pub struct StoreUse {
     pub bytes: u64,
 }
 
+/// What takes the space of a node's disk. Sizes include inodes, and are rounded to blocks.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct DiskSpace {
+    pub block_bytes: u64,
+    pub used_bytes: u64,
+    /// Directories, and the files outside the store's directory.
+    pub outside_bytes: u64,
+    /// What stays allocated because the flush of a removal, a replacement or a truncation has failed.
+    pub held_bytes: u64,
+    pub files: Vec<StoreFile>,
+}
+
+/// A visible file in the store's directory.
+#[doc(hidden)]
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct StoreFile {
+    pub name: String,
+    pub bytes: u64,
+    /// Whether an unavoidable fault has changed it or hidden its content, so that the store may not know what it holds.
+    pub is_damaged: bool,
+}
+
 /// Read access to each node's store, clock and published state, and to the record of what faults did to them.
 ///
 /// The default methods describe a world without faults.
@@ -87,10 +112,9 @@ pub trait View {
     fn may_change_journal(&self, _node: NodeId) -> bool {
         false
     }
-    /// Whether a failed directory flush keeps removed or replaced files allocated, which the node cannot see.
     #[doc(hidden)]
-    fn has_unfreeable_space(&self, _node: NodeId) -> bool {
-        false
+    fn disk_space(&self, _node: NodeId) -> DiskSpace {
+        DiskSpace::default()
     }
     /// The current size of the store.
     fn store_use(&self, node: NodeId) -> StoreUse;

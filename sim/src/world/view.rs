@@ -9,7 +9,7 @@ use crate::invariants::{
 };
 use crate::ledger::effects::JournalFile;
 use crate::ledger::effects::journal_reader::JournalReader;
-use crate::ledger::view::{load_visible_record, load_visible_records};
+use crate::ledger::view::{DiskSpace, load_visible_record, load_visible_records};
 use crate::outcome::Violation;
 use crate::plan::Death;
 use crate::sorted::SharedSort;
@@ -196,8 +196,12 @@ impl View for DiskView<'_> {
         self.disk(node).surviving_files_at(&self.journal_path()).len() > 1
     }
 
-    fn has_unfreeable_space(&self, node: NodeId) -> bool {
-        self.disk(node).has_unfreeable_space()
+
+    fn disk_space(&self, node: NodeId) -> DiskSpace {
+        let life = self.nodes[node.index()].life;
+        self.disk(node).space(self.root, |path| {
+            self.effects_on(node, FileId::Path(path), life).iter().any(|effect| effect.cause.is_unavoidable())
+        })
     }
 
     fn store_use(&self, node: NodeId) -> StoreUse {

@@ -115,12 +115,10 @@ async fn uncertain_records_are_rewritten_before_a_result_depends_on_them() {
 
 #[tokio::test]
 async fn a_failure_before_the_renames_leaves_no_record_uncertain() {
-    for (operation, kind) in
-        [("create", DiskErrorKind::Io), ("write", DiskErrorKind::NoSpace), ("flush", DiskErrorKind::Io)]
-    {
+    for operation in ["create", "write", "flush"] {
         let node = Node::start().await;
         node.set(KEY_A, 10).await.expect("durable");
-        node.machine.fail(operation, TEMPORARY_FILE, kind);
+        node.machine.fail(operation, TEMPORARY_FILE, DiskErrorKind::Io);
         let many_keys = 1..50;
         let tickets: Vec<_> = many_keys.map(|key| node.set(key, 11)).collect();
         for ticket in tickets {

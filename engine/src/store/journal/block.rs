@@ -20,7 +20,7 @@ const MAGIC: [u8; 3] = *b"ghJ";
 const VERSION: u8 = 1;
 const CHECKSUM: Range<usize> = 4..8;
 const HEADER_BYTES: usize = 33;
-const PAYLOAD_BYTES: usize = BLOCK_BYTES - HEADER_BYTES;
+pub(super) const PAYLOAD_BYTES: usize = BLOCK_BYTES - HEADER_BYTES;
 
 /// The kind, the name and two lengths.
 const ENTRY_HEADER_BYTES: usize = 23;
@@ -143,6 +143,16 @@ impl Payloads {
         payloads.push(current);
         payloads.resize_with(payloads.len().max(MIN_FRAME_BLOCKS), new_payload);
         Self(payloads)
+    }
+
+    /// A frame with these blocks, whose entries must fit.
+    pub(super) fn of_blocks<'a>(blocks: impl Iterator<Item = &'a [(RecordName, Entry)]>) -> Self {
+        let encode = |entries: &[(RecordName, Entry)]| {
+            let mut payload = Vec::new();
+            entries.iter().for_each(|(name, entry)| entry.encode(*name, &mut payload));
+            payload
+        };
+        Self(blocks.map(encode).collect())
     }
 
     pub(super) const fn block_count(&self) -> usize {

@@ -14,6 +14,7 @@ mod block;
 mod import;
 mod open;
 mod recovery;
+mod space;
 #[cfg(test)]
 mod tests;
 
@@ -156,36 +157,10 @@ impl Journal {
         Ok(())
     }
 
-    /// Compacts with as much room as the disk allows.
-    async fn compact_to_fit(
-        &mut self,
-        records: &Records,
-        growth: usize,
-        occasion: Occasion,
-    ) -> Result<(), DiskError> {
-        let is_incomplete = self.is_incomplete();
-        let mut result = self.compact(records, is_incomplete, Room::Grown(growth), occasion).await;
-        // The extra room only saves time, so a disk without it must not stop the journal.
-        if growth > 1 && result.as_ref().is_err_and(is_file_too_large) {
-            result = self.compact(records, is_incomplete, Room::Least, occasion).await;
-        }
-        // A flood can leave a file beside which not even a smaller one fits. A file without room frees its space.
-        if result.as_ref().is_err_and(is_file_too_large) && self.would_shrink(records) {
-            self.compact(records, is_incomplete, Room::None, occasion).await?;
-            result = self.compact(records, is_incomplete, Room::Least, occasion).await;
-        }
-        result
-    }
-
-    fn would_shrink(&self, records: &Records) -> bool {
-        let payloads = self.pack(records, records.get(&self.config.schema.pinned));
-        self.file_blocks_for(&payloads, Room::Least) < self.file_blocks
-    }
-
     fn file_blocks_for(&self, first_frame: &Payloads, room: Room) -> usize {
         let frame_blocks = first_frame.block_count();
         let growth = match room {
-            Room::None => return frame_blocks,
+            Room::Blocks(blocks) => return frame_blocks + blocks,
             Room::Least => 1,
             Room::Grown(factor) => factor,
         };
@@ -305,7 +280,8 @@ impl Journal {
 /// The room that a compaction leaves for appends.
 #[derive(Clone, Copy)]
 enum Room {
-    None,
+    /// Less than the least, for lack of space.
+    Blocks(usize),
     Least,
     /// The configured room is multiplied by this factor.
     Grown(usize),

@@ -71,7 +71,7 @@ pub(super) fn recover(bytes: &[u8], pinned: RecordName, bugs: Bugs) -> Result<Re
 }
 
 /// Decodes each block. Those that an earlier file has left in the same place count as garbled.
-fn decode_blocks(bytes: &[u8], bugs: Bugs) -> Result<Vec<Block>, UnsupportedFormat> {
+pub(super) fn decode_blocks(bytes: &[u8], bugs: Bugs) -> Result<Vec<Block>, UnsupportedFormat> {
     let mut blocks: Vec<Block> =
         bytes.chunks(BLOCK_BYTES).enumerate().map(|(index, block)| Block::decode(index, block)).collect();
     if blocks.iter().any(|block| matches!(block, Block::Unsupported)) {

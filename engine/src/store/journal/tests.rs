@@ -399,3 +399,49 @@ proptest! {
         }
     }
 }
+
+proptest! {
+    #[test]
+    fn shortening_keeps_the_records_at_any_crash(
+        batches in prop::collection::vec(prop::collection::btree_map(0..30_u8, any::<Option<u8>>(), 1..12), 1..12),
+        damage in prop::option::of((0..24_usize, prop::sample::select(vec![0, BLANK]))),
+        written_blocks: u64,
+    ) {
+        let machine = MemoryMachine::new();
+        let (mut journal, _) = reboot(&machine);
+        journal.config.spare_bytes = 16_384;
+        journal.tail = None;
+        for batch in batches {
+            let mut puts = Vec::new();
+            let mut removals = Vec::new();
+            for (key, value) in batch {
+                match (key, value) {
+                    (0, _) => puts.push(put(LEASE, &[value.unwrap_or(0); 30])),
+                    (_, Some(value)) => puts.push(put(&key.to_string(), &[value; 65])),
+                    (_, None) => removals.push(removal(&key.to_string())),
+                }
+            }
+            now(journal.write_batch(FIRST_BATCH, &puts, &removals)).unwrap();
+        }
+        let mut bytes = file(&machine);
+        if let Some((index, byte)) = damage {
+            block(&mut bytes, index).fill(byte);
+        }
+        let read = |bytes: &[u8]| {
+            let recovered = recover(bytes, record_name(LEASE), Bugs::NONE).unwrap();
+            (recovered.records, recovered.is_incomplete)
+        };
+        let expected = read(&bytes);
+        let Some(space::Shortened { mut head, .. }) = space::shortened(&bytes, record_name(LEASE)) else {
+            prop_assert!(damage.is_some());
+            return Ok(());
+        };
+        let blocks = head.len() / BLOCK_BYTES;
+        prop_assert!(blocks <= expected.0.len() / 3 + 4, "{blocks} blocks");
+        prop_assert_eq!(&read(&head), &expected);
+        for index in (0..blocks).filter(|index| written_blocks >> index & 1 == 1) {
+            block(&mut bytes, index).copy_from_slice(block(&mut head, index));
+        }
+        prop_assert_eq!(read(&bytes), expected);
+    }
+}

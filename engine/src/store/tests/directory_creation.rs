@@ -88,7 +88,7 @@ async fn after_a_failed_directory_flush_the_whole_path_is_recreated() {
 #[tokio::test]
 async fn an_ancestor_left_empty_by_a_failed_open_is_recreated() {
     let machine = TestMachine::new();
-    fail_open(&machine, "create directory", &root(), DiskErrorKind::NoSpace).await;
+    fail_open(&machine, "create directory", &root(), DiskErrorKind::Io).await;
     let expected = [FIND_MISSING, CREATE_BOTH, LOCK_AND_LIST, FLUSH_PATH].concat();
     assert_eq!(open_empty(&machine).await, expected);
 }

@@ -51,8 +51,9 @@ fn compaction(load: &Load<'_>) -> Cycle {
     let enough_bytes = 4.0 * room_bytes + OTHER_BLOCKS * load.value(&MACHINES.block_bytes);
     let capacity = &MACHINES.disk_capacity_bytes;
     if load.value(capacity) > 0.0 && load.lowest(capacity) < enough_bytes {
-        // Without that space, the guard refuses every message from its first compaction on.
-        Cycle { fill_s: period_s, ..cycle }
+        // Without that space, the guard is slower from its first compaction on, or refuses every message.
+        // A file with less room can then alternate with one that has all of it.
+        Cycle { fill_s: period_s, period_s: 2.0 * period_s, ..cycle }
     } else {
         Cycle { reach: Reach::Latency, ..cycle }
     }

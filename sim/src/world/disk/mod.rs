@@ -46,6 +46,7 @@ mod pending_encoder;
 mod removed_directories;
 mod request;
 mod sampled_images;
+mod space;
 mod state_digest;
 mod stored_file;
 #[cfg(test)]

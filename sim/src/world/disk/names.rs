@@ -100,12 +100,6 @@ impl Disk {
         self.name_index.get(path).copied()
     }
 
-    /// Whether the flush of a file's removal or replacement has failed, so that no later flush frees its space.
-    pub(in crate::world) fn has_unfreeable_space(&self) -> bool {
-        self.name_changes
-            .values()
-            .any(|change| change.flush_failed && (change.to.is_none() || change.replaces))
-    }
 
     /// The inode that a reader finds at a path.
     pub(in crate::world) fn inode_at(&self, path: &DiskPath) -> Option<InodeId> {

@@ -9,6 +9,7 @@
 //! | `routes`, `retries` | Each route that has not been served is retried until it is |
 //! | `rest` | Nothing that has expired is left |
 //! | `reasons` | Why a node may fail those checks |
+//! | `space` | A built-in store refuses for lack of space only if its live records need it |
 //! | `experiment` | Tests such a reason if the node's state is hidden |
 //! | `saboteur` | Tests the checks |
 //! | `probes` | Measures how long recoveries take |
@@ -22,6 +23,8 @@ mod rest;
 mod retries;
 mod routes;
 pub(crate) mod saboteur;
+#[cfg(any(feature = "streams", feature = "guard"))]
+pub(crate) mod space;
 
 pub(super) use nodes::Recovery;
 pub(crate) use nodes::{ROLLBACK_REFUSED, stored_state_subject};

@@ -120,6 +120,21 @@ async fn an_expired_unreadable_record_without_a_marker_is_deleted_for_space() {
 }
 
 #[tokio::test]
+async fn an_open_deletes_a_note_that_fills_the_disk_of_an_empty_store() {
+    let machine = TestMachine::new();
+    let (store, _) = open(&machine, Bugs::NONE).await;
+    store.close();
+    let note = crate::store::name::note_path(&root(), store.capacity_bytes);
+    machine.put(&note, &[b' '; 4_096]);
+    machine.take_disk_log();
+    machine.fail("create", "tmp", DiskErrorKind::NoSpace);
+    open(&machine, Bugs::NONE).await;
+    let log = machine.take_disk_log();
+    let removal = log.iter().position(|line| *line == format!("remove {note}")).expect("it is deleted");
+    assert_eq!(log[removal + 1], format!("flush directory {}", root()));
+}
+
+#[tokio::test]
 async fn a_lack_of_resources_fails_the_open_and_leaves_the_records_intact() {
     let (machine, store) = store_with_a_and_b(Bugs::NONE).await;
     store.close();

@@ -47,8 +47,9 @@ struct Allowance {
 impl Allowance {
     /// Allows a compaction to free a file that did not fit, and to try smaller ones.
     fn allow_for_full_disk(&mut self) {
-        self.directories = 1;
-        self.must_free_space = true;
+        // The second precedes the shortening of the old file.
+        self.directories = 2;
+        self.must_free_space = self.has_temporary;
         if !std::mem::replace(&mut self.has_lacked_space, true) {
             self.further_files += SMALLER_JOURNALS;
         }
@@ -56,7 +57,7 @@ impl Allowance {
 
     /// Renews the allowance for a file that follows another in the same batch of a journal.
     const fn start_file(&mut self) {
-        if self.writes == 0 && self.further_files > 0 {
+        if (self.writes == 0 || self.has_lacked_space) && self.further_files > 0 {
             self.further_files -= 1;
             self.writes = 1;
             self.files = 1;
@@ -78,8 +79,12 @@ impl Allowance {
     }
 }
 
-/// A journal that did not fit may be followed by one with the least room, one without room, and the former again.
-const SMALLER_JOURNALS: u64 = 3;
+/// A journal that did not fit may be followed by one with the least room, two without room, and the former again.
+/// Its room, of at most 4 GiB, is then quartered until it fits.
+const SMALLER_JOURNALS: u64 = 4 + 11;
+
+/// Shortening a journal writes it twice and truncates it, and flushes each of these.
+const STEPS_OF_SHORTENING: u64 = 3;
 
 /// With more files of failed batches than this, a batch first flushes their removal.
 const MAX_LEFTOVERS: u64 = 64;
@@ -116,6 +121,7 @@ impl CommitCost {
                 allowance.directories = 1;
                 allowance.must_compact = false;
                 allowance.has_temporary = false;
+                let spare_blocks = if allowance.has_lacked_space { 0 } else { spare_blocks };
                 if allowance.blank_blocks.replace(spare_blocks).is_some() {
                     let subject = ViolationSubject::new(node, format!("the store of {node}"));
                     found.violation_about(subject, "compacted a journal that had room".to_owned());
@@ -124,6 +130,11 @@ impl CommitCost {
             }
             DiskOperation::Remove if has_journal => {
                 allowance.has_temporary = false;
+                return;
+            }
+            DiskOperation::Read if has_journal && allowance.has_lacked_space => {
+                allowance.writes = STEPS_OF_SHORTENING;
+                allowance.files = STEPS_OF_SHORTENING;
                 return;
             }
             DiskOperation::Write if has_journal => {
@@ -202,7 +213,7 @@ impl Judge for CommitCost {
         64 files. With a journal, it takes one write and one \
         flush, and one of the directory if it compacts, which it must after a failed batch, and otherwise does only for lack of \
         room. A failed compaction removes its file. If the disk was full, it also flushes the directory, and then tries \
-        a file of the minimum size unless it has just done so. A running guard makes no other flush, except to free \
+        smaller files, and may shorten the old one. A running guard makes no other flush, except to free \
         space on a full disk and to finish an open that lacked space.";
     const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };
     const COUNTS_CASES: bool = true;
@@ -277,6 +288,9 @@ impl Judge for CommitCost {
                     allowance.has_temporary = error.is_none() && self.config.has_journal(node, life);
                     allowance.must_try_smaller = false;
                     allowance.start_file();
+                    if error == Some(DiskErrorKind::NoSpace) && self.config.has_journal(node, life) {
+                        allowance.allow_for_full_disk();
+                    }
                 }
             }
             Event::DiskAnswered { node, life, operation, error, .. } => {

@@ -135,8 +135,11 @@ impl Acknowledged {
             journal_layout::check_appended(&file, appended.first_block).map_err(describe)?;
             names.extend(appended.names);
         } else {
-            self.epoch =
-                Some(journal_layout::check(&file, spare_bytes, self.epoch.take()).map_err(describe)?);
+            let has_lacked_space = self.lacked_space_in == self.life;
+            self.epoch = Some(
+                journal_layout::check(&file, spare_bytes, self.epoch.take(), has_lacked_space)
+                    .map_err(describe)?,
+            );
             names.extend(image.names().chain(self.records.keys().copied()));
         }
         for name in names {
@@ -233,6 +236,7 @@ impl Journals {
                 map.has_served_quarantine = map.quarantine_end_ns.is_some_and(|end_ns| now_ns >= end_ns);
             }
             CommitEvent::BatchDurable { .. } => {
+                let since = map.life.replace(life).unwrap_or(life);
                 let earlier_epoch = map.epoch;
                 let result = map.check_disk(view, node, limits.journal_spare_bytes);
                 let has_most_room =
@@ -240,7 +244,6 @@ impl Journals {
                 if map.epoch != earlier_epoch && view.visible_journal(node).is_some_and(has_most_room) {
                     found.reached(super::coverage::ROOM_GROWTH);
                 }
-                let since = map.life.replace(life).unwrap_or(life);
                 Self::judge(node, result, &[JOURNAL], since, found);
             }
             _ => {}

@@ -23,7 +23,12 @@ fn require(holds: bool, defect: Defect) -> Result<(), Defect> {
 
 /// Checks a journal to which one frame has just been written, and returns its epoch. `earlier_epoch` is the
 /// epoch before that frame.
-pub(super) fn check(file: &JournalFile, spare_bytes: u32, earlier_epoch: Option<u64>) -> Result<u64, Defect> {
+pub(super) fn check(
+    file: &JournalFile,
+    spare_bytes: u32,
+    earlier_epoch: Option<u64>,
+    has_lacked_space: bool,
+) -> Result<u64, Defect> {
     let blocks = intact_blocks(&file.head);
     let first = blocks.first().ok_or("without an intact block")?;
     let mut unused = file.head[blocks.len() * BLOCK_BYTES..].chunks(BLOCK_BYTES);
@@ -32,6 +37,7 @@ pub(super) fn check(file: &JournalFile, spare_bytes: u32, earlier_epoch: Option<
     let is_new_file = first.frame.end == blocks.len();
     require(!is_new_file || Some(first.epoch) > earlier_epoch, "whose compaction has not raised the epoch")?;
     let [least, most] = [1, MAX_ROOM_GROWTH].map(|growth| file_blocks(first, spare_bytes, growth));
+    let least = if has_lacked_space { first.frame.end } else { least };
     require((least..=most).contains(&first.file_blocks), "with the wrong room for commits")?;
     Ok(first.epoch)
 }

@@ -1,5 +1,5 @@
 //! Lists the guard's invariants, injected bugs and tolerated deviations. Only `reference`, `standing`,
-//! `journal` and `commit_cost` read the engine's reports; the other checkers read observed events and the disk.
+//! `journal`, `commit_cost` and `idle_peers` read the engine's reports; the other checkers read observed events and the disk.
 
 mod acted_once;
 mod blames_nobody;
@@ -7,6 +7,7 @@ mod commit_cost;
 mod coverage;
 mod durable_first;
 mod history;
+mod idle_peers;
 mod journal;
 mod journal_layout;
 #[cfg(test)]
@@ -23,11 +24,13 @@ mod wait_ends;
 
 pub(super) use coverage::COVERAGE;
 
+use crate::world::liveness::space::SpaceCheck;
 use crate::program::prelude::*;
 use acted_once::ActedOnce;
 use blames_nobody::BlamesNobody;
 use commit_cost::CommitCost;
 use durable_first::DurableFirst;
+use idle_peers::IdlePeers;
 use journal::Journals;
 use new_numbers::NewNumbers;
 use reference::Verdicts;
@@ -92,6 +95,7 @@ pub(super) fn all() -> Vec<Box<dyn Invariant>> {
         judged(BlamesNobody::default()),
         judged(WaitEnds::new(history)),
         judged(Explained::default()),
+        Box::<SpaceCheck<IdlePeers>>::default(),
         judged(Verdicts::default()),
         judged(Journals::default()),
         judged(Standings::default()),

@@ -104,9 +104,12 @@ impl Allowance {
         // The note is created again like a marker.
         self.uncertain_markers += records + 1;
         let remaining = &mut self.remaining;
-        remaining.creates += self.batch.written + self.uncertain_markers;
-        remaining.writes += self.batch.written + 1;
-        remaining.flushes += self.batch.written;
+        // Records are replaced in groups, and a group that does not fit is written again in halves.
+        let files = self.batch.written + 2 * self.batch.written.min(DELETED_AT_ONCE);
+        remaining.creates += files + self.uncertain_markers;
+        remaining.writes += files + 1;
+        remaining.flushes += files;
+        remaining.directory_flushes += self.batch.written + u64::from(DELETED_AT_ONCE.ilog2());
         // Each group takes two. Records without a marker are in two groups, and the first of those are smaller.
         let groups = 2 * records.div_ceil(DELETED_AT_ONCE) + u64::from(DELETED_AT_ONCE.ilog2());
         remaining.directory_flushes += 2 * groups + FLUSHES_OF_RETRY;

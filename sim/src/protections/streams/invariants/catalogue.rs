@@ -8,6 +8,7 @@ use super::prelude::Monitor;
 use super::*;
 use crate::invariants::of_world::{READY, REST};
 use crate::invariants::{About, NoPanic, NoThread};
+use crate::world::liveness::space::SPACE;
 use groundhog_engine::bugs::Bug;
 
 /// One invariant of the catalogue.
@@ -21,23 +22,24 @@ pub struct Entry {
     pub detects: &'static [Bug],
 }
 
-/// Builds `INVARIANTS` and an `ID` constant for each invariant. An entry has one of two forms:
+/// Builds `INVARIANTS` and an `ID` constant for each invariant. An entry has one of three forms:
 ///
 /// - `module::Type, Kind, "id", "statement", detects BugA BugB;`, in which the `detects` part is optional.
+/// - `module::Type = ABOUT, detects BugA BugB;`, for an invariant that another protection has too.
 /// - `universal::UniversalMonitor<Type>;`, for a protection-independent invariant, which supplies its own id
 ///   and statement.
 macro_rules! invariants {
     ($(
-        $file:ident::$Invariant:ident $(<$Universal:ident>)?
+        $file:ident::$Invariant:ident $(<$Universal:ident>)? $(= $about:ident, detects $($shared_bug:ident)+)?
             $(, $kind:ident, $id:literal, $states:literal $(, detects $($bug:ident)+)?)?;
     )*) => {
         /// Every invariant, outcome invariants first.
         pub const INVARIANTS: &[Entry] = &[$(
             Entry {
-                // Each form of entry expands exactly one of these two parts.
-                about: $($Universal::ABOUT)? $(About { id: $id, kind: InvariantKind::$kind, states: $states })?,
+                // Each form of entry expands exactly one of these parts.
+                about: $($Universal::ABOUT)? $($about)? $(About { id: $id, kind: InvariantKind::$kind, states: $states })?,
                 build: || Box::<$file::$Invariant $(<$Universal>)?>::default(),
-                detects: &[$($($(Bug::$bug),+)?)?],
+                detects: &[$($(Bug::$shared_bug),+)? $($($(Bug::$bug),+)?)?],
             },
         )*];
 
@@ -85,8 +87,7 @@ invariants! {
         "Every message is dispatched, held as mail, or lost for exactly one known cause.";
     delivered::Delivered, Outcome, "streams/delivered",
         "A message that is sent after all faults have ended is dispatched before the run ends, unless a permitted cause, such as a \
-         refusal or a disk full of live records, prevents it.",
-        detects FullDiskKeepsExpired;
+         refusal or a disk full of live records, prevents it.";
     stalled_class::StalledClass, Outcome, "streams/stalled-class",
         "A stalled channel delays only the classes that use it. A stalled handler delays only the classes that share a channel with its own class.";
     origin_rate::OriginRate, Outcome, "streams/origin-rate",
@@ -134,6 +135,7 @@ invariants! {
         "A transaction never reaches admission if the signature of its origin, its last hop or its delegation is forged.";
     store_required::StoreRequired, Outcome, "streams/store-required",
         "A node without a store refuses every reservation and admission. No other node refuses for lack of a store.";
+    space::Space = SPACE, detects FullDiskKeepsExpired OpenNeedsSpace;
     universal::UniversalMonitor<NoPanic>;
     universal::UniversalMonitor<NoThread>;
     link_local::LinkLocal, Outcome, "streams/link-local",
@@ -255,11 +257,7 @@ pub fn build_all() -> Vec<(About, Box<dyn Monitor>)> {
 
 /// The outcome invariant of an injected bug, if the world checks that itself.
 fn detector_in_world(bug: Bug) -> Option<&'static str> {
-    let detectors = [
-        (Bug::LeftoversBlockTheOpen, READY.id),
-        (Bug::OpenNeedsSpace, READY.id),
-        (Bug::DepartedChunksKept, REST.id),
-    ];
+    let detectors = [(Bug::LeftoversBlockTheOpen, READY.id), (Bug::DepartedChunksKept, REST.id)];
     detectors.into_iter().find(|(detected, _)| *detected == bug).map(|(_, invariant)| invariant)
 }
 
@@ -297,6 +295,10 @@ mod tests {
     #[test]
     fn outcome_invariants_read_nothing_that_an_engine_reports() {
         for entry in INVARIANTS.iter().filter(|entry| entry.about.kind == InvariantKind::Outcome) {
+            // A refused write never reaches the disk, so only the engine can report its size.
+            if entry.about.id == SPACE.id {
+                continue;
+            }
             // The engine reports the commit kinds and the engine kinds, so the checker must read none of
             // them.
             let reads = (entry.build)().reads();

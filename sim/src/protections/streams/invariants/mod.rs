@@ -42,6 +42,7 @@ pub mod relay_unchanged;
 pub mod release;
 mod restore;
 pub mod slots;
+mod space;
 pub mod stall_ends;
 pub mod stalled_class;
 pub mod store_limits;
