@@ -6,7 +6,7 @@
 
 use crate::support::scenario_file::{Setting, conflict};
 use groundhog_sim::plan::generator::generate_within;
-use groundhog_sim::plan::keys::TIME;
+use groundhog_sim::plan::keys::{MACHINES, TIME};
 use groundhog_sim::plan::script::Script;
 use groundhog_sim::plan::{Dice, Draw, Key, Plan, Scenario, generate};
 use groundhog_sim::program::GUARANTEE_SECTION;
@@ -45,6 +45,14 @@ const MESSAGES_PER_BOOT: usize = 4;
 /// A value approaches its target by this factor at a time, so that no huge plan is ever generated.
 const STEP_FACTOR: i64 = 16;
 
+const TIGHT_DISK_PER_MILLE: u64 = 150;
+
+/// The inodes of a record's file and of its marker.
+const INODES_OF_RECORD_BYTES: u64 = 1_024;
+
+/// A tight disk has space for at least this many records, so that a store can open.
+const FEWEST_RECORDS: u64 = 6;
+
 /// Appends the settings for `seed` to `settings`. Each is appended before it is tried, so if a plan generator
 /// panics, the caller can report the settings that caused it.
 pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
@@ -63,6 +71,25 @@ pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
         settings.push(setting(FIT_FAULTS, 0));
     }
     change_keys(scenario, seed, MAX_ADDED_WORK, &mut dice, settings);
+    if let Some(disk) = tight_disk(base, MAX_NODES, &mut dice)
+        && settings.iter().all(|setting| disk.iter().all(|other| other.key != setting.key))
+    {
+        settings.extend(disk);
+    }
+}
+
+/// For some runs of a built-in store, the settings of a disk that about this many records would fill.
+pub fn tight_disk(base: &Scenario, records: u64, dice: &mut Dice) -> Option<[Setting; 2]> {
+    if !["streams", "guard"].contains(&base.protection.id()) || !dice.per_mille(TIGHT_DISK_PER_MILLE) {
+        return None;
+    }
+    let block_bytes = if dice.per_mille(500) { 512 } else { 4_096 };
+    let record_bytes = block_bytes + INODES_OF_RECORD_BYTES;
+    let capacity = dice.between(FEWEST_RECORDS * record_bytes, (FEWEST_RECORDS + 2 * records) * record_bytes);
+    Some([
+        setting(MACHINES.block_bytes.path, block_bytes),
+        setting(MACHINES.disk_capacity_bytes.path, capacity),
+    ])
 }
 
 /// Like [`sample`], but only for the keys of sections. They add at most the work of `added_work` small messages.

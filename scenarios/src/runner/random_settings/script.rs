@@ -4,7 +4,7 @@
 //! taken out again if the reader of scenario files rejects the result. So no rule of a valid script is repeated here.
 
 use super::entry::{EntrySampler, NODES, PEER, VICTIM};
-use super::sample::{change_keys, setting};
+use super::sample::{change_keys, setting, tight_disk};
 use crate::support::scenario_file::{self, Setting};
 use crate::support::small_limits;
 use groundhog_engine::bugs::Bug;
@@ -25,6 +25,9 @@ const MAX_ATTEMPTS: u64 = 5;
 
 /// The work that random settings may add, in small messages.
 const MAX_ADDED_WORK: u64 = 150;
+
+/// The most further nodes that fill a tight disk.
+const MAX_CROWD: u64 = 24;
 
 /// A scenario file. It can be printed at any stage, so it shows the cause if planning panics.
 #[derive(Default)]
@@ -53,6 +56,7 @@ impl RandomScript {
                 "do = 'send', at_us = '100ms', node = {VICTIM}, to = {PEER}, count = 6, every_us = '200ms'"
             ),
         ];
+        self.add_crowd(base, &mut Dice::new(seed, "crowd of a random script", 0));
         let mut scenario = self.read()?;
         if dice.per_mille(400) {
             let limits = small_limits::sample(&scenario, dice);
@@ -95,6 +99,23 @@ impl RandomScript {
             };
             self.settings.push(setting(key.path, key.format(value)));
         }
+    }
+
+    /// Gives some runs a tight disk, and further nodes that all send at once, which makes large batches.
+    fn add_crowd(&mut self, base: &Scenario, dice: &mut Dice) {
+        let crowd = dice.between(1, MAX_CROWD);
+        let Some(disk) = tight_disk(base, crowd, dice) else { return };
+        self.settings.extend(disk);
+        self.settings.push(setting("nodes", NODES + crowd));
+        self.settings.push(setting("machines.flush_us", dice.between(300, 20_000)));
+        if base.protection.id() == "guard" {
+            self.settings.push(setting("guard.journal_spare_bytes", dice.below(8_192)));
+        }
+        let nodes = Vec::from_iter(NODES..NODES + crowd);
+        let every = if dice.per_mille(300) { "2h" } else { "150ms" };
+        self.entries.push(format!(
+            "do = 'send', at_us = '200ms', node = {nodes:?}, to = {VICTIM}, count = 3, every_us = '{every}'"
+        ));
     }
 
     /// Returns the scenario with the new settings, unless they contradict each other.
