@@ -10,6 +10,7 @@ pub mod file_names;
 pub mod fuzz;
 pub mod invocation;
 pub mod keys;
+pub mod logs;
 pub mod names;
 pub mod print;
 #[cfg(test)]

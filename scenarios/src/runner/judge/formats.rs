@@ -5,10 +5,11 @@
 //! other log, each line is searched for a record.
 
 use super::diagnostics::missing_field_hint;
-use super::record::Record;
 use super::schema::Schema;
 use super::search::{Found, Search, is_blank_or_comment};
-use super::table::{self, DELIMITERS, Splitter, Table};
+use super::table::{self, Table};
+use crate::support::logs::record::Record;
+use crate::support::logs::splitter::{DELIMITERS, Splitter};
 
 const NOT_UTF_8: &str = "not valid UTF-8; save the log as UTF-8 or UTF-16";
 

@@ -5,8 +5,9 @@
 //! derives `Deserialize`. [`ActionDeserializer`] presents `do` to that enum as the variant, and the record's
 //! other fields as the variant's fields.
 
+use super::Judge;
 use super::fields::Fields;
-use super::{Judge, keywords, spellings};
+use crate::support::logs::{keywords, spellings};
 use groundhog_engine::host::memory::MemoryMachine;
 use serde::de::{DeserializeSeed, EnumAccess, Error as _, IntoDeserializer, VariantAccess, Visitor};
 use serde::{Deserialize, Deserializer};

@@ -6,7 +6,8 @@
 use super::diagnostics::{Diagnostics, quoted};
 use super::summary::Summary;
 use super::unlogged::{MessageTimes, UnloggedAdmissions};
-use super::{Answer, Judge, keywords, spellings};
+use super::{Answer, Judge};
+use crate::support::logs::{keywords, spellings};
 use serde_json::Value;
 use std::collections::VecDeque;
 use tokio::sync::oneshot::{Receiver, error::TryRecvError};

@@ -8,14 +8,15 @@ use super::diagnostics::{Diagnostics, absent_paths_hint, missing_field_hint, nea
 use super::fields::Fields;
 use super::formats::Item;
 use super::lines::{self, Action, Line};
-use super::mapping::Mapping;
 use super::node::{JudgedNode, immediate_answer};
 use super::output::{AnswerWriter, Pending};
-use super::record::Record;
 use super::records::RecordReader;
 use super::schema::Schema;
 use super::unlogged::MessageTimes;
-use super::{Answer, Judge, Options, keywords, spellings};
+use super::{Answer, Judge, Options};
+use crate::support::logs::mapping::Mapping;
+use crate::support::logs::record::Record;
+use crate::support::logs::{keywords, spellings};
 use jiff::Timestamp;
 use std::collections::BTreeSet;
 use std::io::Read;

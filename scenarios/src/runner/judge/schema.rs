@@ -1,7 +1,8 @@
 //! The names by which the readers recognise a record.
 
-use super::mapping::{self, Mapping, Pairs};
-use super::{Judge, keywords, lines};
+use super::{Judge, lines};
+use crate::support::logs::keywords;
+use crate::support::logs::mapping::{self, Mapping, Pairs};
 
 /// Sets of fields that other lines of a log are unlikely to have. A line with one of them but without `do`
 /// is a malformed record, and must not be skipped.

@@ -3,10 +3,10 @@
 //! A record is a JSON object or a run of logfmt fields that has `do`. Any other object or run may be a
 //! wrapper, so its values are searched in the same way.
 
-use super::mapping::{self, Pairs};
-use super::record::Record;
 use super::schema::{Schema, has_name};
-use super::{keywords, logfmt};
+use crate::support::logs::mapping::{self, Pairs};
+use crate::support::logs::record::Record;
+use crate::support::logs::{keywords, logfmt};
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -108,10 +108,10 @@ impl<'a> Search<'a> {
             return Found::Damaged(cause);
         }
         // In a logfmt record, JSON is only the value of a field.
-        let (mut fields, mut logfmt_error) = logfmt::parse(&other_text, self.schema);
+        let (mut fields, mut logfmt_error) = logfmt::parse(&other_text, |name| self.schema.is_field(name));
         let is_logfmt = self.schema.has_action(&fields.pairs);
         if is_logfmt && !objects.is_empty() {
-            (fields, logfmt_error) = logfmt::parse(text, self.schema);
+            (fields, logfmt_error) = logfmt::parse(text, |name| self.schema.is_field(name));
         }
         let mut found = Found::Nothing;
         if !is_logfmt {

@@ -3,63 +3,11 @@
 //! Quotes follow RFC 4180. Spreadsheets use them in TSV too, but other writers of TSV do not, so below a
 //! TSV header without quotes, a quote is an ordinary character in a row that is invalid otherwise.
 
-use super::record::Record;
 use super::schema::Schema;
 use super::search::is_blank_or_comment;
-use super::spellings;
-use csv_core::{ReadFieldResult, ReaderBuilder, Terminator};
-
-/// A tie goes to the last.
-pub const DELIMITERS: [char; 4] = ['|', ',', ';', '\t'];
-
-/// Splits rows at one delimiter.
-pub struct Splitter {
-    delimiter: char,
-    parser: csv_core::Reader,
-}
-
-impl Splitter {
-    /// A splitter for each delimiter that `line` contains.
-    pub fn candidates(line: &str) -> impl Iterator<Item = Self> {
-        DELIMITERS.into_iter().filter(|delimiter| line.contains(*delimiter)).map(Self::new)
-    }
-
-    pub fn new(delimiter: char) -> Self {
-        let parser =
-            ReaderBuilder::new().delimiter(delimiter as u8).terminator(Terminator::Any(b'\n')).build();
-        Self { delimiter, parser }
-    }
-
-    pub const fn delimiter(&self) -> char {
-        self.delimiter
-    }
-
-    /// Splits a row into trimmed cells. Returns `None` if it ends inside quotes.
-    pub fn cells(&mut self, row: &str) -> Option<Vec<String>> {
-        self.parser.reset();
-        let input = [row.as_bytes(), b"\n"].concat();
-        let mut rest = &input[..];
-        let mut cell = vec![0; input.len()];
-        let mut cells = Vec::new();
-        loop {
-            let (ReadFieldResult::Field { record_end }, read, written) =
-                self.parser.read_field(rest, &mut cell)
-            else {
-                return None;
-            };
-            rest = &rest[read..];
-            cells.push(String::from_utf8_lossy(&cell[..written]).trim().to_owned());
-            if record_end {
-                return Some(cells);
-            }
-        }
-    }
-
-    /// Splits a row as if quotes were ordinary characters.
-    fn literal_cells(&self, row: &str) -> Vec<String> {
-        row.split(self.delimiter).map(|cell| cell.trim().to_owned()).collect()
-    }
-}
+use crate::support::logs::record::Record;
+use crate::support::logs::spellings;
+use crate::support::logs::splitter::{DELIMITERS, Splitter};
 
 /// Guesses the names in what may be a header, without the cost of a parser.
 pub fn loose_names(line: &str) -> impl Iterator<Item = &str> {
@@ -173,7 +121,7 @@ impl Table {
     /// Reads a row. An empty or omitted cell is an absent field. Returns `None` for a row without data.
     pub fn record(&mut self, row: &str, schema: &Schema<'_>) -> Result<Option<Record>, String> {
         let mut cells = self.splitter.cells(row);
-        let may_be_literal = self.splitter.delimiter == '\t' && !self.uses_quotes;
+        let may_be_literal = self.splitter.delimiter() == '\t' && !self.uses_quotes;
         if may_be_literal && !cells.as_ref().is_some_and(|cells| self.fits(cells)) {
             let literal = self.splitter.literal_cells(row);
             if self.fits(&literal) || (cells.is_none() && self.is_short(&literal, schema)) {

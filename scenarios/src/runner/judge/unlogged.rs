@@ -4,7 +4,8 @@
 //! messages that the engine has never seen. The log cannot tell that from a defect, so such a disagreement is
 //! *unexplained*. Knowing more messages never makes a node accept a replay, so that remains a disagreement.
 
-use super::{Answer, keywords, spellings};
+use super::Answer;
+use crate::support::logs::{keywords, spellings};
 use std::collections::BTreeMap;
 
 /// How far ahead the clock of a sender without accepted messages is assumed to be at most.

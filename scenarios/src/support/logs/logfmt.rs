@@ -1,14 +1,13 @@
 //! Parses the fields of a logfmt line, such as `at_ms=1000 do=restart`.
 
 use super::record::Record;
-use super::schema::Schema;
 use logfmt_zerocopy::Logfmt;
 
 const UNCLOSED_QUOTE: &str = "a quoted value has no end";
 
 /// Returns the fields that have a value, and an error if quotes make them unreliable. The error matters only
-/// if the line turns out to be a record.
-pub fn parse(text: &str, schema: &Schema<'_>) -> (Record, Option<String>) {
+/// if the line turns out to be a record. `is_field` returns whether the caller reads a name.
+pub fn parse(text: &str, is_field: impl Fn(&str) -> bool) -> (Record, Option<String>) {
     let text = after_spans(text);
     let separator = list_separator(text);
     let mut record = Record::default();
@@ -29,7 +28,7 @@ pub fn parse(text: &str, schema: &Schema<'_>) -> (Record, Option<String>) {
         }
         let value = separator.and_then(|separator| value.strip_suffix(separator)).unwrap_or(value);
         // Single quotes are ordinary characters in logfmt, so `name='two words'` ends at the space.
-        if value.starts_with('\'') && !value.ends_with('\'') && schema.is_field(name) {
+        if value.starts_with('\'') && !value.ends_with('\'') && is_field(name) {
             let name = name.escape_debug();
             error = Some(format!("the value of `{name}` is in single quotes; use double quotes"));
         }

@@ -60,7 +60,12 @@ pub fn check(mappings: &[Mapping], fields: &[&'static str]) -> Result<(), String
 
 /// Whether the record `pairs` has a value at `path`.
 pub fn exists(path: &str, pairs: &Pairs) -> bool {
-    resolve(pairs.iter().map(|(name, value)| (&**name, value)).collect(), path).is_some()
+    value_at(path, pairs).is_some()
+}
+
+pub fn value_at<'p>(path: &str, pairs: &'p Pairs) -> Option<&'p Value> {
+    let (_, value) = resolve(pairs.iter().map(|(name, value)| (&**name, value)).collect(), path)?;
+    Some(value)
 }
 
 /// Sets each mapped field of the record `pairs` to the value at its path. Returns the mappings that were
