@@ -6,7 +6,7 @@
 use crate::format::{count, counted, duration};
 use crate::report::ScenarioFacts;
 use crate::sizing::Unit;
-use crate::totals::{CUSTODY_STALLS, Totals, tested};
+use crate::totals::{BUSIEST_STORE, CUSTODY_STALLS, Totals, tested};
 use groundhog_sim::figures::{Cell, Figure, LimitUse, Shape};
 use groundhog_sim::ledger::loss::LossCause;
 use groundhog_sim::metrics::{
@@ -254,6 +254,7 @@ fn peak_use(totals: &Totals, min_percent: u8) -> Option<String> {
     for (id, total) in &totals.figures {
         if let Shape::Limit { used, .. } = total.figure.shape
             && used.most > 0
+            && *id != BUSIEST_STORE
             && u128::from(used.most) * 100 >= u128::from(used.limit) * u128::from(min_percent)
         {
             limits.push((id, used));

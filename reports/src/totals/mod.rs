@@ -19,6 +19,9 @@ use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize, Serializer};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// A gauge that is full whenever commits are grouped, so it is not ranked among the limits.
+pub(crate) const BUSIEST_STORE: &str = "busiest-store";
+
 /// The metric that counts the streams of floods and hostile peers.
 pub(crate) const ATTACKERS: &str = "attackers";
 
@@ -199,8 +202,10 @@ impl Totals {
     /// Each metric that is the use of a limit, with its peak.
     pub(crate) fn limits_fullest_first(&self) -> Vec<(&FigureTotal, LimitUse)> {
         let mut limits = Vec::new();
-        for total in self.figures.values() {
-            if let Shape::Limit { used, .. } = total.figure.shape {
+        for (id, total) in &self.figures {
+            if let Shape::Limit { used, .. } = total.figure.shape
+                && *id != BUSIEST_STORE
+            {
                 limits.push((total, used));
             }
         }
