@@ -55,7 +55,9 @@ fn a_full_disk_excuses_a_node_only_while_its_records_are_live() {
 #[test]
 fn the_losses_count_under_the_flood_that_filled_the_disk() {
     let script = [send(40, 2, 1), send(50, 2, 0), restart(100), send(200, 2, 0)];
-    let output = run_flooded(&script, "--require effect-of-flood.lost==2 --require effect-of-crash.lost==0");
+    // The node refuses one message, and cannot start again for the other.
+    let costs = "--require effect-of-flood.refused==1 --require effect-of-flood.lost==1";
+    let output = run_flooded(&script, &format!("{costs} --require effect-of-crash.lost==0"));
     assert_passed(&output);
     assert!(output.contains("machines.disk_capacity_bytes"), "{output}");
     assert!(!output.contains("cost unknown") && !output.contains("reached no limit"), "{output}");

@@ -6,6 +6,7 @@ use crate::ledger::loss::LossCause;
 use crate::metrics::{Failure, OVER_BUDGET};
 use crate::units::MessageId;
 use groundhog_engine::commit::CommitError;
+use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::identity::delegation::DelegationError;
 use groundhog_engine::store::StoreError;
 use groundhog_engine::streams::inbox::WitnessError;
@@ -97,6 +98,10 @@ fn failure_of(refusal: &Refusal, table: Table) -> Failure {
         Refusal::Commit(CommitError::Failed(batch)) => match batch.source {
             StoreError::StorageBudgetExhausted { .. } | StoreError::StorageValueExceedsCapacity { .. } => {
                 Failure::refusal(LossCause::FAILED_BATCH, OVER_BUDGET)
+            }
+            // Like the budget, the size of the disk is a capacity limit.
+            StoreError::Disk(ref error) if error.kind == DiskErrorKind::NoSpace => {
+                Failure::refusal(LossCause::FAILED_BATCH, refusal.id())
             }
             _ if is_receiver => Failure::of_loss(LossCause::FAILED_BATCH),
             _ => Failure::refusal(LossCause::FAILED_BATCH, refusal.id()),
