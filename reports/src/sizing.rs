@@ -78,6 +78,21 @@ impl SearchReport {
     }
 }
 
+/// An answer that is a table instead of a search.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct TableReport {
+    pub title: String,
+    pub answer: String,
+    pub headings: &'static [&'static str],
+    pub rows: Vec<Vec<String>>,
+    /// Labels and texts below the table.
+    pub details: Vec<(&'static str, String)>,
+    /// The same for texts that are shown as code.
+    pub commands: Vec<(&'static str, String)>,
+}
+
 /// A quantity that trials measure.
 #[derive(Clone, Debug)]
 #[non_exhaustive]

@@ -11,11 +11,11 @@ use crate::history::NightlyRun;
 use crate::junit::junit;
 use crate::messages::messages_csv;
 use crate::page::{
-    Additions, Attachment, comparison_page, curves_page, history_page, report_page, search_page,
+    Additions, Attachment, comparison_page, curves_page, history_page, report_page, search_page, table_page,
 };
 use crate::plot::Charts;
 use crate::report::Report;
-use crate::sizing::SearchReport;
+use crate::sizing::{SearchReport, TableReport};
 use crate::summary::summary;
 use crate::timeline::Timeline;
 use std::path::{Path, PathBuf};
@@ -110,6 +110,13 @@ impl SearchReport {
     /// [`ReportError`] if a file cannot be written.
     pub fn write(&self, folder: &Path) -> Result<PathBuf, ReportError> {
         write_page(folder, HTML_REPORT, |charts| search_page(self, charts))
+    }
+}
+
+impl TableReport {
+    /// Writes `report.html`, and returns its path.
+    pub fn write(&self, folder: &Path) -> Result<PathBuf, ReportError> {
+        write_page(folder, HTML_REPORT, |_| table_page(self))
     }
 }
 

@@ -37,7 +37,7 @@ use groundhog_sim::outcome::Outcome;
 pub(crate) use history::history_page;
 pub use history::nights_page;
 use maud::{Markup, html};
-pub(crate) use search::search_page;
+pub(crate) use search::{search_page, table_page};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 

@@ -7,7 +7,7 @@ use super::elements::{facts, page, table};
 use crate::failure::Exit;
 use crate::plot::{self, Charts};
 use crate::sections::style::{StyledCell, Tone};
-use crate::sizing::{FLAT_PERCENT, Metric, Search, SearchReport, Trial};
+use crate::sizing::{FLAT_PERCENT, Metric, Search, SearchReport, TableReport, Trial};
 use maud::{Markup, html};
 
 /// More metrics than this do not fit side by side, and continue in another table.
@@ -52,6 +52,24 @@ pub(crate) fn search_page(report: &SearchReport, charts: &mut Charts) -> String 
             @if report.trials().any(|trial| !trial.sparse.is_empty()) {
                 p.note { "~ marks a percentile with fewer than ten samples above it." }
             }
+        }
+    };
+    page(&report.title, &body)
+}
+
+pub(crate) fn table_page(report: &TableReport) -> String {
+    let rows =
+        Vec::from_iter(report.rows.iter().map(|row| row.iter().cloned().map(StyledCell::from).collect()));
+    let mut entries = Vec::from_iter(report.details.iter().map(|(label, text)| (*label, html! { (text) })));
+    entries.extend(report.commands.iter().map(|(label, text)| (*label, html! { code { (text) } })));
+    let body = html! {
+        header {
+            h1 { (report.title) }
+            p.verdict { (report.answer) }
+        }
+        main {
+            (table(report.headings, &rows))
+            (facts(&entries))
         }
     };
     page(&report.title, &body)

@@ -101,6 +101,7 @@ pub fn describe_range(key: &Key) -> String {
     let min = key.format(*key.range.start());
     match key.notation() {
         Notation::Words(words) => words.join(" or "),
+        Notation::Text => "text".to_owned(),
         _ if *key.range.end() == i64::MAX => format!("{min} or more"),
         _ => format!("{min} to {}", key.format(*key.range.end())),
     }

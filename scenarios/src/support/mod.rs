@@ -22,6 +22,7 @@ pub mod simulate;
 pub mod sizing;
 pub mod small_limits;
 pub mod target;
+pub mod traffic_log;
 
 /// An invalid argument or input file. The command prints it and exits with code 2.
 pub type CallError = Box<dyn std::error::Error + Send + Sync>;

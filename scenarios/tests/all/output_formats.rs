@@ -43,6 +43,7 @@ fn every_kind_of_summary_matches_the_schema() {
         ("size slot-floor --floor 4 --pool 40 --slots 1 --rotations 0", exit::SUCCESS),
         ("size custody --lost 1 --lifetimes 600", exit::SUCCESS),
         (SMALL_SEARCH, exit::SUCCESS),
+        ("size steady-guard --long-run 0", exit::SUCCESS),
     ];
     for (line, exit_code) in commands {
         let folder = output_of(line, exit_code);

@@ -237,7 +237,8 @@ fn a_stopped_search_reports_its_bracket_and_does_not_call_it_safe() {
 fn doubtful_answers_carry_a_warning() {
     for (options, kind) in [
         ("--require refused==0 --require held-ids>=30%", "not-monotonic"),
-        ("--require losses.partition==0", "never-counted"),
+        ("--require losses.partition==0 --vary registry.max_entries=40..200", "never-counted"),
+        ("--require backlog<10", "fewer-deliveries"),
         ("--set registry.tries=1 --set registry.again_ms=7", "adjusted"),
         (
             "--set traffic.arrivals=poisson --set registry.certificate_messages=0 --seeds 1 --confirm-seeds 0 --long-run 0",
@@ -297,7 +298,9 @@ fn an_invalid_question_exits_with_2_and_names_the_cause() {
         let output = run_with_scenario(&format!("size small.toml {options}"), exit::ERROR);
         assert!(stderr(&output).contains(cause), "{options}: {}", stderr(&output));
     }
-    assert!(stderr(&run_with_scenario("size steady-guard", exit::ERROR)).contains("add --vary"));
+    assert!(
+        stderr(&run_with_scenario("size steady-guard --precision 5", exit::ERROR)).contains("add --vary")
+    );
     let malformed = folder_with(&SCENARIO.replace("refused==0", "refused"));
     assert!(
         stderr(&run_in(&malformed, "size small.toml", exit::ERROR))

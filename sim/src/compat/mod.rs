@@ -8,7 +8,7 @@
 //! | `modules`, `paths` | Old paths of modules and items that have moved |
 //! | `renamed` | Old names of items that were renamed in place |
 //! | `entry_options`, `plan_extensions`, `result_trigger`, `streams_plan` | How later additions are stored in the released types of a plan |
-//! | `script` | How a script is stored in the released type of a scenario |
+//! | `script`, `traffic_log` | How a script and a log are stored in the released type of a scenario |
 //! | `plan_format_1` | The migration of plans that 0.1.0 wrote |
 //! | `request_file` | The request files of 0.1.4 |
 //! | `unsimulated_notes` | How plans up to 0.1.6 run on a store that keeps a note |
@@ -38,6 +38,7 @@ mod streams_model;
 #[cfg(feature = "streams")]
 mod streams_plan;
 pub mod text;
+mod traffic_log;
 #[cfg(feature = "external")]
 pub(crate) mod unmatched_answers;
 pub(crate) mod unsimulated_notes;

@@ -21,6 +21,7 @@ impl Plan {
             ending: None,
             adjustments: Vec::new(),
             script: Vec::new(),
+            log: Vec::new(),
             is_fixed: false,
         };
         self.own.extensions.as_deref().or(self.config.extensions.as_deref()).unwrap_or(&NONE)

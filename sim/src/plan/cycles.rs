@@ -104,6 +104,11 @@ impl<'a> Load<'a> {
         self.value(&TRAFFIC.arrivals) > 0.0
     }
 
+    /// Whether a log gives the arrivals. `rate_per_s` is then their mean.
+    pub fn is_log(&self) -> bool {
+        traffic::log::Log::of(self.scenario).is_some()
+    }
+
     /// Whether a link can swap two messages of one sender.
     pub fn may_reorder(&self) -> bool {
         let jitter_s = (self.value(&LINKS.jitter_us) + self.value(&TRAFFIC.jitter_us)) / 1e6;
@@ -114,6 +119,10 @@ impl<'a> Load<'a> {
     /// A table with one entry for each sender, which is removed after `idle_s` without a message. `may_fill`
     /// specifies whether the senders can exhaust it.
     pub fn sender_table(&self, metrics: &'static [&'static str], idle_s: f64, may_fill: bool) -> Cycle {
+        if self.is_log() {
+            // Every sender appears in one play, and a repetition brings no new ones.
+            return Cycle::new("the first message of every sender", metrics);
+        }
         let interval_s = self.sender_interval_s();
         // After ln(senders) + 4 intervals, every Poisson sender has sent with a probability of about 98 %.
         let log_senders = f64::from((self.senders() as u64).max(1).ilog2()) * std::f64::consts::LN_2;
@@ -149,6 +158,10 @@ impl<'a> Load<'a> {
         /// A Poisson load below the refill rate empties the bucket with a probability of about e to the minus
         /// `exponent` below. This is one in a million.
         const NEGLIGIBLE_EXPONENT: f64 = 14.0;
+        if self.is_log() {
+            // A bucket follows the bursts of a log, not its mean rate.
+            return 0.0;
+        }
         let drift_per_s = (rate_per_s - refill_per_s).abs();
         if !self.is_poisson() {
             // Two more messages make sure that one meets the empty bucket.

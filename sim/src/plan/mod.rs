@@ -160,6 +160,8 @@ pub(crate) struct Extensions {
     pub adjustments: Vec<Adjustment>,
     #[serde(rename = "groundhog_script", default, skip_serializing_if = "Vec::is_empty")]
     pub script: Vec<script::EntryTrace>,
+    #[serde(rename = "groundhog_log", default, skip_serializing_if = "Vec::is_empty")]
+    pub log: Vec<traffic::LoggedFlow>,
     /// See [`Plan::mark_as_fixed`].
     #[serde(skip)]
     pub is_fixed: bool,

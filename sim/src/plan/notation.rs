@@ -12,6 +12,8 @@ pub enum Notation {
     Words(&'static [&'static str]),
     /// A date such as `2026-01-01`, stored in days since 1970.
     Date,
+    /// Text, which only the reader of a scenario file interprets. Its default is empty.
+    Text,
 }
 
 impl Notation {
@@ -22,6 +24,7 @@ impl Notation {
     pub(crate) fn format(self, value: i64) -> String {
         match self {
             Self::Integer => value.to_string(),
+            Self::Text => "\"\"".to_owned(),
             Self::Decimal => {
                 let sign = if value < 0 { "-" } else { "" };
                 let integer_part = (value / Self::ONE).abs();

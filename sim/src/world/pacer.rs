@@ -8,10 +8,10 @@
 
 use crate::metrics::Settled;
 use crate::plan::Plan;
-use crate::plan::traffic::schedule::{Arrivals, SendTimes};
+use crate::plan::traffic::schedule::Arrivals;
 use crate::plan::traffic::schedule_of;
 use crate::sorted::SortedMap;
-use crate::units::{ActionId, SimTime};
+use crate::units::{ActionId, MessageId, SimTime};
 use crate::world::timeline::{QueueEntry, Timeline};
 use std::ops::Range;
 
@@ -20,6 +20,8 @@ const BACKOFF_NS: u64 = 10_000_000;
 
 /// How long it waits after a delivery, so that time advances even if links and processors take none.
 const TURNAROUND_NS: u64 = 1_000;
+
+type SendTimes = Box<dyn Iterator<Item = u64> + Send + Sync>;
 
 struct Flow {
     start: SimTime,
@@ -48,6 +50,8 @@ pub(crate) struct Pacer {
     flows: SortedMap<u32, Flow>,
     /// The key in `flows` of each closed loop.
     closed_loops: SortedMap<ActionId, u32>,
+    /// The size of each message of an action, if a log gives them.
+    sizes: SortedMap<ActionId, Vec<u16>>,
     /// The measurement window, if the plan has traffic.
     pub window: Option<Range<SimTime>>,
 }
@@ -60,11 +64,16 @@ impl Pacer {
             let end = SimTime::from_us(action.at_us + schedule.length_us());
             // The first flow sets the window, which starts after its warm-up.
             pacer.window.get_or_insert(SimTime::from_us(action.at_us + schedule.warmup_us)..end);
-            let send_times = if schedule.arrivals == Arrivals::ClosedLoop {
+            let send_times: Option<SendTimes> = if schedule.arrivals == Arrivals::ClosedLoop {
                 pacer.closed_loops.insert(action.id, action_index);
                 None
+            } else if let Some(flow) = plan.logged_flow(&schedule) {
+                if !flow.bytes.is_empty() {
+                    pacer.sizes.insert(action.id, flow.bytes.clone());
+                }
+                Some(Box::new(flow.send_times()))
             } else {
-                Some(schedule.send_times(plan.seed))
+                Some(Box::new(schedule.send_times(plan.seed)))
             };
             let start = SimTime::from_us(action.at_us);
             let count = action.act.number("count") as u32;
@@ -105,5 +114,13 @@ impl Pacer {
             let pause_ns = if settled.is_delivered { TURNAROUND_NS } else { BACKOFF_NS };
             flow.schedule(timeline.now().plus_ns(pause_ns), *action_index, timeline);
         }
+    }
+}
+
+impl super::World {
+    /// The size of a message whose action specifies `planned` bytes.
+    pub(crate) fn message_bytes(&self, message: MessageId, planned: u32) -> u32 {
+        let sizes = self.pacer.sizes.get(&message.action);
+        sizes.map_or(planned, |sizes| planned.min(sizes[message.ordinal as usize % sizes.len()].into()))
     }
 }

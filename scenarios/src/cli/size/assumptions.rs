@@ -1,15 +1,17 @@
 //! Writes the `assumes` line of `size`: the arrivals, retries, faults and bursts under which an answer holds.
 
-use super::confirmation::has_traffic;
+use super::confirmation::{has_flat_traffic, has_traffic};
 use super::experiment::{exact_time, key_of, keyword_value, max_value};
-use super::trials::Trial;
+use crate::support::sizing::metrics::Metrics;
 use crate::support::sizing::steady_state::has_script;
 use groundhog_sim::external::has_retrying_senders;
 use groundhog_sim::metrics::FaultSize;
-use groundhog_sim::plan::keys::streams::{ADVERSARIES, HANDLERS, MAIL};
+use groundhog_sim::plan::keys::streams::{ADVERSARIES, HANDLERS, LOAD, MAIL};
 use groundhog_sim::plan::keys::{CLOCKS, TRAFFIC};
+use groundhog_sim::plan::script::Script;
 use groundhog_sim::plan::series::Series;
 use groundhog_sim::plan::{Draw, Scenario};
+use groundhog_sim::traffic::log::{Log, Resolution};
 
 const NS_PER_MS: u128 = 1_000_000;
 
@@ -30,6 +32,12 @@ const EVEN_LOSSES: &str =
 const SCRIPT: &str =
     "The script runs once, at its own times, so a share depends on the length of the traffic.";
 
+const FLAT_RATE: &str =
+    "The rate is flat, and bursts need more: set traffic.log to size for recorded traffic.";
+
+const EVEN_BURSTS: &str = "The messages of a burst or a scripted send are evenly spaced, which is the best case; for a \
+    random peak, give its counts in traffic.log.";
+
 const ABSENCES: &str = "Each absence gets mail.origins times mail.mails mails, however long it is, and the first is sent at once.";
 
 const STALL_TIMING: &str = "Each custody stall loses 64 mails, and sends its mail from 1/8 to 5/8 of an absence, so it does not test their lifetime.";
@@ -43,13 +51,15 @@ const RETRY_KEYS: [(&str, &str); 4] = [
 ];
 
 /// Sentences about the scenario of a trial. `None` if it has no traffic, retries or faults.
-pub fn describe(trial: &Trial) -> Option<String> {
-    let scenario = &trial.scenario;
+pub fn describe(scenario: &Scenario, metrics: &Metrics) -> Option<String> {
     let mut sentences = Vec::new();
     if has_traffic(scenario) {
-        sentences = describe_traffic(trial);
+        sentences = describe_traffic(scenario, metrics);
     } else if !Series::all(scenario).is_empty() {
         sentences.push(NO_TRAFFIC.to_owned());
+    }
+    if has_traffic(scenario) && has_bursts(scenario) {
+        sentences.push(EVEN_BURSTS.to_owned());
     }
     sentences.extend(describe_retries(scenario));
     if has_script(scenario) {
@@ -64,6 +74,9 @@ pub fn describe(trial: &Trial) -> Option<String> {
     if max_value(scenario, MAIL.stalls.path) > 0 || max_value(scenario, MAIL.resets.path) > 0 {
         sentences.push(STALL_TIMING.to_owned());
     }
+    if has_flat_traffic(scenario) && max_value(scenario, TRAFFIC.in_flight.path) == 0 {
+        sentences.push(FLAT_RATE.to_owned());
+    }
     (!sentences.is_empty()).then(|| sentences.join(" "))
 }
 
@@ -77,11 +90,13 @@ fn describe_retries(scenario: &Scenario) -> Option<String> {
     Some(format!("A sender tries {messages} up to {times} times; for senders without retries, set {key}=1."))
 }
 
-fn describe_traffic(trial: &Trial) -> Vec<String> {
-    let scenario = &trial.scenario;
-    let measured_ms = (trial.metrics.measured_s * 1e3).round() as u128;
+fn describe_traffic(scenario: &Scenario, metrics: &Metrics) -> Vec<String> {
+    let measured_ms = (metrics.measured_s * 1e3).round() as u128;
     let measured_time = exact_time(measured_ms * NS_PER_MS);
-    let mut sentences = vec![describe_arrivals(scenario).to_owned()];
+    let mut sentences = match Log::of(scenario) {
+        Some(log) => describe_log(scenario, &log),
+        None => vec![describe_arrivals(scenario).to_owned()],
+    };
     for series in Series::all(scenario) {
         sentences.push(describe_series(scenario, &series, &measured_time));
         if series.key().path == HANDLERS.stalls.path {
@@ -95,7 +110,7 @@ fn describe_traffic(trial: &Trial) -> Vec<String> {
         }
     }
     sentences.extend(describe_clock_skew(scenario));
-    let sizes: Vec<String> = trial.metrics.fault_sizes.iter().map(FaultSize::describe).collect();
+    let sizes: Vec<String> = metrics.fault_sizes.iter().map(FaultSize::describe).collect();
     if !sizes.is_empty() {
         sentences.push(format!("Largest measured: {}.", sizes.join(", ")));
     }
@@ -127,13 +142,52 @@ fn describe_series(scenario: &Scenario, series: &Series<'_>, measured_time: &str
     format!("{}: {count} {period},{spacing} {}.", series.key().path, series.describe_target())
 }
 
+fn has_bursts(scenario: &Scenario) -> bool {
+    Script::of(scenario).has_kind("send") || max_value(scenario, LOAD.bursts.path) > 0
+}
+
+fn describe_log(scenario: &Scenario, log: &Log) -> Vec<String> {
+    let mut sentences = vec![
+        match log.resolution {
+            Resolution::Exact => "The log's arrivals, and no higher peak.",
+            Resolution::WholeSeconds => {
+                "The log's arrivals, at random within their seconds, and no higher peak."
+            }
+            Resolution::Counts => "The log's counts, as random arrivals without shorter bursts.",
+        }
+        .to_owned(),
+    ];
+    let played_ms =
+        max_value(scenario, TRAFFIC.warmup_ms.path) + max_value(scenario, TRAFFIC.duration_ms.path);
+    let plays = played_ms.unsigned_abs() * 1_000 / log.length_us;
+    if plays > 1 {
+        sentences.push(format!(
+            "The traffic goes on like this: the log is repeated to {plays} plays, so that the tables settle."
+        ));
+    }
+    let remembers_senders =
+        ["guard.max_peers", "config.stream_capacity"].iter().any(|key| key_of(scenario, key).is_some());
+    if log.senders.is_none() {
+        let senders = max_value(scenario, TRAFFIC.senders.path);
+        sentences
+            .push(format!("The log names no senders, so {senders} share it at random (traffic.senders)."));
+    } else if remembers_senders {
+        sentences.push("If a sender is remembered for longer than the log lasts, only the same senders return; new ones need more room.".to_owned());
+    }
+    sentences
+}
+
 fn describe_arrivals(scenario: &Scenario) -> &'static str {
     if max_value(scenario, TRAFFIC.in_flight.path) > 0 {
         // The key fixes the number of messages in progress, instead of their rate.
         "A closed loop, whose senders slow down with the receiver."
     } else if max_value(scenario, TRAFFIC.arrivals.path) > 0 {
         // The key holds the index of its keyword: 0 for `constant`, and 1 for `poisson`.
-        "Poisson arrivals."
+        if has_bursts(scenario) {
+            "Only the steady traffic is a Poisson process."
+        } else {
+            "Poisson arrivals."
+        }
     } else if max_value(scenario, TRAFFIC.jitter_us.path) > 0 {
         "Evenly spaced messages with jitter."
     } else {

@@ -71,12 +71,15 @@ fn symptoms(trial: &Trial, checks: &[Check]) -> Vec<String> {
     if trial.is_overloaded {
         symptoms.push("the backlog keeps growing".to_owned());
     }
+    if trial.delivers_nothing {
+        symptoms.push("nothing is delivered".to_owned());
+    }
     symptoms.extend(trial.violated.map(|invariant| format!("{invariant} is violated")));
     symptoms
 }
 
 /// Finds the highest count whose name starts with `prefix`, and returns the rest of its name.
-fn most_frequent<'m>(metrics: &'m Metrics, prefix: &str) -> Option<&'m str> {
+pub fn most_frequent<'m>(metrics: &'m Metrics, prefix: &str) -> Option<&'m str> {
     let counts = metrics.iter().filter_map(|(name, metric)| match metric {
         Metric::Count { count, .. } if count > 0.0 => Some((name.strip_prefix(prefix)?, count)),
         _ => None,

@@ -30,6 +30,11 @@ pub fn has_traffic(scenario: &Scenario) -> bool {
     AMOUNT_KEYS.iter().any(|key| max_value(scenario, key) > 0)
 }
 
+/// Whether the scenario has traffic that can be given any length. A log cannot.
+pub fn has_flat_traffic(scenario: &Scenario) -> bool {
+    has_traffic(scenario) && !Load::of(scenario).is_log()
+}
+
 /// Whether some fault or burst is a number per run instead of a rate. Such faults occur only in the measured
 /// time.
 fn has_counts_per_run(scenario: &Scenario) -> bool {
@@ -76,7 +81,7 @@ pub fn length_settings(scenario: &Scenario, settings: &[Setting], checks: &[Chec
         return Vec::new();
     }
     let mut lengths = Vec::new();
-    if has_traffic(scenario) {
+    if has_flat_traffic(scenario) {
         let warmup_ms = max_value(scenario, WARMUP_KEY.path);
         let requested_us = max_value(scenario, DURATION_KEY.path).unsigned_abs() * 1_000;
         // The measured time may already have been lengthened to fit the faults.

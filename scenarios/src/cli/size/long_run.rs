@@ -1,7 +1,7 @@
 //! Stretches a trial into the *long run*, which tests an answer for long enough to meet cycles that its
 //! protection does not state.
 
-use super::confirmation::{has_traffic, periods, settings_for};
+use super::confirmation::{has_flat_traffic, periods, settings_for};
 use super::experiment::{key_of, max_value};
 use crate::support::scenario_file::Setting;
 use crate::support::sizing::requirement::Check;
@@ -87,7 +87,7 @@ impl Stretch<'_> {
             let days = max_value(self.trial, MAIL.lost_for_days.path) as f64 * factor;
             values.push((&MAIL.lost_for_days, days.ceil() as i64));
         }
-        if has_traffic(self.trial) && is_free(&TRAFFIC.duration_ms) {
+        if has_flat_traffic(self.trial) && is_free(&TRAFFIC.duration_ms) {
             let before = Lengths::of(&Load::of(self.trial));
             let after = match length {
                 Length::LongRuns(scale) => self.lengths(scale),

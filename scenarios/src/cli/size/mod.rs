@@ -6,8 +6,9 @@
 //! search for each combination of the `--by` values.
 //!
 //! [`trials`] runs the searches, [`answer`] interprets each, and [`output`] and [`summary`] present the
-//! results.
+//! results. Without a key to vary, [`all_limits`] sizes every limit at once.
 
+mod all_limits;
 mod answer;
 mod assumptions;
 mod bottleneck;
@@ -33,7 +34,7 @@ use crate::support::durations::parse_real_time;
 use crate::support::print::text;
 use crate::support::scenario_file::question::Question;
 use clap::Args;
-use experiment::Experiment;
+use experiment::{Experiment, combined_question};
 use groundhog_reports::Exit;
 use output::Results;
 use runs::{Runner, stopped_failure};
@@ -69,10 +70,10 @@ pub struct Arguments {
     /// Print the answer and the trials as JSON
     #[arg(long)]
     json: bool,
-    /// Print the trials as CSV
+    /// Print the trials, or all limits, as CSV
     #[arg(long, conflicts_with = "json")]
     csv: bool,
-    /// Write report.html, its charts, summary.json and trials.csv into this folder
+    /// Write report.html, its charts, summary.json and trials.csv or limits.csv into this folder
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     #[command(flatten)]
@@ -90,11 +91,19 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         return ramp.run();
     }
     let name = arguments.scenario.as_ref().expect("clap requires a scenario");
-    if arguments.metrics { list_metrics(name, arguments) } else { answer_question(name, arguments) }
+    if arguments.metrics {
+        return list_metrics(name, arguments);
+    }
+    let question = combined_question(name, arguments)?;
+    if question.vary.is_empty() {
+        all_limits::main(name, arguments, &question)
+    } else {
+        answer_question(name, arguments, question)
+    }
 }
 
-fn answer_question(name: &str, arguments: &Arguments) -> Result<Exit> {
-    let experiment = Experiment::new(name, arguments)?;
+fn answer_question(name: &str, arguments: &Arguments, question: Question) -> Result<Exit> {
+    let experiment = Experiment::new(name, arguments, question)?;
     let folder =
         arguments.out.as_ref().map(|folder| claim_folder(folder, /* kept file */ None)).transpose()?;
     let is_machine_readable = arguments.json || arguments.csv;

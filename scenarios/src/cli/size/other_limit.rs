@@ -2,7 +2,6 @@
 
 use super::experiment::key_of;
 use super::trials::{SearchTrials, Trial, Verdict};
-use crate::support::sizing::metrics::Metric;
 use crate::support::sizing::requirement::Check;
 use groundhog_sim::plan::keys::streams::MAIL;
 
@@ -43,18 +42,18 @@ pub fn find(varied: &str, checks: &[Check], search: &SearchTrials) -> Option<Oth
     if low.verdict() != Verdict::Fail || high.verdict() != Verdict::Fail {
         return None;
     }
-    let evicts = |trial: &Trial| refused_share(trial, &format!("losses.{EVICTED}")) > 0.0;
-    let better = if refused_share(high, "losses") <= refused_share(low, "losses") { high } else { low };
+    let evicts = |trial: &Trial| trial.metrics.share(&format!("losses.{EVICTED}")) > 0.0;
+    let better = if high.metrics.share("losses") <= low.metrics.share("losses") { high } else { low };
     let sets_amount = [MAIL.mails.path, MAIL.origins.path].contains(&varied);
     if evicts(better) && fails_by_losses(better, checks) && !sets_amount {
         let names = vec!["the fixed limit of 64 mails in an inbox"];
         return Some(OtherLimit { reason: EVICTED, names });
     }
     let is_limit_with_room = search.peak_use(high).is_some_and(|peak| peak < high.value);
-    let is_high_better = is_limit_with_room || refused_share(high, "refused") < refused_share(low, "refused");
+    let is_high_better = is_limit_with_room || high.metrics.share("refused") < low.metrics.share("refused");
     let (better, worse) = if is_high_better { (high, low) } else { (low, high) };
-    let share_of = |trial: &Trial, reason: &str| refused_share(trial, &format!("refused-messages.{reason}"));
-    let is_main_reason = |reason: &str| 2.0 * share_of(better, reason) > refused_share(better, "undelivered");
+    let share_of = |trial: &Trial, reason: &str| trial.metrics.share(&format!("refused-messages.{reason}"));
+    let is_main_reason = |reason: &str| 2.0 * share_of(better, reason) > better.metrics.share("undelivered");
     let (reason, keys) = LIMIT_KEYS.into_iter().find(|(reason, _)| is_main_reason(reason))?;
     // If the ends fail for different reasons, a value between them may pass.
     let binds_everywhere = is_limit_with_room || share_of(worse, reason) > 0.0;
@@ -63,14 +62,6 @@ pub fn find(varied: &str, checks: &[Check], search: &SearchTrials) -> Option<Oth
     }
     let keys = Vec::from_iter(keys.iter().copied().filter(|key| key_of(&better.scenario, key).is_some()));
     (!keys.is_empty()).then_some(OtherLimit { reason, names: keys })
-}
-
-/// A count as a fraction of the offered messages.
-fn refused_share(trial: &Trial, metric: &str) -> f64 {
-    match trial.metrics.get(metric) {
-        Some(Metric::Count { count, messages, .. }) if messages > 0.0 => count / messages,
-        _ => 0.0,
-    }
 }
 
 /// Whether a trial misses a requirement because messages did not arrive.

@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 /// The width of a label with its indent, as in the output of `run`.
-const LABEL_WIDTH: usize = 18;
+pub const LABEL_WIDTH: usize = 18;
 
 /// The trials of an experiment with their interpretation.
 pub struct Results<'a> {

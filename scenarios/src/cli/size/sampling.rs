@@ -9,6 +9,7 @@ use groundhog_sim::plan::keys::{NETWORK, TRAFFIC};
 use groundhog_sim::plan::script::{Role, Script};
 use groundhog_sim::plan::series::Series;
 use groundhog_sim::plan::{Draw, Scenario};
+use groundhog_sim::traffic::log::{Log, Resolution};
 
 /// The sources of differences between the seeds of a scenario, besides the jitter of links and disks.
 #[derive(Clone, Copy, Debug)]
@@ -17,8 +18,9 @@ pub struct Randomness {
     pub per_message: bool,
     /// That is so even without the script.
     pub has_random_traffic: bool,
-    /// The scenario has faults or bursts, whose timing differs between seeds.
+    /// The scenario has faults, bursts or a log whose timing differs between seeds.
     has_series: bool,
+    is_log: bool,
     /// The scenario has faults, as opposed to only bursts and floods.
     pub has_faults: bool,
     /// Some seeds may be much worse than most: faults can coincide, or settings are sampled.
@@ -39,8 +41,13 @@ impl Randomness {
         };
         let is_burst_or_flood =
             |path: &str| ["load.", "adversaries."].iter().any(|section| path.starts_with(section));
-        let random_timing_keys = [TRAFFIC.arrivals.path, TRAFFIC.jitter_us.path, NETWORK.losses.path];
-        let has_random_timing = random_timing_keys.iter().any(|key| max_value(scenario, key) > 0);
+        let random_timing_keys = [TRAFFIC.arrivals.path, TRAFFIC.jitter_us.path];
+        let resolution = Log::of(scenario).map(|log| log.resolution);
+        let has_random_arrivals = match resolution {
+            Some(resolution) => resolution == Resolution::Counts,
+            None => random_timing_keys.iter().any(|key| max_value(scenario, key) > 0),
+        };
+        let has_random_timing = has_random_arrivals || max_value(scenario, NETWORK.losses.path) > 0;
         let skews_random_clocks =
             || keyword_value(scenario, "clocks.target").is_some_and(|target| target == "any");
         let faults_can_coincide = || {
@@ -52,7 +59,10 @@ impl Randomness {
         Self {
             per_message: has_random_traffic || script.has_kind("link-loss"),
             has_random_traffic,
-            has_series: !series.is_empty() || !script.is_empty(),
+            has_series: !series.is_empty()
+                || !script.is_empty()
+                || resolution.is_some_and(|resolution| resolution != Resolution::Exact),
+            is_log: resolution.is_some(),
             has_faults: has_scripted_fault
                 || series.iter().any(|series| !is_burst_or_flood(series.key().path)),
             has_outliers: is_swarm || skews_random_clocks() || faults_can_coincide() || has_sampled_keys(),
@@ -65,7 +75,7 @@ impl Randomness {
 
     /// Whether the only randomness is per message, so that one part of a run is like another.
     pub const fn is_stationary(self) -> bool {
-        self.per_message && !self.has_series && !self.has_outliers
+        self.per_message && !self.is_log && !self.has_series && !self.has_outliers
     }
 
     pub const fn variation(self) -> Variation {

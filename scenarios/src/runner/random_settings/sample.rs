@@ -11,6 +11,7 @@ use groundhog_sim::plan::script::Script;
 use groundhog_sim::plan::{Dice, Draw, Key, Plan, Scenario, generate};
 use groundhog_sim::program::GUARANTEE_SECTION;
 use groundhog_sim::protection::Vocabulary;
+use groundhog_sim::traffic::LOG_KEYS;
 
 /// The key that lets a run grow longer to make room for its faults.
 const FIT_FAULTS: &str = TIME.fit_faults.path;
@@ -166,7 +167,8 @@ fn choose_keys(vocabulary: &Vocabulary, dice: &mut Dice) -> Vec<&'static Key> {
         }
         // Select by path, because a released section lacks the keys that were added to it.
         let in_section = |key: &&Key| key.path.split('.').next() == Some(section.name);
-        let candidates: Vec<_> = vocabulary.keys().filter(in_section).collect();
+        let candidates: Vec<_> =
+            vocabulary.keys().filter(in_section).filter(|key| !LOG_KEYS.contains(&key.path)).collect();
         for _ in 0..dice.between(1, MAX_KEYS_PER_SECTION) {
             let Some(&key) = dice.pick(&candidates) else { break };
             let enabling_key = choose_enabling_key(vocabulary, key, dice);
@@ -270,7 +272,7 @@ mod tests {
             let vocabulary = protection.vocabulary();
             let chosen: Vec<_> =
                 (0..2_000).flat_map(|_| choose_keys(vocabulary, &mut dice)).map(|key| key.path).collect();
-            for key in vocabulary.keys() {
+            for key in vocabulary.keys().filter(|key| !LOG_KEYS.contains(&key.path)) {
                 assert!(chosen.contains(&key.path), "{}", key.path);
             }
         }

@@ -5,6 +5,7 @@
 //! error names the file, line and key, the expected value, and the nearest valid name.
 
 mod combinations;
+mod log;
 pub mod profile;
 pub mod question;
 mod reader;
@@ -19,7 +20,7 @@ pub use reader::{ScenarioError, Setting, nearest};
 use crate::support::registration::documented_protections;
 use combinations::{check_combinations, replace_traffic_amount};
 use groundhog_reports::threshold_names;
-use groundhog_sim::plan::{Crypto, DiskProfile, Key, MAX_NODES, Scenario, series};
+use groundhog_sim::plan::{Crypto, DiskProfile, Key, MAX_NODES, Notation, Scenario, series};
 use groundhog_sim::protection::{self, Protected};
 use groundhog_sim::quantity::Unit;
 use reader::{Reader, Value, ValueError};
@@ -133,6 +134,7 @@ pub fn read_among(
 
     script.add_to(&mut scenario, keeps_load);
     replace_traffic_amount(&mut scenario, settings);
+    log::apply(&reader, file, settings, &mut scenario)?;
     // If the settings give the duration of a fault but not of the run, the run is lengthened to fit the
     // fault.
     series::fit_given_durations(&mut scenario, |key| settings.iter().any(|setting| setting.key == key));
@@ -221,7 +223,7 @@ fn read_section_keys(
     keys: &[&'static Key],
     scenario: &mut Scenario,
 ) -> Result<(), ScenarioError> {
-    for key in keys {
+    for key in keys.iter().filter(|key| key.notation() != Notation::Text) {
         if let Some(draw) = reader.read(key.path, |value| distribution(value, key))? {
             scenario.draws.insert(key.path, draw);
         }

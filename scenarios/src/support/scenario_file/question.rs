@@ -30,7 +30,7 @@ pub(super) const KEYS: [&str; 8] = [
 /// A sizing question, from a file or the command line. Every part is optional in either.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Question {
-    /// The load or limit to vary: search a range, or run every value of a list
+    /// The load or limit to vary: search a range, or run every value of a list [default: size all limits at once]
     #[arg(long, value_name = "KEY=LO..HI|KEY=a,b,c", value_parser = Axis::parse)]
     // A list, so that `size` can reject a second one with advice.
     pub vary: Vec<Axis>,

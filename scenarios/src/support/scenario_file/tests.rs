@@ -123,7 +123,7 @@ fn a_scenario_that_contradicts_itself_or_sends_nothing_names_the_key() {
 fn every_value_can_be_a_distribution_that_a_setting_gives() {
     let keys =
         all().iter().flat_map(|protection| protection.vocabulary().keys().map(|key| (protection.id(), key)));
-    for (protection, key) in keys {
+    for (protection, key) in keys.filter(|(_, key)| key.notation() != Notation::Text) {
         let text = format!("{MINIMAL_SCENARIO}protection = \"{protection}\"\n");
         // A key whose values are words or dates needs them in quotes.
         let as_toml = |value| match key.notation() {

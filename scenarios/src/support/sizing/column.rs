@@ -19,8 +19,20 @@ const HOUR_NS: f64 = 3.6e12;
 const NS_PER_MS: f64 = 1e6;
 
 /// The figures that a run has only if its plan has a certain attack, fault or kind of traffic.
-const OPTIONAL_FIGURES: [&str; 7] =
-    ["attackers", "custody-stalls", "drained", "exits", "mail", "redeliveries", "timeouts"];
+const OPTIONAL_FIGURES: [&str; 3] = ["attackers", "custody-stalls", "redeliveries"];
+
+/// The counts that a run omits if they stay at zero.
+const OPTIONAL_COUNTS: [&str; 9] = [
+    "drained",
+    "drained.backlog",
+    "exits",
+    "exits.after-disk-error",
+    "exits.at-malformed-signature",
+    "mail",
+    "redeliveries",
+    "timeouts",
+    "timeouts.requests",
+];
 
 /// The unit of a measured value or a threshold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -133,7 +145,8 @@ impl Selector {
 
 /// Resolves a name that no run measured: a count that stayed at zero, or else an error with a suggestion.
 fn zero_counter_or_error(name: &str, runs: &[&Metrics]) -> Result<Metric, String> {
-    let counters: BTreeSet<&str> = runs.iter().flat_map(|metrics| metrics.counters()).collect();
+    let counters: BTreeSet<&str> =
+        runs.iter().flat_map(|metrics| metrics.counters()).chain(["mail"]).collect();
     let possible_names = possible_count_names(&counters);
     // A third-party protection does not declare what it counts, so its counters can have any name.
     let is_third_party = REGISTERED.get().is_some();
@@ -154,7 +167,7 @@ fn zero_counter_or_error(name: &str, runs: &[&Metrics]) -> Result<Metric, String
 /// names come from the glossary of `groundhog explain`.
 fn possible_count_names(counters: &BTreeSet<&str>) -> Vec<String> {
     let terms = names::all_terms();
-    let mut possible_names = Vec::new();
+    let mut possible_names = Vec::from(OPTIONAL_COUNTS.map(str::to_owned));
     for counter in counters {
         let possible = terms.iter().filter(|term| glossary_categories(counter).contains(&term.category));
         possible_names.extend(possible.map(|term| metric_name(&format!("{counter}.{}", term.name))));

@@ -146,6 +146,20 @@ pub struct Check {
 }
 
 impl Check {
+    /// Stands for any requirement on the peak of a gauge, to choose the length of a run before there are metrics.
+    pub fn on_peak(gauge: &str) -> Self {
+        let requirement = Requirement::parse(&format!("{gauge}<=100%")).expect("a gauge's id is a name");
+        let column = Column {
+            name: gauge.to_owned(),
+            label: format!("{gauge}%"),
+            unit: Unit::Percent,
+            is_total: false,
+            aggregate: Aggregate::Peak,
+            percent_above: None,
+        };
+        Self { requirement, column }
+    }
+
     /// Whether the requirement is met. It is not if there was nothing to measure, and a lower bound never meets an
     /// upper limit.
     pub fn holds(&self, metrics: &Metrics) -> bool {

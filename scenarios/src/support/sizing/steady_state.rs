@@ -10,10 +10,12 @@ use crate::support::scenario_file::Setting;
 use groundhog_reports::simulated;
 use groundhog_sim::metrics::UTILISATION;
 use groundhog_sim::plan::cycles::{Cycle, Load, Reach};
-use groundhog_sim::plan::keys::TRAFFIC;
+use groundhog_sim::plan::keys::streams::{CONFIG, MAIL, RING};
+use groundhog_sim::plan::keys::{TIME, TRAFFIC};
 use groundhog_sim::plan::script::{Role, Script, ScriptEntry};
 use groundhog_sim::plan::series::{Series, fitted_duration_us};
 use groundhog_sim::plan::{Key, Scenario};
+use groundhog_sim::traffic::log::Log;
 
 /// The most messages that a run is lengthened to. Only the user can ask for more.
 const MAX_MESSAGES: f64 = 400_000.0;
@@ -27,6 +29,8 @@ const DILUTION: u64 = 10;
 /// If chance decides which messages fail, a trial is lengthened until its requirements allow this many to do so.
 const MIN_ALLOWED_FAILURES: f64 = 5.0;
 
+const INBOX_MAILS: f64 = 64.0;
+
 /// The lengths of steady traffic, in milliseconds.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Lengths {
@@ -39,6 +43,20 @@ impl Lengths {
         let requested_us = load.value(&TRAFFIC.duration_ms) as u64 * 1_000;
         let duration_ms = fitted_duration_us(load.scenario(), requested_us) / 1_000;
         Self { warmup_ms: load.value(&TRAFFIC.warmup_ms) as u64, duration_ms }
+    }
+
+    /// Whole plays of a log: one, unless a cycle such as expiry needs longer to settle.
+    pub fn of_log(scenario: &Scenario, play_ms: u64) -> Self {
+        let mut lengths = Self { warmup_ms: 0, duration_ms: play_ms };
+        for cycle in cycles_beyond_play(scenario, play_ms) {
+            lengths.warmup_ms = lengths.warmup_ms.max(whole_ms(cycle.fill_s).next_multiple_of(play_ms));
+            lengths.duration_ms = lengths.duration_ms.max(whole_ms(cycle.period_s).next_multiple_of(play_ms));
+        }
+        if has_script(scenario) {
+            // A warm-up would hide the entries.
+            return Self { warmup_ms: 0, duration_ms: lengths.warmup_ms + lengths.duration_ms };
+        }
+        lengths
     }
 
     pub fn whole_ms(self) -> f64 {
@@ -84,6 +102,13 @@ impl Lengths {
             && self.warmup_ms <= TRAFFIC.warmup_ms.range.end().unsigned_abs()
             && self.duration_ms <= TRAFFIC.duration_ms.range.end().unsigned_abs()
     }
+}
+
+/// The cycles that can refuse messages, and that one play of a log is too short for.
+fn cycles_beyond_play(scenario: &Scenario, play_ms: u64) -> Vec<Cycle> {
+    let mut cycles = scenario.protection.cycles(&Load::of(scenario));
+    cycles.retain(|cycle| cycle.reach == Reach::Everything && whole_ms(cycle.fill_s) > play_ms);
+    cycles
 }
 
 /// Rounds up, but not for the last bits of a division.
@@ -175,10 +200,12 @@ pub fn lengthen(
     // warm-up would be a time without the faults that were asked for.
     let mut counts = Series::all(scenario);
     counts.retain(|series| series.period_ms().is_none());
-    let keeps_warmup = is_fixed(TRAFFIC.warmup_ms.path)
+    let keeps_warmup = load.is_log()
+        || is_fixed(TRAFFIC.warmup_ms.path)
         || has_script(scenario)
         || counts.iter().any(|series| series.is_repeated() || !series.is_placed());
-    let keeps_duration = is_fixed(TRAFFIC.duration_ms.path)
+    let keeps_duration = load.is_log()
+        || is_fixed(TRAFFIC.duration_ms.path)
         || (has_script(scenario) && !checks.iter().all(cannot_be_diluted))
         || !counts.is_empty()
         || checks.iter().any(Check::depends_on_duration);
@@ -213,8 +240,47 @@ pub fn lengthen(
             cycles.push(cycle.name);
         }
     }
+    let drain_ms = mail_drain_ms(&load).min(*TIME.settle_ms.range.end() as f64);
+    if drain_ms > load.lowest(&TIME.settle_ms) && !is_fixed(TIME.settle_ms.path) {
+        settings.push(setting(&TIME.settle_ms, drain_ms as i64));
+        cycles.push("the draining of mail");
+    }
     settings.extend(lengths.settings(given));
     Lengthening { settings, cycles }
+}
+
+/// How long a node can need to take a full inbox. A run does not wait for that, and counts the mail as undelivered.
+fn mail_drain_ms(load: &Load<'_>) -> f64 {
+    if load.value(&MAIL.lifetime_ms) <= 0.0 {
+        return 0.0;
+    }
+    let mut entries = Script::of(load.scenario()).entries;
+    entries.retain(|entry| entry.kind.name == "mail-taking");
+    let scripted_us =
+        entries.iter().filter_map(|entry| Some(entry.values.get("after_us")?[0].bounds().1 as f64));
+    let take_ms = scripted_us.fold(load.value(&MAIL.take_after_us), f64::max) / 1e3;
+    let pass_interval =
+        if load.value(&RING.successors) > 0.0 { &RING.maintenance_ms } else { &MAIL.drain_every_ms };
+    // Each round fills custody. One more empties it first.
+    let rounds = (INBOX_MAILS / load.lowest(&CONFIG.custody_entries)).ceil() + 1.0;
+    rounds * (take_ms + load.value(pass_interval))
+}
+
+/// The warm-up that repeats a log until the gauges of `checks` have settled, if it is too short for that and longer
+/// runs are affordable. A store, for example, grows until its replay windows are full.
+pub fn log_warmup_for_gauges(scenario: &Scenario, checks: &[Check]) -> Option<Setting> {
+    let play_ms = Log::of(scenario)?.length_us / 1_000;
+    let load = Load::of(scenario);
+    let mut cycles = scenario.protection.cycles(&load);
+    cycles.retain(|cycle| checks.iter().any(|check| follows(&check.column.name, cycle)));
+    let needed_ms = cycles.iter().map(|cycle| whole_ms(cycle.fill_s.max(cycle.period_s))).max()?;
+    let warmup_ms = needed_ms.saturating_sub(play_ms).min(TRAFFIC.warmup_ms.range.end().unsigned_abs());
+    let lengths = Lengths { warmup_ms, duration_ms: play_ms };
+    let is_longer = lengths.whole_ms() > Lengths::of(&load).whole_ms();
+    // The warm-up is rounded up to whole plays.
+    let is_possible =
+        play_ms <= TRAFFIC.warmup_ms.range.end().unsigned_abs() && lengths.is_affordable(&load, MAX_MESSAGES);
+    (is_longer && is_possible).then(|| setting(&TRAFFIC.warmup_ms, warmup_ms.cast_signed()))
 }
 
 /// The shortest lengths that cover each affordable cycle, whatever the user has chosen.
@@ -264,8 +330,8 @@ fn measured_load<'a>(scenario: &'a Scenario, metrics: &Metrics) -> Load<'a> {
 /// Why runs of ordinary length that met the requirements may not show the steady state, as a clause with a remedy.
 pub fn doubt(scenario: &Scenario, checks: &[Check], metrics: &Metrics) -> Option<String> {
     uncovered_cycles(scenario, checks, metrics).or_else(|| {
-        // A long fault also raises a gauge throughout the measured time.
-        if !Series::all(scenario).is_empty() || has_script(scenario) {
+        // A long fault, or a log that ends at its peak, also raises a gauge throughout the measured time.
+        if Load::of(scenario).is_log() || !Series::all(scenario).is_empty() || has_script(scenario) {
             return None;
         }
         // If a stated cycle explains the rise, covering that cycle is enough.
@@ -280,6 +346,15 @@ pub fn doubt(scenario: &Scenario, checks: &[Check], metrics: &Metrics) -> Option
 pub fn uncovered_cycles(scenario: &Scenario, checks: &[Check], metrics: &Metrics) -> Option<String> {
     let load = &measured_load(scenario, metrics);
     let given = Lengths::of(load);
+    if let Some(log) = Log::of(scenario) {
+        let play_ms = log.length_us / 1_000;
+        let before_last_play_ms = given.whole_ms() as u64 - play_ms;
+        let cycle = *cycles_beyond_play(scenario, play_ms)
+            .iter()
+            .find(|cycle| whole_ms(cycle.fill_s) > before_last_play_ms)?;
+        let time = simulated(whole_ms(cycle.fill_s));
+        return Some(format!("{} takes {time}; leave out {}", cycle.name, TRAFFIC.warmup_ms.path));
+    }
     let mut needed = given;
     let mut settings = Vec::new();
     let mut descriptions = Vec::new();

@@ -1,6 +1,7 @@
 //! Helpers that run the `groundhog` command as a process and parse its output.
 
 pub mod exit;
+pub mod folder;
 
 use serde_json::Value;
 use std::path::Path;

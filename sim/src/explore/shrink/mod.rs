@@ -106,7 +106,7 @@ pub fn shrink(
         runs: search_runs + CONFIRMATION_RUNS,
         one_minimal,
         holds_without_bugs,
-        plan: Plan { shows: Some(invariant.to_owned()), regression: None, ..minimal },
+        plan: Plan { shows: Some(invariant.to_owned()), regression: None, ..minimal.without_unused_log() },
     })
 }
 

@@ -51,7 +51,11 @@ pub fn shrink_with_hints(
         one_minimal,
         // If the original passes without its injected bugs, the search ensures that the result does too.
         holds_without_bugs: search.needs_bugs.then_some(true),
-        plan: Plan { shows: Some(invariant.to_owned()), regression: None, ..search.best },
+        plan: Plan {
+            shows: Some(invariant.to_owned()),
+            regression: None,
+            ..search.best.without_unused_log()
+        },
     })
 }
 

@@ -78,6 +78,10 @@ pub struct Draft {
     pub(crate) triggers: Vec<Trigger>,
     /// The steady traffic, if the scenario has any. Faults and bursts are aimed at it.
     pub(crate) steady: Option<Steady>,
+    /// The messages of `traffic.log`.
+    pub(crate) log: Vec<traffic::LoggedFlow>,
+    /// The nodes that become hubs only if no other is left.
+    pub(super) avoided_hubs: Vec<NodeId>,
     /// The node that runs a database server for all others, if there is one.
     pub(crate) server: Option<NodeId>,
     /// The sender whose packets test a horizon. Its clock is set ahead or behind, within the tolerance.

@@ -53,7 +53,9 @@ impl Draft {
         dice.shuffle(&mut nodes);
         let scripted_senders = self.nodes_of_only_load("node");
         let scripted_receivers = self.nodes_of_only_load("to");
-        nodes.sort_by_cached_key(|node| !scripted_receivers.contains(node));
+        nodes.sort_by_cached_key(|node| {
+            (!scripted_receivers.contains(node), self.avoided_hubs.contains(node))
+        });
         let requested_hubs = self.scale_to_nodes(&keys::LINKS.hubs, self.roll(&keys::LINKS.hubs, &mut dice));
         let mut hub_count =
             self.limit_and_report(&keys::LINKS.hubs, requested_hubs, nodes.len() as u64, MORE_NODES) as usize;

@@ -34,12 +34,12 @@ pub use crate::compat::keys::time::*;
 use super::check::MAX_RUN_US;
 use super::crash_model::CrashModel;
 use super::ending::Ending;
-use super::script::DraftScript;
+use super::script::{DraftScript, Script};
 use super::swarm::{self, Levels};
 use super::{Action, Dice, Entry, Extensions, Fault, Plan, PlanError, Scenario, When};
-use crate::plan::keys;
+use crate::plan::{keys, traffic};
 use crate::sorted::SharedSort;
-use crate::units::ActionId;
+use crate::units::{ActionId, NodeId};
 use std::sync::{Mutex, PoisonError};
 use work_limit::WorkLimit;
 
@@ -115,11 +115,30 @@ fn generate_with_limit(
     work_limit: WorkLimit,
 ) -> Plan {
     assert!((2..=super::MAX_NODES as u32).contains(&scenario.nodes), "{} nodes", scenario.nodes);
+    let plan = generate_avoiding(scenario, seed, levels, work_limit, Vec::new());
+    // The seed picks the receiver, and may pick a node that the script sets against it. Only a seed for which
+    // that is invalid picks again, so that the others keep their plans.
+    let opponents = Script::of(scenario).numbered_beside_receiver();
+    let is_receiver = |node: &NodeId| traffic::receiver(&plan) == Some(*node);
+    if opponents.iter().any(is_receiver) && plan.invalid_entry().is_some() {
+        return generate_avoiding(scenario, seed, |_| plan.swarm, WorkLimit::none(), opponents);
+    }
+    plan
+}
+
+fn generate_avoiding(
+    scenario: &Scenario,
+    seed: u64,
+    levels: impl FnOnce(&Scenario) -> Levels,
+    work_limit: WorkLimit,
+    avoided_hubs: Vec<NodeId>,
+) -> Plan {
     let protection = scenario.protection;
     // The protection may replace some keys for this seed.
     let adapted = protection.scenario(scenario, seed);
     let mut draft = empty_draft(adapted, seed, levels);
     draft.work_limit = work_limit;
+    draft.avoided_hubs = avoided_hubs;
     draft.report_replaced_keys(scenario);
     draft.fit_script();
     // If `time.fit_faults` is set, lengthen the run for faults that would otherwise be cut short.
@@ -154,6 +173,8 @@ fn empty_draft(scenario: Scenario, seed: u64, levels: impl FnOnce(&Scenario) -> 
         adjustments: Mutex::default(),
         triggers: Vec::new(),
         steady: None,
+        log: Vec::new(),
+        avoided_hubs: Vec::new(),
         server: None,
         skewed_sender: None,
         restart_margin_us: None,
@@ -216,6 +237,7 @@ fn finish(mut draft: Draft) -> Plan {
         ending,
         adjustments,
         script,
+        log: draft.log,
         is_fixed: false,
     });
     plan.renumber_faults();

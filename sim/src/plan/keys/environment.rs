@@ -153,5 +153,11 @@ declare! {
         duration_ms = 10_000, 1..=2_592_000_000;
         /// Bytes of data in each message.
         bytes = 128, 1..=60_000;
+        /// A file of recorded arrivals, which replaces the rate and the duration. A path in a scenario file is relative to that file.
+        log = 0, SIZE, notation: Text, example: Some("FILE");
+        /// The columns of the log that hold the time, sender, size, class and count, such as `time=received,sender=user.id`. Usual names need not be given. `size=` reads no size.
+        columns = 0, SIZE, notation: Text;
+        /// Multiplies the log's messages at each moment, and its senders. Fractions are allowed.
+        scale = 1_000_000, 1..=10_000_000_000, notation: Decimal, needs: &[log];
     }
 }

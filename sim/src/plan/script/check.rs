@@ -140,7 +140,7 @@ impl ScriptEntry {
 
 impl Plan {
     /// The first entry that makes this plan invalid. `None` if the plan is valid, or invalid without its script.
-    fn invalid_entry(&self) -> Option<ScriptError> {
+    pub(in crate::plan) fn invalid_entry(&self) -> Option<ScriptError> {
         let traces = &self.extensions().script;
         for (index, trace) in traces.iter().enumerate() {
             if let Some(problem) = trace.problem.clone() {

@@ -5,7 +5,7 @@
 
 use super::links::DirectedLinks;
 use super::sampled::{Sampled, Values, read, set_node};
-use super::{EntryTrace, NodeChoice, NodeName, Role, Script};
+use super::{EntryTrace, NodeChoice, Role, Script};
 use crate::plan::check::{MAX_ACTIONS, MAX_FAULTS};
 use crate::plan::crash_model::Trigger;
 use crate::plan::generator::adjust::Effect;
@@ -118,11 +118,7 @@ impl Draft {
             return SortedSet::new();
         }
         let sends = self.script.source.entries.iter().filter(|entry| entry.kind.is_send());
-        let numbered = |choice: &NodeChoice| match choice {
-            NodeChoice::Named(NodeName::Id(id)) => Some(NodeId(*id)),
-            _ => None,
-        };
-        sends.flat_map(|send| &send.nodes[field]).filter_map(numbered).collect()
+        sends.flat_map(|send| &send.nodes[field]).filter_map(NodeChoice::number).collect()
     }
 
     /// The first stage. Links the nodes of the script, and returns its sends for the caller to add. Call it once

@@ -1,6 +1,6 @@
 //! The names of nodes in a script.
 
-use super::ScriptEntry;
+use super::{Script, ScriptEntry};
 use crate::plan::{Dice, Draft};
 use crate::sorted::SortedSet;
 use crate::units::NodeId;
@@ -84,6 +84,11 @@ impl NodeName {
 }
 
 impl NodeChoice {
+    /// Its node, if it gives one by number.
+    pub(super) const fn number(&self) -> Option<NodeId> {
+        if let Self::Named(NodeName::Id(id)) = self { Some(NodeId(*id)) } else { None }
+    }
+
     const fn is_random(&self) -> bool {
         matches!(self, Self::Between(..) | Self::OneOf(_) | Self::Named(NodeName::Any | NodeName::AnySender))
     }
@@ -119,6 +124,20 @@ impl NodeChoice {
 
 /// The nodes of each field that an entry gives.
 pub(super) type NodeLists = BTreeMap<&'static str, SortedSet<NodeId>>;
+
+impl Script {
+    /// The nodes whose numbers are in an entry that also names the receiver.
+    pub(in crate::plan) fn numbered_beside_receiver(&self) -> Vec<NodeId> {
+        let mut numbered = Vec::new();
+        for entry in &self.entries {
+            let choices = || entry.nodes.values().flatten();
+            if choices().any(|choice| *choice == NodeChoice::Named(NodeName::Receiver)) {
+                numbered.extend(choices().filter_map(NodeChoice::number));
+            }
+        }
+        numbered
+    }
+}
 
 impl ScriptEntry {
     /// Resolves its names, the random ones last, so that they can avoid the others.

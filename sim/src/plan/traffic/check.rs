@@ -28,6 +28,7 @@ pub(crate) fn check(plan: &Plan) -> Result<(), PlanError> {
     if !has_metrics {
         return Ok(());
     }
+    plan.check_logged_flows()?;
     // The protection has already validated the options that it reads itself.
     for action in plan.actions.iter().filter(|action| !plan.protection.reads_options(&action.act)) {
         let location = format_args!("options of action {}", action.id.0);
@@ -38,6 +39,10 @@ pub(crate) fn check(plan: &Plan) -> Result<(), PlanError> {
         ensure(schedule.duration_us > 0, location, "`duration_us` must be at least 1")?;
         let end_us = action.at_us.saturating_add(schedule.length_us());
         ensure(end_us <= plan.end_us, location, "the traffic ends after end_us")?;
+        if schedule.arrivals == Arrivals::Log {
+            let problem = "`salt` must be an id in `groundhog_log`";
+            ensure(plan.logged_flow(&schedule).is_some(), location, problem)?;
+        }
         if schedule.arrivals == Arrivals::ClosedLoop {
             // In a closed loop, `count` is the number of messages in flight.
             let max_in_flight = TRAFFIC.in_flight.range.end().unsigned_abs();

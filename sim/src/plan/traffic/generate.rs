@@ -3,6 +3,7 @@
 //! A protection calls [`Traffic::sample`] and then [`Traffic::add_senders`] while it generates a plan. Rates
 //! are stored in millionths of a message per second ([`Notation::ONE`] is one message per second).
 
+use super::log::Log;
 use super::schedule::{Arrivals, Schedule};
 use super::{AMOUNT_KEYS, TRAFFIC};
 use crate::plan::generator::adjust::Effect;
@@ -10,6 +11,7 @@ use crate::plan::series::{self, Steady};
 use crate::plan::{Draft, Entry, Key, Notation, Scenario};
 use crate::sorted::SortedMap;
 use crate::units::NodeId;
+use groundhog_engine::streams::key::Class;
 
 const US_PER_S: u64 = 1_000_000;
 const NS_PER_S: u128 = 1_000_000_000;
@@ -27,7 +29,7 @@ pub struct Traffic {
     schedule: Schedule,
 }
 
-/// One sender, which the protection turns into a send action.
+/// One sender, which the protection turns into a send action. A log gives one for each class of a node.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Sender {
@@ -41,12 +43,21 @@ pub struct Sender {
     pub count: u32,
     /// Mean time between two messages.
     pub every_us: u64,
-    /// Bytes of data in each message.
+    /// Bytes of data in each message, or in the largest one of a log.
     pub bytes: u32,
+    /// The class that a log gives its messages. Only streams reads classes.
+    pub class: Option<Class>,
     schedule: Schedule,
 }
 
 impl Sender {
+    /// The nodes of these senders, each once.
+    pub(crate) fn nodes(senders: &[Self]) -> Vec<NodeId> {
+        let mut nodes = Vec::from_iter(senders.iter().map(|sender| sender.node));
+        nodes.dedup();
+        nodes
+    }
+
     /// Attaches this sender's schedule to the protection's send action, which must have a `count` field.
     pub fn scheduled(&self, send: &Entry) -> Entry {
         send.with_options(&self.schedule)
@@ -111,6 +122,46 @@ impl Traffic {
     /// Adds a node for each sender that has something to send. The caller links it to the receiver.
     pub fn add_senders(&self, draft: &mut Draft) -> Vec<Sender> {
         let receiver = draft.hubs.first().map_or(NodeId(0), |hub| hub.node);
+        let senders = match Log::of(&draft.scenario) {
+            Some(log) => self.add_logged_senders(draft, receiver, &log),
+            None => self.add_generated_senders(draft, receiver),
+        };
+        if !senders.is_empty() {
+            draft.steady = Some(self.steady(receiver, &senders));
+        }
+        senders
+    }
+
+    fn add_logged_senders(&self, draft: &mut Draft, receiver: NodeId, log: &Log) -> Vec<Sender> {
+        // Time that was added for faults has no traffic.
+        let played_us = self.schedule.warmup_us + self.requested_us;
+        let plays = played_us.div_ceil(log.length_us);
+        let assumption = "the log is repeated, which assumes that the same senders go on like this";
+        draft.report_effect("plays of traffic.log", 1, plays, assumption, Effect::Harmless);
+        let mut dice = draft.dice(TRAFFIC.bytes.path, 0);
+        let flows =
+            log.flows(&draft.scenario, draft.seed, self.senders, || draft.roll(&TRAFFIC.bytes, &mut dice));
+        let mut nodes = SortedMap::new();
+        let mut senders = Vec::new();
+        for (index, class, flow) in flows {
+            let count = flow.times_us.len() as u64 * plays;
+            let largest = flow.bytes.iter().copied().max();
+            senders.push(Sender {
+                node: *nodes.entry(index).or_insert_with(|| draft.add_node()),
+                to: receiver,
+                at_us: self.start_us,
+                count: count as u32,
+                every_us: played_us / count,
+                bytes: largest.map_or_else(|| draft.roll(&TRAFFIC.bytes, &mut dice), u32::from),
+                class,
+                schedule: Schedule { arrivals: Arrivals::Log, salt: flow.id, ..self.schedule },
+            });
+            draft.log.push(flow);
+        }
+        senders
+    }
+
+    fn add_generated_senders(&self, draft: &mut Draft, receiver: NodeId) -> Vec<Sender> {
         let mut dice = draft.dice(TRAFFIC.bytes.path, 0);
         let mut senders = Vec::new();
         let mut measured_messages = 0;
@@ -143,6 +194,7 @@ impl Traffic {
                 count,
                 every_us: (schedule.interval_ns / 1_000).min(max_every_us),
                 bytes: draft.roll(&TRAFFIC.bytes, &mut dice),
+                class: None,
                 schedule,
             });
         }
@@ -156,9 +208,6 @@ impl Traffic {
         let effect = Effect::lighter_if(active_senders * 100 < self.senders * 99);
         if draft.scenario.draws.contains_key(TRAFFIC.senders.path) {
             draft.report_effect(TRAFFIC.senders.path, self.senders, active_senders, remedy, effect);
-        }
-        if !senders.is_empty() {
-            draft.steady = Some(self.steady(receiver, &senders));
         }
         senders
     }
@@ -188,7 +237,7 @@ impl Traffic {
         let cycle_us = US_PER_S.next_multiple_of((self.schedule.interval_ns / 1_000).max(1));
         Steady {
             receiver,
-            senders: senders.iter().map(|sender| sender.node).collect(),
+            senders: Sender::nodes(senders),
             // A protection that has relays or lanes fills in these two fields afterwards.
             relays: SortedMap::new(),
             lane: 0,
@@ -223,6 +272,6 @@ pub fn is_used(scenario: &Scenario) -> bool {
 
 /// Whether the protection has the built-in `[traffic]` section. Compares addresses, because a third-party
 /// protection may have its own section of this name.
-fn has_traffic_section(scenario: &Scenario) -> bool {
+pub fn has_traffic_section(scenario: &Scenario) -> bool {
     scenario.protection.vocabulary().keys().any(|key| std::ptr::eq(key, &TRAFFIC.rate_per_s))
 }

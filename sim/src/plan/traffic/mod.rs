@@ -11,11 +11,14 @@
 mod check;
 mod conflicts;
 mod generate;
+pub mod log;
+mod logged_flow;
 pub(crate) mod schedule;
 
 pub(crate) use check::{check, extra_nodes, schedule_of};
 pub use conflicts::conflict;
-pub use generate::{Sender, Traffic, is_used};
+pub use generate::{Sender, Traffic, has_traffic_section, is_used};
+pub(crate) use logged_flow::LoggedFlow;
 
 use crate::plan::keys::{TRAFFIC, TrafficKeys};
 use crate::plan::{Plan, Section};
@@ -29,8 +32,11 @@ pub const SECTION: Section = TrafficKeys::SECTION;
 pub const AMOUNT_KEYS: [&str; 3] =
     [TRAFFIC.rate_per_s.path, TRAFFIC.sender_rate_per_s.path, TRAFFIC.in_flight.path];
 
-/// The maximum number of messages that a rate may produce in one run. Invariants keep state for each of them.
-const MAX_MESSAGES: u64 = 10_000_000;
+/// The keys that apply only to a log.
+pub const LOG_KEYS: [&str; 3] = [TRAFFIC.log.path, TRAFFIC.columns.path, TRAFFIC.scale.path];
+
+/// The maximum number of messages that a rate or a log may produce in one run. Invariants keep state for each of them.
+pub const MAX_MESSAGES: u64 = 10_000_000;
 
 /// The receiver of `node`'s steady traffic, and how many sequences of a lease the node has used before that
 /// traffic starts. `None` if it has used none.

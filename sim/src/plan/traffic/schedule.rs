@@ -15,6 +15,8 @@ pub(crate) enum Arrivals {
     /// A message is sent when an earlier one has finished. The action's `count` is the number of messages in
     /// flight, not the total.
     ClosedLoop,
+    /// The times of a [`LoggedFlow`](super::LoggedFlow).
+    Log,
 }
 
 /// The `options` of a send action. Times are relative to the action's `at_us`.
@@ -79,10 +81,10 @@ impl Iterator for SendTimes {
         // Each `Purpose` selects an independent random value. Its name has no other meaning here.
         let gap_ns = match arrivals {
             Arrivals::Poisson => exponential(interval_ns, random.draw(Purpose::Generate).bits()),
-            // The first message is due at `phase_ns` itself. A closed loop has no send times, and is listed
-            // only to complete the match.
-            Arrivals::Constant | Arrivals::ClosedLoop if self.next_index == 0 => 0,
-            Arrivals::Constant | Arrivals::ClosedLoop => interval_ns,
+            // The first message is due at `phase_ns` itself.
+            Arrivals::Constant if self.next_index == 0 => 0,
+            Arrivals::Constant => interval_ns,
+            Arrivals::ClosedLoop | Arrivals::Log => return None,
         };
         let jitter_ns = random.draw(Purpose::Latency).between(0, jitter_us.saturating_mul(1_000));
         self.next_index += 1;

@@ -117,6 +117,7 @@ fn offer_message(world: &mut World, index: u32, ordinal: u32, burst: &Burst, ski
         return world.record(&Event::NotSent { message: id, node, cause: LossCause::NOT_READY });
     }
     let intended = world.now();
+    let bytes = world.message_bytes(id, bytes);
     let message =
         Message { id, copy: 0, first_copy: 0, token: None, skip_to, is_repeat: false, intended, to, bytes };
     inbox(world, node).work.push(Work::Send(message));

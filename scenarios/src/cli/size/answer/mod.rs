@@ -5,7 +5,7 @@ mod partial;
 mod proof;
 mod warnings;
 
-use super::confirmation::has_traffic;
+use super::confirmation::has_flat_traffic;
 use super::experiment::{Experiment, Values, assignments};
 use super::trials::{Estimate, SearchTrials, Trial, Verdict};
 use super::{assumptions, bottleneck, objections, other_limit};
@@ -256,7 +256,7 @@ impl Analysis<'_> {
 
     /// The advice for a trial that had too few messages for a proof.
     fn longer_load(&self, trial: &Trial) -> String {
-        if !has_traffic(&trial.scenario) {
+        if !has_flat_traffic(&trial.scenario) {
             return "lengthen the load".to_owned();
         }
         let load = Load::of(&trial.scenario);
@@ -318,7 +318,8 @@ impl Analysis<'_> {
         let measures_script = |other: &&Trial| {
             other.value == trial.value && has_script(&other.scenario) && !other.is_stretched()
         };
-        assumptions::describe(self.trials.iter().rfind(measures_script).unwrap_or(trial))
+        let Trial { scenario, metrics, .. } = self.trials.iter().rfind(measures_script).unwrap_or(trial);
+        assumptions::describe(scenario, metrics)
     }
 
     /// Explains why the value beyond the answer fails, or why both ends of the range do if no value passes.

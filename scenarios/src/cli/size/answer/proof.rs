@@ -18,6 +18,9 @@ impl Analysis<'_> {
         let long_runs: Option<Vec<&Trial>> =
             values.iter().map(|value| self.search.long_run(*value)).collect();
         let Some(long_runs) = long_runs else {
+            if Load::of(&self.last_trial(values[0]).scenario).is_log() {
+                return Some("none, because each passing trial plays the whole log.".to_owned());
+            }
             let reason = if self.experiment.long_run == Some(0) {
                 "it was turned off"
             } else if self.search.finding.is_none() {

@@ -7,7 +7,7 @@ use crate::cli::size::relief::{Resource, busy_resources};
 use crate::cli::size::trials::Trial;
 use crate::support::sizing::search::{Boundary, Finding, Phase};
 use crate::support::sizing::steady_state::{Lengthening, cycle_after_script};
-use groundhog_reports::adjustment_lines;
+use groundhog_reports::{adjustment_lines, measurement};
 use groundhog_sim::plan::Adjustment;
 
 /// The range of the errors in the table of the manual.
@@ -19,6 +19,7 @@ impl Analysis<'_> {
         let warnings = [
             ("adjusted", self.describe_adjustments(finding, /* harmless */ false)),
             ("missed-traffic", self.missed_traffic_warning()),
+            ("fewer-deliveries", if self.limits_undelivered() { None } else { self.shortfall(finding) }),
             ("not-steady", self.early_script_warning(finding)),
             ("not-monotonic", self.monotonicity_warning(finding)),
             ("few-samples", self.few_samples_warning(finding).or_else(|| self.single_seed_warning())),
@@ -43,7 +44,45 @@ impl Analysis<'_> {
                 cycles.join(" and ")
             ));
         }
+        if self.limits_undelivered() {
+            notes.extend(self.shortfall(finding));
+        }
         notes
+    }
+
+    /// Whether the requirements bound the undelivered messages of the passing trials, so that those are no surprise.
+    fn limits_undelivered(&self) -> bool {
+        let only_refuses =
+            |trial: &Trial| trial.metrics.share("undelivered") <= trial.metrics.share("refused");
+        self.checks.iter().any(|check| match check.column.name.as_str() {
+            "refused" => self.trials.iter().filter(|trial| trial.passed()).all(only_refuses),
+            name => {
+                ["undelivered", "delivered", "losses"].contains(&name) || check.allowed_percent().is_some()
+            }
+        })
+    }
+
+    /// Compares the answer with the passing value that delivers most, if chance does not explain their difference.
+    fn shortfall(&self, finding: &Finding) -> Option<String> {
+        if self.checks.is_empty() {
+            return None;
+        }
+        let missing = |trial: &Trial| trial.metrics.share("undelivered");
+        let by_missing = |left: &&Trial, right: &&Trial| missing(left).total_cmp(&missing(right));
+        let answers = finding.decisive().answer_values().into_iter();
+        let answer = answers.map(|value| self.search.passing_trial(value)).max_by(by_missing)?;
+        let others = self.trials.iter().filter(|trial| trial.passed() && trial.value != answer.value);
+        let generous = others.min_by(by_missing)?;
+        // Three standard deviations of a count of independent losses.
+        let noise = 3.0 * (missing(generous) / (generous.metrics.messages * generous.seeds as f64)).sqrt();
+        if missing(answer) <= missing(generous) + noise || generous.metrics.messages <= 0.0 {
+            return None;
+        }
+        let [at_answer, at_best] = [answer, generous].map(|trial| measurement(100.0 * missing(trial)));
+        let [answer, generous] = [answer, generous].map(|trial| self.readable(trial.value));
+        Some(format!(
+            "{answer} delivers fewer of its messages than {generous}: {at_answer}% are undelivered instead of {at_best}%."
+        ))
     }
 
     /// States the error of the machine model, if the answer depends on it. The confidence does not cover that error.

@@ -7,12 +7,14 @@ mod keys;
 mod question;
 
 pub use keys::{VariedKey, exact_time, key_of, keyword_value, max_value};
+pub use question::combined_question;
 
 use super::Arguments;
 use super::sampling::Sampling;
 use crate::runner::options::{PlanOptions, check_seed_range};
 use crate::support::Result;
 use crate::support::catalogue::CATALOGUE;
+use crate::support::scenario_file::question::Question;
 use crate::support::scenario_file::{Setting, profile};
 use crate::support::sizing::axis::Axis;
 use crate::support::sizing::column::Selector;
@@ -22,7 +24,6 @@ use crate::support::target::Target;
 use groundhog_sim::plan::keys::program::GUARANTEE;
 use groundhog_sim::plan::{Adjustment, Draw, Scenario};
 use groundhog_sim::program::REFUSED_NEW;
-use question::combined_question;
 
 /// The key that bounds the share of new messages that a protection may refuse.
 const REFUSAL_BOUND: &str = GUARANTEE.max_refused_percent.path;
@@ -56,15 +57,10 @@ pub struct Experiment<'a> {
 }
 
 impl<'a> Experiment<'a> {
-    /// Combines the command line with the scenario's own question, and rejects what cannot be run.
-    pub fn new(name: &'a str, arguments: &'a Arguments) -> Result<Self> {
+    /// Rejects a question that cannot be run.
+    pub fn new(name: &'a str, arguments: &'a Arguments, question: Question) -> Result<Self> {
         let plan_options = &arguments.plan_options;
-        let question = combined_question(name, arguments)?;
-        let vary = question.vary.into_iter().next().ok_or_else(|| {
-            format!(
-                "{name} has no question of its own: add --vary KEY=LO..HI and --require, such as 'p99<100ms'"
-            )
-        })?;
+        let vary = question.vary.into_iter().next().expect("a search has a key to vary");
         // Only the command line's own options are checked, not the scenario's defaults.
         let has_range_options =
             arguments.question.precision.is_some() || arguments.question.confirm_seeds.is_some();
@@ -251,7 +247,12 @@ fn by_combinations(by: &[Axis]) -> Vec<Vec<Setting>> {
 }
 
 /// Loads the scenario `name` with `settings` in addition to those of the command line.
-fn target_with(name: &str, plan_options: &PlanOptions, settings: &[Setting], seed: u64) -> Result<Target> {
+pub fn target_with(
+    name: &str,
+    plan_options: &PlanOptions,
+    settings: &[Setting],
+    seed: u64,
+) -> Result<Target> {
     let mut plan_options = plan_options.clone();
     plan_options.set.extend_from_slice(settings);
     plan_options

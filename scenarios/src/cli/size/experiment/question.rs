@@ -11,7 +11,7 @@ use groundhog_reports::input::has_extension;
 use std::path::Path;
 
 /// The options of the command line, with the scenario's `[question]` as their defaults.
-pub(super) fn combined_question(name: &str, arguments: &Arguments) -> Result<Question> {
+pub fn combined_question(name: &str, arguments: &Arguments) -> Result<Question> {
     let settings = arguments.plan_options.settings();
     let text = scenario_text(name)?;
     let mut defaults = Question::of_file(name, &text, &settings)?;
@@ -23,10 +23,6 @@ pub(super) fn combined_question(name: &str, arguments: &Arguments) -> Result<Que
             second.key
         )
         .into());
-    }
-    if defaults.vary.is_empty() && given.vary.is_empty() {
-        // Report a misspelled key first, because it may be why there is no question.
-        arguments.plan_options.targets(name)?;
     }
     // Setting or varying the file's `by` key replaces the file's list of values.
     let overridden: Vec<&String> =

@@ -8,6 +8,7 @@ use super::{SearchTrials, Trial};
 use crate::support::sizing::requirement::{Check, can_bind};
 use crate::support::sizing::search::Boundary;
 use groundhog_sim::figures::LimitUse;
+use groundhog_sim::plan::cycles::Load;
 
 /// The hardest value that is expected to pass.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,7 +29,9 @@ impl SearchTrials {
         let distance_to_limit = |gauge: &str| {
             let room_at_good = room(passing, gauge, allowed)?;
             if self.is_varied_limit(gauge) {
-                return (bad < good).then_some(room_at_good);
+                let at_one_peak = room_at_one_peak(passing, gauge, allowed)
+                    .filter(|room| *room < good.abs_diff(bad).into());
+                return (bad < good).then_some(at_one_peak.unwrap_or(room_at_good));
             }
             let is_full = use_of(failing, gauge).is_some_and(|used| used.most >= used.limit);
             if !is_full || !can_bind(gauge, checks) {
@@ -71,4 +74,10 @@ fn room(trial: &Trial, gauge: &str, allowed_percent: f64) -> Option<u128> {
     let quantile =
         if allowed_percent > 0.0 { trial.levels.exceeded_by(gauge, allowed_percent) } else { None };
     Some(limit.saturating_sub(quantile.unwrap_or(most)).into())
+}
+
+/// Like [`room`] for a log, whose failures often all come at its highest peak. Each missing entry costs a message there.
+fn room_at_one_peak(trial: &Trial, gauge: &str, allowed_percent: f64) -> Option<u128> {
+    let allowed_messages = (trial.metrics.messages * allowed_percent / 100.0) as u128;
+    Load::of(&trial.scenario).is_log().then_some(room(trial, gauge, 0.0)? + allowed_messages)
 }

@@ -9,7 +9,7 @@ mod refusals;
 mod simulation;
 
 pub use estimate::Estimate;
-pub use simulation::run_experiment;
+pub use simulation::{ran_to_end, run_experiment};
 
 use super::experiment::Experiment;
 use super::sampling::Randomness;
@@ -78,6 +78,8 @@ pub struct Trial {
     pub violating_seeds: u64,
     /// Whether it fails because its backlog kept growing.
     pub is_overloaded: bool,
+    /// Whether it fails because no message arrived, which meets many requirements.
+    pub delivers_nothing: bool,
     /// The name of the resource whose relief helps most, if that was tested.
     pub bottleneck: Option<&'static str>,
     /// Whether a larger lane window relieves it, if that was tested.
@@ -125,15 +127,18 @@ impl Trial {
             && !Series::all(&self.scenario).iter().any(Series::is_repeated)
     }
 
+    /// Whether it fails whatever its requirements are.
+    const fn is_broken(&self) -> bool {
+        self.violated.is_some() || self.is_overloaded || self.delivers_nothing
+    }
+
     pub fn passed(&self) -> bool {
-        self.violated.is_none() && !self.is_overloaded && self.assessments.iter().all(|verdict| verdict.holds)
+        !self.is_broken() && self.assessments.iter().all(|verdict| verdict.holds)
     }
 
     /// Whether it fails by more than noise can explain.
     pub fn fails_clearly(&self) -> bool {
-        self.violated.is_some()
-            || self.is_overloaded
-            || self.assessments.iter().any(|verdict| verdict.fails_clearly)
+        self.is_broken() || self.assessments.iter().any(|verdict| verdict.fails_clearly)
     }
 
     pub fn verdict(&self) -> Verdict {

@@ -121,6 +121,7 @@ impl OpenTrial {
             violated: None,
             violating_seeds: 0,
             is_overloaded: false,
+            delivers_nothing: false,
             bottleneck: None,
             waits_for_lane: false,
             repeat: String::new(),
@@ -142,6 +143,7 @@ impl OpenTrial {
         let is_worthwhile =
             load.rate_per_s * whole_ms / 1e3 > LARGE_RUN_MESSAGES && 4.0 * (warmup_ms + part_ms) <= whole_ms;
         let keeps_question = Series::all(&self.trial.scenario).is_empty()
+            && !load.is_log()
             && !has_script(&self.trial.scenario)
             && !checks.iter().any(|check| check.depends_on_duration() || check.column.is_whole_run_ratio());
         if !is_worthwhile || !keeps_question || experiment.varied.path() == duration.path {
@@ -206,6 +208,7 @@ impl OpenTrial {
         trial.violating_seeds = totals.causes.values().map(|cause| cause.seeds).sum();
         trial.is_overloaded = trial.metrics.is_overloaded
             && checks.iter().any(|check| !OVERLOAD_METRICS.contains(&check.column.name.as_str()));
+        trial.delivers_nothing = !checks.is_empty() && trial.metrics.delivers_nothing();
         let seed_options = format!("{} --seeds {}", passed_options(&["from"]), trial.seeds);
         trial.repeat = run_command(experiment.name, &self.settings, &seed_options);
         // The ordinary trials have shown the undiluted value.
@@ -281,7 +284,7 @@ impl OpenTrial {
     pub fn standing(&self) -> Standing {
         let trial = &self.trial;
         let by_requirements = Standing::of(&trial.assessments, trial.seeds);
-        let is_broken = trial.violated.is_some() || trial.is_overloaded;
+        let is_broken = trial.is_broken();
         // One random seed cannot tell a limit from a rare bug, or overload from a passing surge.
         let is_exception = is_broken
             && trial.randomness.is_random()

@@ -9,7 +9,7 @@ use super::long_runs::Scales;
 use super::open_trial::OpenTrial;
 use super::pace::{Pace, Work};
 use super::{Estimate, Measurements, SearchTrials, Trial};
-use crate::cli::size::confirmation::has_traffic;
+use crate::cli::size::confirmation::has_flat_traffic;
 use crate::cli::size::experiment::{Experiment, Values};
 use crate::cli::size::runs::{Runner, out_of_time_failure};
 use crate::cli::size::{long_run, other_limit};
@@ -98,7 +98,7 @@ pub(super) struct Simulation<'a> {
 }
 
 /// Whether the single run in `results` finished.
-fn ran_to_end(results: &TargetResults) -> bool {
+pub fn ran_to_end(results: &TargetResults) -> bool {
     results.totals.seeds == 1 && results.totals.cuts.is_empty()
 }
 
@@ -367,8 +367,10 @@ impl Simulation<'_> {
         let length = running.length() / phase_factor(running.trial.phase);
         let long_run_messages = long_run::messages(&running.trial.scenario, self.experiment.long_run) as f64;
         let length_per_message = sized.length() / sized.trial.messages_per_run().max(1.0);
-        let long_run_length = if has_traffic(&running.trial.scenario) {
+        let long_run_length = if has_flat_traffic(&running.trial.scenario) {
             long_run_messages * length_per_message
+        } else if Load::of(&running.trial.scenario).is_log() {
+            0.0
         } else {
             long_run::TRIAL_LENGTHS * length
         };

@@ -79,6 +79,19 @@ impl Metrics {
         })
     }
 
+    /// A count as a fraction of the offered messages.
+    pub fn share(&self, name: &str) -> f64 {
+        match self.get(name) {
+            Some(Metric::Count { count, messages, .. }) if messages > 0.0 => count / messages,
+            _ => 0.0,
+        }
+    }
+
+    /// Whether complete runs offered messages in their measured time, and delivered none.
+    pub fn delivers_nothing(&self) -> bool {
+        !self.has_ended_early && self.share("undelivered") >= 1.0
+    }
+
     /// The heading of the figure with this id.
     pub fn title(&self, id: &str) -> Option<&'static str> {
         self.titles.get(id).copied()

@@ -10,7 +10,7 @@ use crate::plan::generator::adjust::Effect;
 use crate::plan::keys::streams::RELAYS;
 use crate::plan::traffic::{Sender, Traffic};
 
-/// The class of all steady traffic.
+/// The class of steady traffic, unless a log gives another.
 pub(crate) const CLASS: Class = Class::Application;
 
 /// Adds the senders and their actions. [`attach_schedules`] completes the actions.
@@ -18,8 +18,9 @@ pub(crate) fn generate(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> 
     let senders = traffic.add_senders(draft);
     let Some(receiver) = senders.first().map(|sender| sender.to) else { return senders };
     let route = if draft.ring.is_some() { Route::Ring } else { Route::Links };
+    let nodes = Sender::nodes(&senders);
     let relay_count =
-        if route == Route::Links { choose_relay_count(draft, receiver, senders.len()) } else { 0 };
+        if route == Route::Links { choose_relay_count(draft, receiver, nodes.len()) } else { 0 };
     let relays: Vec<NodeId> = (0..relay_count).map(|_| draft.add_node()).collect();
     for relay in &relays {
         // This links the relay to the receiver.
@@ -31,7 +32,8 @@ pub(crate) fn generate(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> 
         steady.relays = steady.senders.iter().copied().zip(relays.iter().copied().cycle()).collect();
     }
     let mut relays_in_turn = relays.iter().copied().cycle();
-    for &Sender { node, at_us, count, every_us, bytes, .. } in &senders {
+    for of_node in senders.chunk_by(|one, next| one.node == next.node) {
+        let node = of_node[0].node;
         let via = relays_in_turn.next();
         match via {
             Some(relay) => draft.link(node, relay),
@@ -39,8 +41,11 @@ pub(crate) fn generate(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> 
             // Members of a ring connect on demand.
             None => {}
         }
-        let burst = Burst { via, route, count, every_us, bytes, ..Burst::one(receiver, CLASS) };
-        draft.add_action(at_us, node, Act::Send(burst));
+        for &Sender { at_us, count, every_us, bytes, class, .. } in of_node {
+            let burst =
+                Burst { via, route, count, every_us, bytes, ..Burst::one(receiver, class.unwrap_or(CLASS)) };
+            draft.add_action(at_us, node, Act::Send(burst));
+        }
     }
     // Reconnects are added last, because `attach_schedules` expects each sender's first action to be its
     // send.
@@ -61,7 +66,7 @@ fn connect_late(draft: &mut Draft<'_>, senders: &[Sender], relays: &[NodeId]) {
     // Close after 5% of the time until the first send, and reopen after 95% of it.
     let margin_us = earliest.at_us / 20;
     let closed_for_us = earliest.at_us - 2 * margin_us;
-    let sender_nodes: Vec<NodeId> = senders.iter().map(|sender| sender.node).collect();
+    let sender_nodes = Sender::nodes(senders);
     let receiver_peers = if relays.is_empty() { &sender_nodes } else { relays };
     for node in receiver_peers {
         add_reconnect(draft, margin_us, closed_for_us, *node, earliest.to);

@@ -26,6 +26,7 @@ const START_AND_END: u32 = 2;
 #[derive(Clone, Copy, Debug)]
 pub struct SendJob {
     pub(super) message: MessageId,
+    pub(super) bytes: u32,
     /// The destination that the origin signs. A lookup searches the ring for its final node, so it is signed
     /// for its first hop.
     pub(super) signed_for: NodeId,
@@ -142,9 +143,10 @@ impl StreamsWorld<'_> {
         }
         let first_hop = if burst.route == Route::Search { self.hop_towards(node, burst.to) } else { None };
         let signed_for = first_hop.unwrap_or(burst.to);
+        let bytes = self.message_bytes(message, burst.bytes);
         // The queue is part of the node's volatile state, which a crash discards.
         let queue = &mut self.volatile(node).jobs[burst.class.index()];
-        queue.push(SendJob { message, signed_for, intended_at: now, give_up_at });
+        queue.push(SendJob { message, bytes, signed_for, intended_at: now, give_up_at });
     }
 
     /// Polls for the next job of a class. Jobs are in order, unless injected nondeterminism reorders them.

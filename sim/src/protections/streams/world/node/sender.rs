@@ -132,7 +132,7 @@ async fn sign_and_send(process: &Process, job: &SendJob, sequence: Sequence) {
     process.record(&Observed::ReserveAnswered { message, node, life, answer: Some(sequence), refusal: None });
     let destination = process.with_world(|world| world.account_of(job.signed_for));
     let sequence = process.with_world(|world| world.number_to_sign(message, life, sequence));
-    let data = message_data(process, message);
+    let data = message_data(process, message, job.bytes);
     let draft = Draft {
         destination,
         id: transaction_id(message),
@@ -179,10 +179,10 @@ fn check_signed(draft: &Draft<'_>, signed: &SignedTransaction, auditor: &Auditor
 
 /// The message's kind, its id and zero padding, wrapped in a namespace payload if its burst (the action that
 /// sends it) uses the namespace.
-fn message_data(process: &Process, message: MessageId) -> Vec<u8> {
+fn message_data(process: &Process, message: MessageId, bytes: u32) -> Vec<u8> {
     let burst = burst_of(&process.plan, message);
     let injected_length = process.nondeterminism.as_ref().and_then(|nondeterminism| nondeterminism.bytes());
-    let length = injected_length.unwrap_or(burst.bytes).max(1) as usize;
+    let length = injected_length.unwrap_or(bytes).max(1) as usize;
     let kind = match (burst.route, burst.class) {
         (Route::Search, Class::Control) => MessageKind::FindSuccessorRequest,
         (Route::Search, _) => MessageKind::SearchEntry,

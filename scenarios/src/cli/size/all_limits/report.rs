@@ -1,0 +1,253 @@
+//! Presents all limits on the terminal, and as JSON, CSV and HTML.
+
+use super::limit::{HEADROOM_PERCENT, Limit};
+use super::study::Study;
+use crate::cli::size::assumptions;
+use crate::cli::size::experiment::assignment;
+use crate::cli::size::output::LABEL_WIDTH;
+use crate::runner::exit::with_verdict;
+use crate::support::invocation::current_command_line;
+use crate::support::print::text;
+use crate::support::sizing::metrics::{Metric, Metrics};
+use crate::support::sizing::requirement::can_bind;
+use groundhog_reports::sizing::TableReport;
+use groundhog_reports::{Failure, ReportError, count, csv, labelled, measurement, table, write_files};
+use groundhog_sim::metrics::UTILISATION;
+use serde::Serialize;
+use serde_json::{Value, json};
+use std::path::Path;
+
+const HEADINGS: [&str; 5] = ["key", "present", "peak", "needed", "recommended"];
+
+/// Other limits bound these gauges, or they refuse nothing when they are full.
+const IMPLIED_GAUGES: [&str; 6] =
+    ["busiest-lane", "fullest-store", "sender-table", "references-sent", "references-received", "tombstones"];
+
+#[derive(Serialize)]
+struct Row {
+    key: &'static str,
+    present: Option<u64>,
+    peak: u64,
+    needed: u64,
+    recommended: Option<u64>,
+    #[serde(skip)]
+    share_used: f64,
+}
+
+impl Row {
+    fn new(limit: &Limit) -> Self {
+        let &Limit { key, present, peak, mean_rate, .. } = limit;
+        let share_used = present.map_or(0.0, |present| mean_rate.unwrap_or(peak as f64) / present as f64);
+        Self {
+            key: key.path,
+            present,
+            peak,
+            needed: limit.needed(),
+            recommended: limit.recommended(),
+            share_used,
+        }
+    }
+
+    fn cells(&self, format: fn(Option<u64>) -> String) -> Vec<String> {
+        let values = [self.present, Some(self.peak), Some(self.needed), self.recommended];
+        std::iter::once(self.key.to_owned()).chain(values.map(format)).collect()
+    }
+}
+
+/// The fields are those of docs/summary.schema.json.
+#[derive(Default, Serialize)]
+pub struct Report {
+    question: String,
+    answer: String,
+    headroom_percent: u64,
+    limits: Vec<Row>,
+    /// `None` after a failure.
+    settings: Option<Vec<String>>,
+    memory_bytes: Option<u64>,
+    disk_busy_percent: Option<u64>,
+    cpu_busy_percent: Option<u64>,
+    assumes: Option<String>,
+    confirmed: Option<String>,
+    notes: Vec<String>,
+    warnings: Vec<String>,
+    repeat: String,
+    #[serde(skip)]
+    headroom: Option<String>,
+    #[serde(skip)]
+    pub failures: Vec<Failure>,
+}
+
+impl Report {
+    pub fn new(study: Study<'_>) -> Self {
+        let mut report = Self {
+            question: study.name.to_owned(),
+            answer: "The peaks could not be measured.".to_owned(),
+            headroom_percent: HEADROOM_PERCENT,
+            repeat: current_command_line(),
+            ..Self::default()
+        };
+        if let Some(measured) = &study.measured {
+            let metrics = &measured.metrics;
+            report.limits = study.limits.iter().filter(|limit| limit.peak > 0).map(Row::new).collect();
+            report.limits.sort_by(|left, right| right.share_used.total_cmp(&left.share_used));
+            report.answer = describe_tightest(&report.limits);
+            if study.failures.is_empty() {
+                report.settings = Some(study.changes().iter().map(assignment).collect());
+            } else {
+                report.answer = format!("These values are not confirmed. {}", report.answer);
+            }
+            report.memory_bytes = memory_bytes(metrics);
+            [report.disk_busy_percent, report.cpu_busy_percent, _] =
+                UTILISATION.map(|gauge| peak(metrics, gauge));
+            report.headroom = Some(study.describe_headroom());
+            report.assumes = assumptions::describe(&measured.scenario, metrics);
+            report.confirmed = study.describe_confirmation();
+            report.notes = study.notes();
+            report.notes.extend(describe_unknown_gauges(&study.limits, metrics));
+            report.warnings = study.warnings();
+        }
+        Self { failures: study.failures, ..report }
+    }
+
+    /// The labels and texts below the table.
+    fn details(&self) -> Vec<(&'static str, String)> {
+        let memory = self
+            .memory_bytes
+            .map(|bytes| format!("The tables take at most {} bytes at their peak.", count(bytes)));
+        let busy = self.disk_busy_percent.zip(self.cpu_busy_percent);
+        let busy =
+            busy.map(|(disk, cpu)| format!("On average, the disk is {disk}% busy and the processor {cpu}%."));
+        let optional = [
+            ("memory", memory),
+            ("utilisation", busy),
+            ("headroom", self.headroom.clone()),
+            ("assumes", self.assumes.clone()),
+            ("confirmed", self.confirmed.clone()),
+        ];
+        let mut details =
+            Vec::from_iter(optional.into_iter().filter_map(|(label, text)| Some((label, text?))));
+        details.extend(self.notes.iter().map(|note| ("note", note.clone())));
+        details.extend(self.warnings.iter().map(|warning| ("warning", warning.clone())));
+        details
+    }
+
+    /// The labels and texts that can be pasted, and so are never wrapped.
+    fn commands(&self) -> Vec<(&'static str, String)> {
+        let settings = self.settings.as_ref().map(|settings| {
+            if settings.is_empty() {
+                "Keep the present values.".to_owned()
+            } else {
+                format!("--set {}", settings.join(" --set "))
+            }
+        });
+        settings
+            .map(|settings| ("settings", settings))
+            .into_iter()
+            .chain([("repeat", self.repeat.clone())])
+            .collect()
+    }
+
+    fn readable_rows(&self) -> Vec<Vec<String>> {
+        self.limits
+            .iter()
+            .map(|row| row.cells(|value| value.map_or_else(|| "unlimited".to_owned(), count)))
+            .collect()
+    }
+
+    pub fn details_text(&self) -> String {
+        let mut out = String::new();
+        for (label, text) in self.details() {
+            out += &labelled(label, &text, LABEL_WIDTH, text::width());
+        }
+        for (label, text) in self.commands() {
+            out += &format!("{:LABEL_WIDTH$}{text}\n", format!("  {label}"));
+        }
+        out
+    }
+
+    pub fn terminal_text(&self) -> String {
+        let mut out = text::wrapped(&self.answer, text::width(), 0) + "\n\n";
+        if !self.limits.is_empty() {
+            out += &table(&HEADINGS, &self.readable_rows(), text::width());
+            out.push('\n');
+        }
+        out + &self.details_text()
+    }
+
+    pub fn csv(&self) -> String {
+        let cells = |row: &Row| row.cells(|value| value.map(|value| value.to_string()).unwrap_or_default());
+        csv(&HEADINGS, &Vec::from_iter(self.limits.iter().map(cells)))
+    }
+
+    pub fn to_json(&self) -> Value {
+        with_verdict("size-limits", json!(self), &self.failures)
+    }
+
+    /// Writes every file of `--out`.
+    pub fn write(&self, folder: &Path) -> Result<(), ReportError> {
+        let summary = text::as_json(&self.to_json());
+        write_files(folder, &[("summary.json".to_owned(), summary), ("limits.csv".to_owned(), self.csv())])?;
+        let mut page = TableReport::default();
+        page.title = format!("Limits of {}", self.question);
+        page.answer.clone_from(&self.answer);
+        page.headings = &HEADINGS;
+        page.rows = self.readable_rows();
+        page.details = self.details();
+        let describe =
+            |failure: &Failure| (failure.exit.verdict(), format!("{}: {}", failure.what, failure.saw));
+        page.details.extend(self.failures.iter().map(describe));
+        page.commands = self.commands();
+        page.write(folder).map(drop)
+    }
+}
+
+fn describe_tightest(rows: &[Row]) -> String {
+    let Some(row @ Row { key, present: Some(present), .. }) = rows.first() else {
+        return "The load uses no limit whose key is known.".to_owned();
+    };
+    if row.peak > *present {
+        return format!(
+            "The load exceeds {key}: its peak is {}, but the limit is {}.",
+            count(row.peak),
+            count(*present)
+        );
+    }
+    format!("The tightest limit is {key}: the load uses {}% of it.", measurement(100.0 * row.share_used))
+}
+
+/// The gauges of a third-party protection have no key that `size` knows.
+fn describe_unknown_gauges(limits: &[Limit], metrics: &Metrics) -> Vec<String> {
+    let is_known = |gauge: &str| {
+        // A name with a dot is a cell of a table, not a limit.
+        gauge.contains('.')
+            || IMPLIED_GAUGES.contains(&gauge)
+            || limits.iter().any(|limit| limit.gauge() == Some(gauge))
+    };
+    let unknown =
+        metrics.gauges().filter(|(gauge, used)| used.most > 0 && can_bind(gauge, &[]) && !is_known(gauge));
+    unknown
+        .map(|(gauge, used)| {
+            format!(
+                "{gauge} reached {} of {}; size its key with --vary.",
+                count(used.most),
+                count(used.limit)
+            )
+        })
+        .collect()
+}
+
+fn peak(metrics: &Metrics, name: &str) -> Option<u64> {
+    match metrics.get(name)? {
+        Metric::Gauge(used) => Some(used.most),
+        Metric::Level(level) => Some(level as u64),
+        _ => None,
+    }
+}
+
+fn memory_bytes(metrics: &Metrics) -> Option<u64> {
+    // The footprint of a store is that at the end of a run, when senders may have been forgotten.
+    let records = peak(metrics, "footprint.records")?;
+    let most_records =
+        ["peers", "fullest-store"].iter().filter_map(|gauge| peak(metrics, gauge)).fold(records, u64::max);
+    (peak(metrics, "footprint.memory")? * most_records).checked_div(records)
+}

@@ -1,0 +1,146 @@
+//! Recorded traffic as the load of a scenario: `traffic.log`.
+//!
+//! The command reads a file into a [`Log`], and sets the keys for the rate, the senders and the lengths to match
+//! it. Faults and scripts are then placed as for any other traffic.
+
+use super::TRAFFIC;
+use super::logged_flow::LoggedFlow;
+use crate::plan::{Dice, Notation, Scenario};
+use crate::sorted::{SharedSort, SortedMap};
+use groundhog_engine::streams::key::Class;
+
+const ONE: u64 = Notation::ONE.unsigned_abs();
+
+/// A message that `traffic.scale` adds comes before the next row, and at most this long after its original.
+const MAX_COPY_DELAY_US: u64 = 1_000_000;
+
+/// How exactly a log gives the times of its messages.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Resolution {
+    #[default]
+    Exact,
+    WholeSeconds,
+    /// Each row counts the messages until the next.
+    Counts,
+}
+
+/// One or more messages of a sender.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Row {
+    /// From the start of the log.
+    pub at_us: u64,
+    /// Each message comes at a random time within this long after `at_us`.
+    pub spread_us: u64,
+    pub count: u32,
+    pub sender: u16,
+    pub bytes: Option<u16>,
+    pub class: Option<Class>,
+}
+
+/// The arrivals of a log. Its senders are only numbers.
+#[derive(Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Log {
+    /// In order of time.
+    pub rows: Vec<Row>,
+    pub resolution: Resolution,
+    /// A whole number of seconds, within which every message comes.
+    pub length_us: u64,
+    pub messages: u64,
+    /// `None` if it names no senders. Those of `traffic.senders` then share the messages at random.
+    pub senders: Option<u64>,
+}
+
+/// The time and the size of each message, by sender and class.
+type MessagesByFlow = SortedMap<(u64, Option<Class>), Vec<(u64, Option<u16>)>>;
+
+/// `amount` times the scenario's `traffic.scale`, rounded up.
+pub fn scaled(scenario: &Scenario, amount: u64) -> u64 {
+    (amount * scale_of(scenario)).div_ceil(ONE)
+}
+
+/// In millionths.
+fn scale_of(scenario: &Scenario) -> u64 {
+    scenario.distribution(&TRAFFIC.scale).bounds().1.unsigned_abs()
+}
+
+impl Log {
+    /// The flows of one seed, each with the index of its sender and its class, in that order. `default_bytes`
+    /// returns the size for a flow's rows without one.
+    pub(super) fn flows(
+        &self,
+        scenario: &Scenario,
+        seed: u64,
+        senders: u64,
+        mut default_bytes: impl FnMut() -> u16,
+    ) -> Vec<(u64, Option<Class>, LoggedFlow)> {
+        let scale = scale_of(scenario);
+        let mut by_flow = MessagesByFlow::new();
+        for copy in 0..scale.div_ceil(ONE) {
+            let share = (scale - copy * ONE).min(ONE);
+            // An exact log is the same load in every seed.
+            let seed = if self.resolution == Resolution::Exact { 0 } else { seed };
+            self.add_copy(copy, share, senders, Dice::new(seed, "log times", copy), &mut by_flow);
+        }
+        let mut flows = Vec::new();
+        for (id, ((sender, class), mut messages)) in (0..).zip(by_flow) {
+            messages.order_by_key(|(at_us, _)| *at_us);
+            let mut bytes = Vec::new();
+            if messages.iter().any(|(_, bytes)| bytes.is_some()) {
+                let default = default_bytes();
+                bytes.extend(messages.iter().map(|(_, bytes)| bytes.unwrap_or(default)));
+            }
+            let times_us = messages.iter().map(|(at_us, _)| *at_us).collect();
+            flows.push((sender, class, LoggedFlow { id, period_us: self.length_us, times_us, bytes }));
+        }
+        flows
+    }
+
+    /// The rows of an even `share` of the messages, in millionths, each with the number that it keeps.
+    fn thinned(&self, share: u64) -> impl Iterator<Item = (usize, &Row, u64)> {
+        let mut seen = 0;
+        self.rows.iter().enumerate().filter_map(move |(index, row)| {
+            let kept_before = u64::div_ceil(seen * share, ONE);
+            seen += u64::from(row.count);
+            let kept = (seen * share).div_ceil(ONE) - kept_before;
+            (kept > 0).then_some((index, row, kept))
+        })
+    }
+
+    /// Adds a `share` of the messages from that share of new senders. Leaving out whole senders instead would
+    /// make the load jump with each heavy one.
+    fn add_copy(
+        &self,
+        copy: u64,
+        share: u64,
+        all_senders: u64,
+        mut dice: Dice,
+        by_flow: &mut MessagesByFlow,
+    ) {
+        let mut rank_by_sender = SortedMap::new();
+        for (_, row, _) in self.thinned(share) {
+            let next_rank = rank_by_sender.len() as u64;
+            rank_by_sender.entry(row.sender).or_insert(next_rank);
+        }
+        let mut sender_dice = Dice::new(0, "log senders", copy);
+        for (index, row, kept) in self.thinned(share) {
+            let mut spread_us = row.spread_us;
+            if spread_us == 0 && copy > 0 {
+                // Independent senders would not send in the same microsecond.
+                let next_us = self.rows.get(index + 1).map_or(self.length_us, |next| next.at_us);
+                spread_us = (next_us - row.at_us).min(MAX_COPY_DELAY_US);
+            }
+            // Senders that appear one after another are merged, because they tend to be active together.
+            let named_sender = self.senders.map(|senders| {
+                let rank = rank_by_sender[&row.sender];
+                copy * senders + rank * (senders * share).div_ceil(ONE) / rank_by_sender.len() as u64
+            });
+            for _ in 0..kept {
+                let sender = named_sender.unwrap_or_else(|| sender_dice.below(all_senders));
+                let at_us = row.at_us + dice.below(spread_us.max(1));
+                by_flow.entry((sender, row.class)).or_default().push((at_us, row.bytes));
+            }
+        }
+    }
+}
