@@ -196,7 +196,6 @@ impl View for DiskView<'_> {
         self.disk(node).surviving_files_at(&self.journal_path()).len() > 1
     }
 
-
     fn disk_space(&self, node: NodeId) -> DiskSpace {
         let life = self.nodes[node.index()].life;
         self.disk(node).space(self.root, |path| {

@@ -176,9 +176,10 @@ impl RandomRuns<'_> {
 
     /// Repeats a run that has passed with a node that stops serving, so that it must fail.
     fn repeat_with_saboteur(&self, plan: &Plan) -> Verdict {
-        let run_settings =
-            RunSettings { max_polls: MAX_POLLS, ..RunSettings::stopped_by(&self.monitor.stop) };
-        match run_sabotaged(plan, &run_options(&run_settings, None)) {
+        let run_settings = RunSettings { max_polls: MAX_POLLS, ..RunSettings::default() };
+        let deadline = self.deadline.min(Instant::now() + MAX_REAL_TIME);
+        let run = || run_sabotaged(plan, &run_options(&run_settings, None));
+        match self.monitor.run_until(deadline, &run_settings.stop, self.on_forced_exit, run) {
             Ok(Some((_, outcome))) if !outcome.violations.is_empty() => Verdict::CaughtSaboteur,
             Ok(Some((saboteur, outcome))) if outcome.has_passed() => {
                 let description = format!("the checks of liveness passed although {saboteur}");

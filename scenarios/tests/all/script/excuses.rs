@@ -77,3 +77,10 @@ fn the_verdict_names_a_node_only_if_its_refusals_never_end() {
     let guard = Scripted::new("protection = 'guard'", &[TROUBLED, &quarantine]);
     assert!(!guard.assert("run test.toml", exit::SUCCESS, "").contains("never served"));
 }
+
+#[test]
+fn retries_outlast_a_clock_that_is_decades_ahead() {
+    let ahead = "do = 'clock-offset', node = 1, offset_ms = 1767225600000";
+    let scenario = Scripted::new("time.rest = 1", &[SERVED, TROUBLED, ahead]);
+    assert!(!scenario.assert("run test.toml", exit::SUCCESS, "").contains("never served"));
+}

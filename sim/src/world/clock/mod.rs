@@ -105,8 +105,8 @@ impl Clock {
         self.has_fault(|fault| matches!(fault, ClockFault::Pause))
     }
 
-    /// The first true time from `now` on at which the monotonic clock reads at least `at`, capped at 100
-    /// years into the run. Returns `None` while the machine is paused. The result is valid until a
+    /// The first true time from `now` on at which the monotonic clock reads at least `at`, capped at the
+    /// next full century. Returns `None` while the machine is paused. The result is valid until a
     /// [`ClockChange`] reports `monotonic_changed`.
     pub fn monotonic_reaches(&self, now: SimTime, at: MonotonicNs) -> Option<SimTime> {
         let rate = self.monotonic_rate();
@@ -118,7 +118,8 @@ impl Clock {
         // Round up, so that the clock has reached the reading by then.
         let missing_ns = (missing_units + rate - 1) / rate;
         let true_ns = i128::from(self.anchor.0) + missing_ns;
-        let reached = u64::try_from(true_ns).unwrap_or(u64::MAX).min(CENTURY_NS);
+        let next_century_ns = (now.0 / CENTURY_NS + 1).saturating_mul(CENTURY_NS);
+        let reached = u64::try_from(true_ns).unwrap_or(u64::MAX).min(next_century_ns);
         Some(SimTime(reached).max(now))
     }
 

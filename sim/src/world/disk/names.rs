@@ -100,7 +100,6 @@ impl Disk {
         self.name_index.get(path).copied()
     }
 
-
     /// The inode that a reader finds at a path.
     pub(in crate::world) fn inode_at(&self, path: &DiskPath) -> Option<InodeId> {
         self.name_index.get(path).and_then(|entry| self.entries[*entry].visible)

@@ -137,6 +137,12 @@ impl World {
                 self.likely_reason(retry.from, retry.node).or(reason)
             };
         }
+        // The longest waits end before a clock that is a century ahead is correct.
+        if reason.is_none_or(|reason| reason == Reason::Temporary)
+            && [retry.from, retry.node].into_iter().any(|node| self.has_timestamps_ahead(node))
+        {
+            reason = Some(Reason::Clock);
+        }
         Some((retry.node, reason?))
     }
 

@@ -9,6 +9,9 @@ use std::fmt;
 /// The share of saboteurs that never start again.
 const DEAD_PER_MILLE: u64 = 250;
 
+/// With longer waits than these 20 years, a refusal as expired or too early may be true even in the last retry.
+const MAX_LIFETIMES_NS: u64 = 20 * 365 * 86_400 * 1_000_000_000;
+
 /// A node that stops serving for good.
 #[derive(Clone, Copy, Debug)]
 pub struct Saboteur {
@@ -38,6 +41,9 @@ impl fmt::Display for Saboteur {
 impl World {
     /// Samples a saboteur for a repeat of this run, among the nodes that have served after the faults.
     pub(crate) fn sample_saboteur(&self) -> Option<Saboteur> {
+        if self.every_lifetime_ns() > MAX_LIFETIMES_NS {
+            return None;
+        }
         let mut routes = self.liveness.routes.sorted();
         routes.retain(|(route, traffic)| {
             traffic.served_at.is_some()

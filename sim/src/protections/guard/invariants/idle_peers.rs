@@ -2,12 +2,12 @@
 //! guard's reports, which `guard/verdict` checks.
 
 use crate::invariants::View;
-use crate::world::liveness::space::{Layout, StoreFacts};
 use crate::program::prelude::*;
 use crate::protections::guard::Config;
 use crate::protections::guard::format::storage_keys;
 use crate::protections::guard::limits::GuardLimits;
 use crate::sorted::{SortedMap, SortedSet};
+use crate::world::liveness::space::{Layout, StoreFacts};
 use groundhog_engine::guard::events::{Decision, GuardEvent, Hold};
 use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::host::observe::{CommitEvent, RecordName};

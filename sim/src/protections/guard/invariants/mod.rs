@@ -24,8 +24,8 @@ mod wait_ends;
 
 pub(super) use coverage::COVERAGE;
 
-use crate::world::liveness::space::SpaceCheck;
 use crate::program::prelude::*;
+use crate::world::liveness::space::SpaceCheck;
 use acted_once::ActedOnce;
 use blames_nobody::BlamesNobody;
 use commit_cost::CommitCost;

@@ -2,9 +2,9 @@
 
 use super::prelude::*;
 use crate::invariants::{Invariant, View};
-use crate::world::liveness::space::{Layout, SpaceCheck, StoreFacts};
 use crate::protections::streams::model::stored_records::read_record;
 use crate::sorted::SortedSet;
+use crate::world::liveness::space::{Layout, SpaceCheck, StoreFacts};
 use std::ops::Range;
 
 struct SpentStreams(NodeId);
