@@ -25,7 +25,7 @@ const SECOND_NS: u64 = 1_000_000_000;
 /// The waits after the first rounds.
 const SHORT_WAITS_NS: [u64; 3] = [SECOND_NS / 100, SECOND_NS / 10, 10 * SECOND_NS];
 
-/// Two waits for every lifetime follow, because the retry between them can start a quarantine.
+/// Two waits for every lifetime follow, because the retry between them can leave an entry behind.
 const FIRST_FINAL_ROUND: usize = SHORT_WAITS_NS.len() + 2;
 
 /// A node may notice a past fault only when it next uses its disk, and then refuses that message and the next.
@@ -33,6 +33,10 @@ const DECISIVE_ROUNDS: usize = 3;
 
 /// The final rounds continue up to this one while only a lossy link has kept the retries from their receiver.
 const LAST_ROUND: usize = 200;
+
+/// A retry after a long wait can start a quarantine, which a node forgets if the next comes too late. So the pauses
+/// of the final rounds double this often, unless they reach every lifetime earlier.
+const MAX_DOUBLINGS: usize = 24;
 
 /// The longest wait for the last retries, if a disk, a processor or a link is still busy: a year.
 const MAX_BUSY_NS: u64 = 365 * 86_400 * SECOND_NS;
@@ -83,6 +87,8 @@ struct Series {
     refused: SortedSet<MessageId>,
     /// The retries of the final rounds that were not lost by chance.
     spared: SortedSet<MessageId>,
+    /// Whether a refusal that should be temporary has come after every lifetime.
+    has_lapsed: bool,
     /// What decides the route. The final rounds begin without it.
     failure: Option<Failure>,
 }
@@ -96,9 +102,11 @@ impl Series {
         self.failure?.reason
     }
 
-    fn takes_part_in(&self, round: usize) -> bool {
+    fn takes_part_in(&self, round: usize, has_doubled: bool) -> bool {
+        let may_be_quarantined = self.has_lapsed && self.reason().is_none() && has_doubled;
         let is_unlucky = self.reason() == Some(Reason::Lossy) && round <= LAST_ROUND;
-        !self.is_overdue() && (round < FIRST_FINAL_ROUND + DECISIVE_ROUNDS || is_unlucky)
+        !self.is_overdue()
+            && (round < FIRST_FINAL_ROUND + DECISIVE_ROUNDS || is_unlucky || may_be_quarantined)
     }
 }
 
@@ -128,11 +136,14 @@ impl Retries {
 
     fn begin_round(&mut self) {
         let round = self.next_round;
+        let has_doubled = self.doubled_pause_ns().is_some();
         self.next_round += 1;
         if round == FIRST_FINAL_ROUND {
             self.serving.clear();
         }
-        for (route, series) in self.unserved.iter_mut().filter(|(_, series)| series.takes_part_in(round)) {
+        for (route, series) in
+            self.unserved.iter_mut().filter(|(_, series)| series.takes_part_in(round, has_doubled))
+        {
             if round == FIRST_FINAL_ROUND {
                 series.failure = None;
             }
@@ -146,8 +157,15 @@ impl Retries {
             (Some(_), false) => 0,
             (Some(&wait_ns), true) => wait_ns,
             (None, true) if !self.is_final() => self.lifetimes_ns,
-            (None, _) => SECOND_NS,
+            (None, true) => self.doubled_pause_ns().unwrap_or(SECOND_NS),
+            (None, false) => SECOND_NS,
         }
+    }
+
+    fn doubled_pause_ns(&self) -> Option<u64> {
+        let doublings =
+            self.next_round.checked_sub(FIRST_FINAL_ROUND + 1).filter(|count| *count <= MAX_DOUBLINGS)?;
+        Some(SECOND_NS << doublings).filter(|pause_ns| *pause_ns <= self.lifetimes_ns)
     }
 
     /// Whether a violation is likely, so that a timeline should show the retries.
@@ -183,6 +201,7 @@ impl World {
                     let series = Series {
                         repeats: traffic.latest,
                         sent: 0,
+                        has_lapsed: false,
                         refused: SortedSet::new(),
                         spared: SortedSet::new(),
                         failure: None,
@@ -268,14 +287,16 @@ impl World {
         let retries = self.liveness.retries.as_ref().expect("the retries are in progress");
         let Some((route @ Route { from, to, .. }, sent_at)) = retries.retry_of(message) else { return };
         let retry = FailedRetry { message, from, to, sent_at, node: refuser.unwrap_or(to), symptom };
-        let has_lapsed = |reason| reason == Reason::Temporary && retries.is_final();
-        let (node, reason) = self.reason_to_fail(&retry).filter(|(_, reason)| !has_lapsed(*reason)).unzip();
+        let (node, mut reason) = self.reason_to_fail(&retry).unzip();
+        let has_lapsed =
+            reason.take_if(|reason| *reason == Reason::Temporary && retries.is_final()).is_some();
         let failure = Failure { at: self.now(), node: node.unwrap_or(retry.node), symptom, reason };
 
         let retries = self.liveness.retries.as_mut().expect("the retries are in progress");
         let is_final = retries.is_final();
         let Some(series) = retries.unserved.get_mut(&route) else { return };
         match failure.evidence() {
+            Evidence::Refusal if has_lapsed => series.has_lapsed = true,
             Evidence::Refusal => _ = series.refused.insert(message),
             Evidence::Explained => series.refused.clear(),
             Evidence::LossByChance => _ = series.spared.remove(&message),

@@ -55,7 +55,7 @@ impl Monitor for Space {
         };
         let mut violations = Vec::new();
         self.0.event(now.at, &event, now.view, &mut violations);
-        findings.cases = self.0.cases().unwrap_or_default();
+        findings.core.cases = self.0.cases().unwrap_or_default();
         for violation in violations {
             findings.violation(violation.node, violation.saw);
         }

@@ -5,7 +5,7 @@ use crate::invariants::{EffectKind, FileId, RecordImage, View};
 use crate::metrics::WITHHELD;
 use crate::protections::streams::model::record_format;
 use crate::protections::streams::model::store_budget::MAX_GROWTH_BYTES;
-use crate::protections::streams::model::stored_records::{is_in_place, record_name_of};
+use crate::protections::streams::model::stored_records::{is_in_place, lease_in, record_name_of};
 use crate::world::liveness::{FailedRetry, Reason, Symptom};
 use groundhog_engine::streams::key::Table;
 use groundhog_engine::streams::record::Stored;
@@ -59,6 +59,9 @@ fn of_refusal(world: &World, retry: &FailedRetry, refusal: &str) -> Option<Reaso
         }
         "expired" | "spent" => (retry.age_ms(world) >= config.transaction_lifetime_ms, Reason::Settings),
         "delegation-expired" => (2 * retry.age_ms(world) >= config.delegation_lifetime_ms, Reason::Settings),
+        "too-many-messages" => {
+            (config.links.chunks.is_some_and(|chunks| chunks.pending_messages == 0), Reason::Settings)
+        }
         // Reassembly also charges for each chunk.
         "peer-full" | "reassembly-full" => {
             let limit = config.links.chunks.map(|chunks| chunks.peer_cost_bytes.min(chunks.cost_bytes));
@@ -91,7 +94,11 @@ fn has_bad_record(world: &World, retry: &FailedRetry) -> bool {
             class,
         };
         let record = world.view().loaded_record(retry.node, record_name_of(table, &stream));
-        record.is_bad() || (record.image != RecordImage::Absent && !is_in_place(record.name, &record.image))
+        // Only an edit of a lease brings it near the last sequence.
+        let is_used_up = lease_in(&record.image) > Some(u64::MAX / 2);
+        is_used_up
+            || record.is_bad()
+            || (record.image != RecordImage::Absent && !is_in_place(record.name, &record.image))
     })
 }
 
