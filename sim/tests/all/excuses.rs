@@ -96,7 +96,7 @@ fn flipped_bit() -> Value {
 }
 
 fn clock_step(by_ms: u64) -> Value {
-    json!({ "id": 1, "at": { "time_us": 600_000 }, "kind": "clock", "node": 1, "fault": "step", "by_ms": by_ms })
+    json!({ "id": 1, "at": { "time_us": 600_000 }, "kind": "clock", "node": 1, "fault": { "step": { "by_ms": by_ms } } })
 }
 
 #[track_caller]

@@ -32,7 +32,7 @@ fn assert_excuses_no_saboteur(reason: &str, keys: &str, entries: &[&str]) {
 
 #[test]
 fn a_stopped_node_excuses_no_other() {
-    let leave = "do = 'leave', at_us = '200ms', node = 2";
+    let leave = "do = 'leave', at_us = '200ms', node = 2, hand_off = false";
     assert_excuses_no_saboteur("stopped", "ring.successors = 2", &[TROUBLED, leave]);
 }
 
@@ -49,7 +49,7 @@ fn a_full_table_or_disk_excuses_only_what_does_not_fit() {
     });
     let sends = Vec::from_iter(sends);
     let sends = Vec::from_iter(sends.iter().map(String::as_str));
-    assert_excuses_no_saboteur("full-table", "config.store_budget_bytes = 700", &sends);
+    assert_excuses_no_saboteur("full-table", "config.store_budget_bytes = 1200", &sends);
     assert_excuses_no_saboteur(
         "no-space",
         "machines = { disk_capacity_bytes = '16KiB', block_bytes = 4096 }",
@@ -72,7 +72,7 @@ fn the_verdict_names_a_node_only_if_its_refusals_never_end() {
     let damage = "do = 'record-truncated', at_us = '200ms', node = 0, of = { origin = 2 }";
     let streams = Scripted::new("", &[TROUBLED, damage]);
     streams.assert("run test.toml", exit::SUCCESS, "never served again by node 0 (damaged-data)");
-    streams.assert("run test.toml -v", exit::SUCCESS, "Skipped checks of liveness");
+    streams.assert("run test.toml -v", exit::SUCCESS, "skip reasons damaged-data 1");
     let quarantine = damage.replace("of = { origin = 2 }", "peer = 2");
     let guard = Scripted::new("protection = 'guard'", &[TROUBLED, &quarantine]);
     assert!(!guard.assert("run test.toml", exit::SUCCESS, "").contains("never served"));

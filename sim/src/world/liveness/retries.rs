@@ -275,7 +275,8 @@ impl World {
                     return;
                 }
                 if retries.unserved.is_empty() {
-                    self.timeline.schedule(self.now(), QueueEntry::Retry);
+                    // The wait lets a second dispatch show.
+                    self.timeline.schedule(self.now().plus_ns(SHORT_WAITS_NS[0]), QueueEntry::Retry);
                 }
                 self.liveness.count(DELIVERS, None);
             }
