@@ -29,7 +29,6 @@ pub fn nth(number: u64) -> String {
 }
 
 /// Formats a long time in whole hours or minutes, rounded down, and a short one like [`time`].
-#[cfg(feature = "external")]
 pub(crate) fn round_time(us: u64) -> String {
     match us / 60_000_000 {
         0..5 => time(us / 1_000 * 1_000),

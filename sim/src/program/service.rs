@@ -10,6 +10,7 @@ use super::guarantee::{Guarantee, Restarts, Scope};
 use super::service_events::{Fact, Finding, Response};
 use super::transport::{self, Transport, Verdict, arrivals, drills, replays};
 use super::work::{Message, Packet, Sent, Tampering, Work};
+use crate::ledger::event::Event;
 use crate::plan::Plan;
 use crate::units::{FrameNumber, MessageId, NodeId, REPLAYED};
 use crate::world::World;
@@ -61,6 +62,9 @@ impl Peer {
             let presumed = decision.map(|(event, _)| event);
             let response = Response { message: packet.id(), node, life, copy: packet.copy, status, presumed };
             world.record_event(&response);
+            if let Some(event) = &presumed {
+                world.follow_routes(&Event::Seen { event });
+            }
             if let Some((_, verdict)) = decision {
                 transport::packet_decided(world, node, packet, verdict);
             }
@@ -179,8 +183,9 @@ pub(crate) fn record_accepted_forgery(world: &mut World, node: NodeId, forged: &
 /// Records that a count has found an effect for a packet that no response had reported as accepted. Attackers
 /// replay it from now on.
 pub(crate) fn record_unannounced_act(world: &mut World, node: NodeId, packet: &Packet) {
-    let fact = Fact::Unannounced(packet.acted_by(node, world.life(node)));
-    world.record_event(&Finding { message: packet.id(), node, fact });
+    let act = packet.acted_by(node, world.life(node));
+    world.record_event(&Finding { message: packet.id(), node, fact: Fact::Unannounced(act) });
+    world.follow_routes(&Event::Seen { event: &act });
     transport::packet_decided(world, node, packet.frameless_copy(), Verdict::Accepted);
 }
 

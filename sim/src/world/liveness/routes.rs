@@ -39,8 +39,9 @@ impl Routes {
 }
 
 impl World {
+    /// Reads a recorded event, or the decision that one stands for.
     #[inline]
-    pub(in crate::world) fn follow_routes(&mut self, event: &Event<'_>) {
+    pub(crate) fn follow_routes(&mut self, event: &Event<'_>) {
         if self.is_in_aftermath() {
             return self.follow_retries(event);
         }
