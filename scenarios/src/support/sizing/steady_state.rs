@@ -10,7 +10,7 @@ use crate::support::scenario_file::Setting;
 use groundhog_reports::simulated;
 use groundhog_sim::metrics::UTILISATION;
 use groundhog_sim::plan::cycles::{Cycle, Load, Reach};
-use groundhog_sim::plan::keys::streams::{CONFIG, MAIL, RING};
+use groundhog_sim::plan::keys::streams::{MAIL, RING};
 use groundhog_sim::plan::keys::{TIME, TRAFFIC};
 use groundhog_sim::plan::script::{Role, Script, ScriptEntry};
 use groundhog_sim::plan::series::{Series, fitted_duration_us};
@@ -261,8 +261,11 @@ fn mail_drain_ms(load: &Load<'_>) -> f64 {
     let take_ms = scripted_us.fold(load.value(&MAIL.take_after_us), f64::max) / 1e3;
     let pass_interval =
         if load.value(&RING.successors) > 0.0 { &RING.maintenance_ms } else { &MAIL.drain_every_ms };
+    let protection = load.scenario().protection;
+    let custody = protection.vocabulary().keys().find(|key| key.path == "config.custody_entries");
+    let Some(custody) = custody else { return 0.0 };
     // Each round fills custody. One more empties it first.
-    let rounds = (INBOX_MAILS / load.lowest(&CONFIG.custody_entries)).ceil() + 1.0;
+    let rounds = (INBOX_MAILS / load.lowest(custody)).ceil() + 1.0;
     rounds * (take_ms + load.value(pass_interval))
 }
 

@@ -5,7 +5,6 @@ use crate::support::scenario_file::Setting;
 use crate::support::sizing::metrics::{Metric, Metrics};
 use groundhog_engine::registry::DEFAULT_MAX_ENTRIES;
 use groundhog_sim::plan::keys::MACHINES;
-use groundhog_sim::plan::keys::streams::CONFIG;
 use groundhog_sim::plan::{Key, Scenario};
 
 /// A needed value is at least this far above the peak.
@@ -109,12 +108,12 @@ impl Limit {
             let Some(key) = key_of(scenario, path) else { continue };
             let is_disk = path == MACHINES.disk_capacity_bytes.path;
             if (OPTIONAL.contains(&path) && is_off(path))
-                || (path.starts_with("config.quota_") && is_off(CONFIG.quota_messages_per_s.path))
+                || (path.starts_with("config.quota_") && is_off("config.quota_messages_per_s"))
                 || (is_disk && scenario.protection.is_external())
             {
                 continue;
             }
-            if is_disk && key_of(scenario, CONFIG.slot_pool.path).is_some() {
+            if is_disk && key_of(scenario, "config.slot_pool").is_some() {
                 // The streams of a flood need disk space too.
                 purpose = Purpose::Reserve;
             }
@@ -150,7 +149,7 @@ impl Limit {
     pub fn observe(&mut self, metrics: &Metrics) {
         let Some(Metric::Gauge(used)) = self.gauge().and_then(|gauge| metrics.get(gauge)) else { return };
         self.peak = self.peak.max(used.most);
-        if self.key.path == CONFIG.slots.path {
+        if self.key.path == "config.slots" {
             // Other keys determine its default.
             self.present = Some(used.limit);
         }

@@ -6,12 +6,10 @@ use crate::cli::size::bottleneck::most_frequent;
 use crate::cli::size::objections::fault_name;
 use crate::support::sizing::steady_state::{cycle_after_script, has_script};
 use groundhog_reports::{adjustment_lines, count, counted, measurement};
-use groundhog_sim::plan::Key;
-use groundhog_sim::plan::keys::streams::CONFIG;
 
 impl Study<'_> {
-    fn limit(&self, key: &Key) -> Option<&Limit> {
-        self.limits.iter().find(|limit| limit.key.path == key.path)
+    fn limit(&self, path: &str) -> Option<&Limit> {
+        self.limits.iter().find(|limit| limit.key.path == path)
     }
 
     pub fn describe_headroom(&self) -> String {
@@ -50,7 +48,7 @@ impl Study<'_> {
         if self.has_flood {
             notes.push("A flood takes any room, so the peaks of the limits that confine it are those of honest senders.".to_owned());
         }
-        if self.limit(&CONFIG.slot_floor).is_some_and(|floor| Some(floor.peak) > floor.present) {
+        if self.limit("config.slot_floor").is_some_and(|floor| Some(floor.peak) > floor.present) {
             notes.push(
                 "Streams above config.slot_floor come from the pool, and are refused once that is taken."
                     .to_owned(),
@@ -126,10 +124,10 @@ impl Study<'_> {
     /// A floor is a guarantee only if the table has room for all shares at once.
     fn overbooked_table(&self) -> Option<String> {
         let value = |key| self.limit(key)?.recommended();
-        let floors = value(&CONFIG.slots)? * value(&CONFIG.slot_floor)?;
+        let floors = value("config.slots")? * value("config.slot_floor")?;
         let shares =
-            floors + value(&CONFIG.slot_pool)? + value(&CONFIG.inbox_share)? + value(&CONFIG.self_share)?;
-        (shares > value(&CONFIG.stream_capacity)?).then(|| {
+            floors + value("config.slot_pool")? + value("config.inbox_share")? + value("config.self_share")?;
+        (shares > value("config.stream_capacity")?).then(|| {
             format!(
                 "The floors and shares add up to {} streams, so a flood through many slots can fill config.stream_capacity. \
                  Lower config.slots, or spread the senders over more relays.",
