@@ -10,6 +10,7 @@ pub mod file_names;
 pub mod fuzz;
 pub mod invocation;
 pub mod keys;
+#[cfg_attr(not(feature = "builtin"), allow(dead_code, reason = "only `judge` uses all of it"))]
 pub mod logs;
 pub mod names;
 pub mod print;
