@@ -170,7 +170,7 @@ fn describe_log(scenario: &Scenario, log: &Log) -> Vec<String> {
     if log.senders.is_none() {
         let senders = max_value(scenario, TRAFFIC.senders.path);
         sentences
-            .push(format!("The log names no senders, so {senders} share it at random (traffic.senders)."));
+            .push(format!("The log names no senders, so {senders} share it at random (traffic.senders). A heavy sender needs higher limits: name the column with traffic.columns=sender=NAME."));
     } else if remembers_senders {
         sentences.push("If a sender is remembered for longer than the log lasts, only the same senders return; new ones need more room.".to_owned());
     }

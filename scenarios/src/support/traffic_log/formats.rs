@@ -76,7 +76,7 @@ impl Reader<'_, '_> {
             let Some(&(number, line)) = lines.peek().filter(|(number, _)| *number <= MAX_TITLE_LINES) else {
                 return Err(format!(
                     "line {first_number}: found no time in `{:.80}` or below it; a table needs a header, and a column \
-                     with an unusual name needs traffic.columns=time=NAME",
+                     with an unusual name needs --set traffic.columns=time=NAME,sender=NAME,size=NAME",
                     first_line.escape_debug().to_string()
                 ));
             };
