@@ -128,12 +128,16 @@ impl Peers {
         arriving: &Arriving,
         staging: &mut Staging<'_, Self>,
     ) -> Result<Place, Refusal> {
-        if let Some(gave_up_at) = self.gave_up_at
-            && let Some(sender) = self.peers.get(&record_name(&arriving.storage_key))
-            && sender.is_idle(gave_up_at, &self.config)
-        {
+        if let Some(gave_up_at) = self.gave_up_at {
+            let sender = self.peers.get(&record_name(&arriving.storage_key));
             // Its window would accept a late message without writing the record again.
-            self.remove_idle(arriving.now.max(gave_up_at), staging);
+            let may_lack_record = sender.is_some_and(|sender| sender.is_idle(gave_up_at, &self.config));
+            // A batch that finds no space is undone with its cleanup, so idle peers may be what fills the table.
+            let may_have_room =
+                gave_up_at >= self.cleaned_at && self.peers.active_count() >= self.config.limits.max_peers;
+            if may_lack_record || may_have_room {
+                self.remove_idle(arriving.now.max(gave_up_at), staging);
+            }
         }
         self.remove_idle_if_due(arriving.now, staging);
         let admission = self.admit(arriving, staging);
