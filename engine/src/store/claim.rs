@@ -228,12 +228,13 @@ pub(super) async fn create_directories(host: &Host, root: &DiskPath) -> Result<(
 async fn try_create_directories(host: &Host, root: &DiskPath) -> Result<(), DiskError> {
     let mut path = DiskPath::root();
     for name in root.as_str().split('/').filter(|name| !name.is_empty()) {
-        let parent = path;
-        path = parent.join(name);
+        path = path.join(name);
         let mut created = host.create_directory(&path).await;
         if created.as_ref().is_err_and(|error| error.kind == DiskErrorKind::NoSpace) {
-            // The directories that failed opens have removed may hold their space until that is durable.
-            host.flush_directory(&parent).await?;
+            // Removed directories and their files may hold space until the topmost removal is durable.
+            for ancestor in std::iter::successors(path.parent(), DiskPath::parent) {
+                host.flush_directory(&ancestor).await?;
+            }
             created = host.create_directory(&path).await;
         }
         match created {
