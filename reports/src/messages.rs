@@ -20,13 +20,7 @@ const COLUMNS: [&str; 11] = [
 ];
 
 pub(crate) fn outcome(record: &MessageRecord) -> &'static str {
-    match record.failure.as_ref().map(|failure| failure.kind) {
-        None => "delivered",
-        Some(FailureKind::Refused) => "refused",
-        Some(FailureKind::Lost) => "lost",
-        Some(FailureKind::Unsent) => "unsent",
-        Some(FailureKind::Waiting) => "waiting",
-    }
+    record.failure.as_ref().map_or("delivered", |failure| failure.kind.id())
 }
 
 /// `None` unless the message was delivered.
@@ -65,6 +59,7 @@ pub(crate) fn sentence(log: &MessageLog, record: &MessageRecord, time_spent: &st
     let MessageRecord { message, from, to, offered_at, ended_at, times_acted, .. } = record;
     let elapsed = match ended_at.0 - offered_at.0 {
         0 => "at once".to_owned(),
+        ns if record.was_retried => format!("and was given up after {} ({time_spent})", format_period(ns)),
         ns => format!("after {} ({time_spent})", format_period(ns)),
     };
     let result = match record.failure.as_ref().map(|failure| (failure.kind, failure.reason)) {

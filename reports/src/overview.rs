@@ -7,11 +7,13 @@ use crate::format::{count, counted, duration};
 use crate::report::ScenarioFacts;
 use crate::sizing::Unit;
 use crate::totals::{BUSIEST_STORE, CUSTODY_STALLS, Totals, tested};
+use groundhog_sim::cases::{CHECKED, SKIPPED};
 use groundhog_sim::figures::{Cell, Figure, LimitUse, Shape};
 use groundhog_sim::ledger::loss::LossCause;
 use groundhog_sim::metrics::{
     BACKLOG, OTHER_CAUSES, PEAK_BACKLOG, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT,
 };
+use groundhog_sim::plan::Plan;
 use groundhog_sim::protection;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -52,6 +54,28 @@ pub(crate) fn period_lines(totals: &Totals, omitted: Option<&str>) -> Vec<(Strin
         lines.push((id.replace('-', " "), text));
     }
     lines
+}
+
+/// What held in a run that has passed, and why its losses are no failure. It continues a sentence.
+pub(crate) fn explain_pass(plan: &Plan, totals: &Totals) -> String {
+    // Only a built-in protection is known to report every act.
+    let has_acted_once = plan.protection.can_check_rest() && totals.intended > 0 && totals.duplicates() == 0;
+    let mut text = if !totals.deviations.is_empty() {
+        "every invariant held, apart from the excused violations below".to_owned()
+    } else if has_acted_once {
+        "no message was acted on twice".to_owned()
+    } else {
+        "every invariant held".to_owned()
+    };
+    let is_checked =
+        |id| named_count(totals, CHECKED, id) > Some(0) && named_count(totals, SKIPPED, id) <= Some(0);
+    if !totals.faults.is_empty() && is_checked("recovery/ready") && is_checked("recovery/delivers") {
+        text += ", and every node recovered";
+    }
+    if totals.dispatched < totals.intended {
+        text += "; losses are allowed, because no delivery is promised through a fault or past a limit";
+    }
+    text
 }
 
 /// The lost messages by cause, without those that were never sent to an external program.

@@ -21,6 +21,8 @@ use crate::units::{NodeId, SimTime};
 #[doc(hidden)]
 pub use crate::world::disk_copy::DiskCopy;
 use crate::world::history_probe::{HistoryProbe, Moments};
+#[doc(hidden)]
+pub use crate::world::liveness::experiment::plan_without_excuses;
 use crate::world::liveness::{Excused, experiment::Experiment, saboteur::Saboteur};
 use crate::world::nondeterminism::InjectedNondeterminism;
 #[doc(hidden)]
@@ -33,6 +35,11 @@ use groundhog_engine::identity::tally::{TALLY, Tally};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
+
+/// Probes for hundreds of senders can take minutes. If nobody has asked for them, their run gets this many polls, and
+/// [`POLLS_PER_EVENT`] for each event of the plan itself.
+const SPARE_PROBE_POLLS: u64 = 100_000;
+const POLLS_PER_EVENT: u64 = 4;
 
 /// Why a plan could not be run to an outcome.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -223,11 +230,16 @@ fn run_with(plan: &Plan, options: RunOptions, probing: Probing, logs: Logs) -> R
     let plan = Arc::new(plan.clone());
     let is_sweep = matches!(probing, Probing::CrashPoints(_) | Probing::History(_));
     let liveness_options = repeat_options(&options, &[READY.id, DELIVERS.id]);
-    let probe_options = repeat_options(&options, LASTING);
+    let mut probe_options = repeat_options(&options, LASTING);
     let mut first = run_on_thread(Arc::clone(&plan), options, probing, logs)?;
     test_excuses(&plan, &liveness_options, &mut first)?;
     let unseen = std::mem::take(&mut first.unseen_recoveries);
     if plan.ending().probes_recovery && first.outcome.has_passed() && !is_sweep && !unseen.is_empty() {
+        if !plan.ending().needs_probes {
+            let polls =
+                SPARE_PROBE_POLLS.saturating_add(first.outcome.events.saturating_mul(POLLS_PER_EVENT));
+            probe_options.poll_budget = probe_options.poll_budget.min(polls);
+        }
         let second = run_on_thread(plan, probe_options, Probing::Recoveries(unseen), Logs::Ignored)?;
         match second.outcome.cut {
             None => adopt_recoveries(&mut first.outcome, &second.outcome),
@@ -257,7 +269,11 @@ fn test_excuses(plan: &Plan, options: &RunOptions, run: &mut FinishedRun) -> Res
         // The node may have a second excuse.
         test_excuses(&experiment.plan, options, &mut repeat)?;
         run.outcome.cut = repeat.outcome.cut.take();
+        let (id, figure) = experiment.figure(&repeat.outcome);
         run.adopt_violations(repeat, |violation| experiment.refutation(violation, &excused));
+        if !run.outcome.violations.is_empty() {
+            run.outcome.figures.insert(id, figure);
+        }
     }
     Ok(())
 }

@@ -23,7 +23,7 @@ use crate::failure::{Exit, Failure, worst_first};
 use crate::format::{count, counted, file_stem, hex, real, reserve_unique_name};
 use crate::history::NightlyRun;
 use crate::plot::{self, Charts};
-use crate::report::{Report, ScenarioFacts};
+use crate::report::{Report, Run, ScenarioFacts};
 use crate::requirement::RequirementResult;
 use crate::sections::Section;
 use crate::timeline::Timeline;
@@ -33,7 +33,6 @@ use chapters::scenario_chapters;
 pub(crate) use comparison::comparison_page;
 use elements::{facts, failures, minimal_cases, page, section, table, verdict_line};
 use groundhog_sim::metrics::MessageLog;
-use groundhog_sim::outcome::Outcome;
 pub(crate) use history::history_page;
 pub use history::nights_page;
 use maud::{Markup, html};
@@ -241,14 +240,14 @@ fn failure_outside_seeds(report: &Report<'_>) -> Option<String> {
 /// The phrase that follows the verdict.
 fn explain_verdict(report: &Report<'_>) -> String {
     // `report.run` holds the plan and outcome if the report is of a single run, and so of one scenario.
-    if let Some((_, outcome)) = report.run {
-        return explain_run_verdict(outcome, &report.scenarios[0].totals);
+    if let Some(run) = report.run {
+        return explain_run_verdict(run, &report.scenarios[0].totals);
     }
     let (seeds, passed) = report.seeds_and_passed();
     format!("{} of {} passed", count(passed), counted(seeds, "seed"))
 }
 
-fn explain_run_verdict(outcome: &Outcome, totals: &Totals) -> String {
+fn explain_run_verdict((plan, outcome): Run<'_>, totals: &Totals) -> String {
     let failed_determinism_check = totals.differ > 0;
     let was_stopped_early = outcome.cut.is_some();
     if failed_determinism_check {
@@ -260,10 +259,8 @@ fn explain_run_verdict(outcome: &Outcome, totals: &Totals) -> String {
         "no invariant was violated before the run was stopped".to_owned()
     } else if !totals.checked_traffic() {
         "no message was delivered".to_owned()
-    } else if !totals.deviations.is_empty() {
-        "every invariant held, apart from the excused violations below".to_owned()
     } else {
-        "every invariant held".to_owned()
+        crate::overview::explain_pass(plan, totals)
     }
 }
 

@@ -15,6 +15,10 @@ use groundhog_sim::outcome::Outcome;
 /// The legend names the shaded kinds of fault if there are at most this many.
 const MAX_NAMED_KINDS: usize = 2;
 
+/// Faults of one kind share a flag if they begin within one part in this many of the time axis.
+const EPISODE_DIVISOR: u64 = 8;
+const MAX_FLAGS: usize = 8;
+
 const RECOVERY_BAR_OPACITY: f64 = 0.45;
 
 /// The maximum number of faults in a tooltip.
@@ -88,6 +92,19 @@ impl<'a> Faults<'a> {
             let name = format!("recovery from {}", label(kind));
             let shade = |band| Band { name: name.clone(), opacity: BASE_OPACITY, y_range, ..band };
             plot.bands.extend(self.recovery_bands(kind, 0).into_iter().map(shade));
+        }
+    }
+
+    /// Names each fault above the moment at which it begins, if there are few enough to tell apart.
+    pub fn name(&self, plot: &mut Plot) {
+        let mut flags = Vec::new();
+        for (kind, spans) in &self.kinds {
+            let episodes = merge_into_bars(spans, self.until_ns / EPISODE_DIVISOR);
+            flags.extend(episodes.iter().map(|episode| (episode.first.from.0, *kind)));
+        }
+        if flags.len() <= MAX_FLAGS {
+            flags.sort_unstable();
+            plot.flags = flags.into_iter().map(|(at_ns, kind)| (to_f64(at_ns), label(kind))).collect();
         }
     }
 
@@ -169,7 +186,7 @@ impl<'a> Faults<'a> {
             plot.row_captions.push(format!("{}: {}", capitalised(&label(effect.kind)), effect.caption()));
             plot.bands.extend(self.recovery_bands(effect.kind, row));
             let bars = merge_into_bars(spans, self.column_ns);
-            plot.bands.extend(bars.iter().map(|bar| bar.band_in_row(row, effect.has_cost())));
+            plot.bands.extend(bars.iter().map(|bar| bar.band_in_row(row, !effect.seems_harmless())));
         }
         Some(plot)
     }

@@ -11,7 +11,8 @@ use groundhog_sim::figures::{ByName, Cell, LimitUse, Shape};
 use groundhog_sim::latency::{LADDER, Latency, percentile};
 use groundhog_sim::metrics::{
     BACKLOG_TROUGHS, FAULT_SIZES, FOOTPRINT, FaultEffect, LARGEST_FLOOD, LOCKOUT, LOWER_BOUNDS, MET_TRAFFIC,
-    OTHER_CAUSES, RECOVERY, RISING_GAUGES, STEADY_LATENCY, WARMUP, WARMUP_REFUSALS, lockout_ns,
+    OTHER_CAUSES, OUTCOMES, RECOVERY, REMOVAL_PREFIX, RISING_GAUGES, STEADY_LATENCY, UNMET_ENTRIES, WARMUP,
+    WARMUP_REFUSALS, lockout_ns,
 };
 use groundhog_sim::program::Survey;
 use hdrhistogram::Histogram;
@@ -103,7 +104,9 @@ fn limit_row(total: &FigureTotal, used: LimitUse, seeds: u64) -> Vec<StyledCell>
 }
 
 /// Metrics that only carry data for other parts of Groundhog, and are never shown as tables.
-const INTERNAL_METRICS: [&str; 8] = [
+const INTERNAL_METRICS: [&str; 10] = [
+    OUTCOMES,
+    UNMET_ENTRIES,
     LARGEST_FLOOD,
     LOWER_BOUNDS,
     MET_TRAFFIC,
@@ -121,6 +124,7 @@ fn metric_section(id: &'static str, total: &FigureTotal) -> Option<Section> {
         || overview::covers_metric(id, figure)
         || id == OTHER_CAUSES
         || (id == LOCKOUT && lockout_ns(figure).is_some())
+        || id.starts_with(REMOVAL_PREFIX)
         || FaultEffect::read(id, figure).is_some();
     if is_shown_elsewhere || INTERNAL_METRICS.contains(&id) {
         return None;

@@ -64,10 +64,13 @@ fn single_run_summary(
     if let Some(cut) = &outcome.cut {
         writer.item("ended early", &format!("{}: the rest of the plan was not checked", cut_id(cut)));
     }
+    let totals = &report.scenarios[0].totals;
+    if report.exit == Exit::Passed {
+        writer.paragraph(&format!("{}.", overview::capitalised(&overview::explain_pass(plan, totals))));
+    }
     if !plan.swarm.is_empty() {
         writer.item("swarm", &describe_swarm(&plan.swarm));
     }
-    let totals = &report.scenarios[0].totals;
     writer.scenario_metrics(totals, descriptions, &real_time_suffix(report));
     if options.verbose {
         writer.text.push('\n');

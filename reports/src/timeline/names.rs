@@ -27,6 +27,7 @@ const MAX_MESSAGES_PER_NOTE: usize = 3;
 pub struct MessageNames {
     /// The last message of each action.
     last_by_action: BTreeMap<ActionId, MessageId>,
+    retries: BTreeSet<MessageId>,
     preferred_names: BTreeMap<MessageId, String>,
     /// The messages that have each preferred name. A sender that reuses a sequence number gives several the
     /// same.
@@ -70,7 +71,11 @@ impl MessageNames {
     /// they carry the aliases.
     pub fn take(&mut self, line: &Line<'_>) {
         if let Event::Intended { message, .. } = *line.event {
-            self.last_by_action.insert(message.action, message);
+            if message.is_retry() {
+                self.retries.insert(message);
+            } else {
+                self.last_by_action.insert(message.action, message);
+            }
         }
         let Some(alias) = line.alias() else { return };
         let name = alias.name.clone();
@@ -158,8 +163,8 @@ impl MessageNames {
     fn sent_message_with_id(&self, word: &str) -> Option<MessageId> {
         let message = parse_message_id(word)?;
         // An action sends its messages in the order of their ids.
-        let last_sent = self.last_sent_by(message.action)?;
-        (message <= last_sent).then_some(message)
+        (Some(message) <= self.last_sent_by(message.action) || self.retries.contains(&message))
+            .then_some(message)
     }
 
     fn local_alias(&self, node: Option<NodeId>, name: &str) -> Option<&LocalAlias> {

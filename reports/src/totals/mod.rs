@@ -10,7 +10,7 @@ mod single_run;
 use crate::failure::Exit;
 use groundhog_sim::figures::{ByName, Figure, LimitUse, Shape};
 use groundhog_sim::latency::Latency;
-use groundhog_sim::metrics::STEADY_LATENCY;
+use groundhog_sim::metrics::{ADMITTED_MAIL, OUTCOMES, STEADY_LATENCY};
 use groundhog_sim::outcome::{Cut, Violation};
 use groundhog_sim::plan::Crypto;
 use groundhog_sim::plan::swarm::{Level, PerKind};
@@ -193,10 +193,22 @@ impl Totals {
         Self { scenario: scenario.to_owned(), ..Self::default() }
     }
 
-    /// Whether the invariants had traffic to judge: a delivered message or, in a plan without honest
+    /// Whether the invariants had traffic to judge: a delivered message, admitted mail or, in a plan without honest
     /// messages, an attacker's.
     pub(crate) fn checked_traffic(&self) -> bool {
-        self.dispatched > 0 || (self.intended == 0 && self.arrived > 0)
+        self.dispatched > 0 || self.outcomes(ADMITTED_MAIL) > 0 || (self.intended == 0 && self.arrived > 0)
+    }
+
+    /// The times that a delivered message was acted on again.
+    pub(crate) fn duplicates(&self) -> u64 {
+        self.outcomes("duplicated")
+    }
+
+    fn outcomes(&self, name: &str) -> u64 {
+        match self.figures.get(OUTCOMES).map(|total| &total.figure.shape) {
+            Some(Shape::Counts(counts)) => counts.get(name).copied().unwrap_or(0),
+            _ => 0,
+        }
     }
 
     /// Each metric that is the use of a limit, with its peak.

@@ -5,7 +5,7 @@ use super::{
 };
 use crate::format::hex;
 use groundhog_sim::figures::{Figure, Shape};
-use groundhog_sim::metrics::{DISK_OPERATIONS, TIMELINE};
+use groundhog_sim::metrics::{DISK_OPERATIONS, TIMELINE, unmet_entries};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::swarm::Level;
 use groundhog_sim::plan::{Adjustment, Fault, FaultKind, Plan, traffic};
@@ -95,6 +95,7 @@ fn run_adjustments(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
     let mut effective_faults: BTreeSet<_> = outcome.fault_spans.iter().map(|span| span.fault).collect();
     let ran_to_end = outcome.cut.is_none();
     adjustments.extend(plan.missed_entries(outcome));
+    adjustments.extend(unmet_entries(plan, outcome));
     // The faults of a script have just been reported one by one.
     let scripted = plan.scripted_faults();
     effective_faults.retain(|id| !scripted.contains(id));

@@ -120,7 +120,16 @@ impl Arguments {
         if self.require.iter().any(Requirement::names_recovery) {
             targets.iter_mut().for_each(|target| target.probes_recovery = Some(true));
         }
+        let is_single_run = self.is_single_run(&targets);
+        for target in &mut targets {
+            target.confirmed_kinds = Requirement::kinds_to_confirm(&self.require);
+            target.confirmed_kinds.has_others = is_single_run && (self.out.is_some() || target.has_script());
+        }
         Ok(targets)
+    }
+
+    fn is_single_run(&self, targets: &[Target]) -> bool {
+        self.seeds.is_none() && self.for_time.is_none() && targets.len() == 1
     }
 
     /// Rejects options that do not apply to the targets.
@@ -188,8 +197,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 /// With a `survey_budget`, also surveys the external program, unless only a single seed is run.
 pub fn main_with_survey(arguments: &Arguments, survey_budget: Option<u64>) -> Result<Exit> {
     let targets = arguments.targets()?;
-    let has_seed_range = arguments.seeds.is_some() || arguments.for_time.is_some();
-    let is_single_run = !has_seed_range && targets.len() == 1;
+    let is_single_run = arguments.is_single_run(&targets);
     if (survey_budget.is_none() || is_single_run)
         && let Some(requirement) = arguments.require.iter().find(|requirement| requirement.needs_survey())
         && targets.iter().all(|target| target.protection().is_external())

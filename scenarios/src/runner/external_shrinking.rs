@@ -20,7 +20,7 @@ use groundhog_sim::explore::shrink::{
 use groundhog_sim::external::{OperationLog, with_short_wait};
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::Plan;
-use groundhog_sim::run::RunError;
+use groundhog_sim::run::{RunError, plan_without_excuses};
 use std::fmt;
 use std::sync::Arc;
 
@@ -79,6 +79,12 @@ pub fn shrink(
         Some(recording) => recording,
         None => Arc::new(record_failure(plan, invariant, run_settings)?),
     };
+    // Each candidate that keeps an excuse takes two runs, and the time may end before the excuse is gone.
+    if let Some(unexcused) = plan_without_excuses(plan, &recording.outcome)
+        && let Ok(shrunk) = shrink(&unexcused, invariant, None, runner, run_settings)
+    {
+        return Ok(shrunk);
+    }
     let observed = CandidateResult::of(&recording.outcome, invariant);
     if let Some(cut) = observed.cut {
         return Err(ShrinkError::Cut(cut));

@@ -9,8 +9,10 @@ use crate::support::scenario_file::{self, Setting, nearest};
 use crate::support::small_limits;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::input::{has_extension, read_text};
+use groundhog_sim::metrics::ConfirmedKinds;
 use groundhog_sim::plan::generator::generate_checked;
 use groundhog_sim::plan::keys::TIME;
+use groundhog_sim::plan::script::Script;
 use groundhog_sim::plan::{Crypto, Dice, Key, Plan, PlanError, Scenario, generate, generate_swarm};
 use groundhog_sim::protection::{self, Protected};
 use groundhog_sim::run::Nondeterminism;
@@ -37,6 +39,8 @@ pub struct Target {
     pub rest_one_in: Option<NonZeroU64>,
     /// Whether runs probe their recoveries. If this is not set, those of a script do.
     pub probes_recovery: Option<bool>,
+    /// The kinds of fault without which a campaign runs each plan again.
+    pub confirmed_kinds: ConfirmedKinds,
     /// Each value but 0 runs the same plans with another task order, and other jitter of disks and links.
     pub repetition: u64,
 }
@@ -59,6 +63,7 @@ impl Target {
             small_limit_seeds: None,
             rest_one_in: None,
             probes_recovery: None,
+            confirmed_kinds: ConfirmedKinds::default(),
             repetition: 0,
         }
     }
@@ -156,6 +161,13 @@ impl Target {
     /// The scenario, unless this is a fixed plan.
     pub fn as_scenario(&self) -> Option<&Scenario> {
         if let Source::Scenario(scenario) = &self.source { Some(scenario) } else { None }
+    }
+
+    pub fn has_script(&self) -> bool {
+        match &self.source {
+            Source::Scenario(scenario) => !Script::of(scenario).is_empty(),
+            Source::Plan(plan) => plan.has_script(),
+        }
     }
 
     /// How many of every 1,000 seeds this target runs if there are several targets.

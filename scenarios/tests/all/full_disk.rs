@@ -57,9 +57,10 @@ fn the_losses_count_under_the_flood_that_filled_the_disk() {
     let script = [send(40, 2, 1), send(50, 2, 0), restart(100), send(200, 2, 0)];
     // The node refuses one message, and cannot start again for the other.
     let costs = "--require effect-of-flood.refused==1 --require effect-of-flood.lost==1";
-    let output = run_flooded(&script, &format!("{costs} --require effect-of-crash.lost==0"));
+    let output = run_flooded(&script, costs);
     assert_passed(&output);
     assert!(output.contains("machines.disk_capacity_bytes"), "{output}");
+    assert!(output.contains("without the crash, 1 more message is refused, "), "{output}");
     assert!(!output.contains("cost unknown") && !output.contains("reached no limit"), "{output}");
 }
 

@@ -177,7 +177,6 @@ impl Ledger {
     }
 
     /// Whether the sink receives logs and aliases.
-    #[cfg(feature = "streams")]
     pub(crate) const fn shows_logs(&self) -> bool {
         self.shows_aliases
     }

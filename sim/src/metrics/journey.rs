@@ -1,10 +1,11 @@
 //! Decides what became of a message. All counts, costs and charts of messages follow from this rule:
 //!
-//! - A message is delivered if any of its copies was.
+//! - A message is delivered if any of its copies was. Mail is delivered when the application takes it.
 //! - Otherwise its first failure decides, because later copies mostly fail as its consequence: they are replays, or
 //!   have expired. Only a routine failure that no fault has caused gives way to a later one.
-//! - A message without a failure is waiting.
+//! - A message without a failure is waiting, and so is [mail that is safe](Keeper) whatever becomes of other copies.
 
+use super::backlog::CountedUntil;
 use crate::ledger::causes::{Causes, Route};
 use crate::ledger::loss::{LossCause, STILL_HELD, UNEXPLAINED};
 use crate::ledger::spans::{PeriodId, Periods};
@@ -21,6 +22,17 @@ pub enum FailureKind {
     Lost,
     Unsent,
     Waiting,
+}
+
+impl FailureKind {
+    pub const fn id(self) -> &'static str {
+        match self {
+            Self::Refused => "refused",
+            Self::Lost => "lost",
+            Self::Unsent => "unsent",
+            Self::Waiting => "waiting",
+        }
+    }
 }
 
 /// Why a copy of a message was not delivered.
@@ -57,8 +69,20 @@ pub(super) struct Setback {
     pub failure: Failure,
     pub fault: Option<PeriodId>,
     pub at: SimTime,
+    /// When its latest copy failed.
+    pub latest_at: SimTime,
     /// The faults that the message had met by its latest failure.
     pub met: Periods,
+}
+
+/// Who has a mail that the application has not taken yet.
+#[derive(Clone, Copy, PartialEq, Eq)]
+#[cfg_attr(not(feature = "streams"), expect(dead_code))]
+pub(crate) enum Keeper {
+    /// Only its receiver can still refuse it.
+    Carriers,
+    /// It has been admitted, so it can only be lost.
+    Receiver,
 }
 
 /// What has happened to an undelivered message.
@@ -69,24 +93,38 @@ pub(super) struct Journey {
     /// The fault because of which it became mail.
     pub diverted_by: Option<PeriodId>,
     pub setback: Option<Box<Setback>>,
+    pub keeper: Option<Keeper>,
+    /// `None` until it has settled.
+    pub counted_until: Option<CountedUntil>,
 }
 
 impl Journey {
     pub const fn new(route: Route) -> Self {
-        Self { route, traced: None, diverted_by: None, setback: None }
+        Self { route, traced: None, diverted_by: None, setback: None, keeper: None, counted_until: None }
     }
 
     pub fn failed_by(&self) -> Option<PeriodId> {
         self.setback.as_ref()?.fault
     }
 
+    /// Whether it makes no difference to the message that `node` refuses a copy.
+    #[cfg(feature = "streams")]
+    pub fn survives_refusal_by(&self, node: crate::units::NodeId) -> bool {
+        match self.keeper {
+            Some(Keeper::Carriers) => node != self.route.receiver,
+            Some(Keeper::Receiver) => true,
+            None => false,
+        }
+    }
+
     /// Records that a copy fails now, and returns the failure that counts.
     pub fn fail(&mut self, failure: Failure, fault: Option<PeriodId>, causes: &Causes) -> &Setback {
-        let new = Setback { failure, fault, at: causes.now, met: Periods::new() };
+        let new = Setback { failure, fault, at: causes.now, latest_at: causes.now, met: Periods::new() };
         let setback = self.setback.get_or_insert_with(|| Box::new(new.clone()));
         if setback.failure.is_routine && setback.fault.is_none() {
             **setback = Setback { met: std::mem::take(&mut setback.met), ..new };
         }
+        setback.latest_at = causes.now;
         setback.met.extend(self.route.met(causes));
         if setback.fault.is_none() {
             setback.met.extend(self.route.lingering(causes));
@@ -100,11 +138,11 @@ impl Journey {
     pub fn conclusion(&self, causes: &Causes) -> Setback {
         let route = &self.route;
         let (loss, fault) = match &self.setback {
-            Some(setback) => return Setback::clone(setback),
-            None if route.is_mail => (STILL_HELD, causes.custody_stall(route.receiver).or(self.diverted_by)),
-            None => (UNEXPLAINED, causes.delay(route)),
+            Some(setback) if self.keeper != Some(Keeper::Receiver) => return Setback::clone(setback),
+            _ if route.is_mail => (STILL_HELD, causes.custody_stall(route.receiver).or(self.diverted_by)),
+            _ => (UNEXPLAINED, causes.delay(route)),
         };
         let failure = Failure { kind: FailureKind::Waiting, reason: "in-flight", loss, is_routine: false };
-        Setback { failure, fault, at: causes.now, met: route.met(causes) }
+        Setback { failure, fault, at: causes.now, latest_at: causes.now, met: route.met(causes) }
     }
 }

@@ -1,19 +1,16 @@
 //! Follows each message of the workload from its offer to its delivery, to measure throughput, backlog and
 //! latency.
 //!
-//! A message joins the backlog when the workload offers it. It *settles*, and leaves the backlog, at its
-//! first delivery, refusal or loss. A refused or lost message is still followed, because a retry may deliver
-//! it.
+//! A message *settles* at its first delivery, refusal or loss, or as mail when its receiver admits it. It is followed
+//! until it is delivered, because a retry may still do that.
 
+use super::backlog::Backlog;
 use super::effects::FaultEffects;
 use super::journey::{Failure, FailureKind, Journey, Setback};
 use super::record::{MessageLog, MessageRecord};
 use super::series::MessageSeries;
 use super::slices::Slices;
-use super::{
-    BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, WARMUP, WARMUP_REFUSALS,
-    row_of_maxima,
-};
+use super::{OUTCOMES, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, WARMUP, WARMUP_REFUSALS};
 use crate::figures::{Figure, Shape};
 use crate::latency::Latency;
 use crate::ledger::causes::{Causes, Route};
@@ -25,7 +22,7 @@ use rustc_hash::FxHashSet;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// A message that has left the backlog, by its first delivery, refusal or loss.
+/// A message that has just settled.
 #[derive(Clone, Copy)]
 pub(crate) struct Settled {
     pub message: MessageId,
@@ -56,12 +53,9 @@ pub(crate) struct Messages {
     completed: u64,
     /// The latency of the messages offered in the window. Recorded only if there is a window.
     latency: Latency,
-    pub backlog: u64,
-    /// The backlog at the start of the window.
-    backlog_at_start: u64,
-    /// The backlog at the end of the window, or at the end of the run if there is no window.
-    backlog_at_end: u64,
-    peak_backlog: u64,
+    pub(super) backlog: Backlog,
+    /// The counts of [`OUTCOMES`].
+    outcomes: BTreeMap<&'static str, u64>,
     /// Throughput and latency over time.
     pub(super) series: MessageSeries,
     pub(super) effects: FaultEffects,
@@ -72,6 +66,7 @@ pub(crate) struct Messages {
 impl Messages {
     pub(super) fn new(causes: Causes, window: Option<Range<SimTime>>, slices: Slices) -> Self {
         Self {
+            backlog: Backlog::new(window.clone(), slices),
             window,
             activity: None,
             undelivered: PagedMap::default(),
@@ -80,10 +75,7 @@ impl Messages {
             met_in_window: FxHashSet::default(),
             completed: 0,
             latency: Latency::default(),
-            backlog: 0,
-            backlog_at_start: 0,
-            backlog_at_end: 0,
-            peak_backlog: 0,
+            outcomes: BTreeMap::new(),
             series: MessageSeries::new(slices),
             effects: FaultEffects::new(causes),
             settled: Vec::new(),
@@ -103,18 +95,12 @@ impl Messages {
         }
     }
 
-    fn set_backlog(&mut self, now: SimTime, backlog: u64) {
+    fn record_activity(&mut self, now: SimTime) {
         self.activity.get_or_insert(now..now).end = now;
-        self.series.change_backlog(now, self.backlog, backlog);
-        self.backlog = backlog;
-        self.peak_backlog = self.peak_backlog.max(backlog);
-        // These are overwritten until the window starts or ends, and so keep the backlog at that instant.
-        if self.window.as_ref().is_some_and(|window| now < window.start) {
-            self.backlog_at_start = backlog;
-        }
-        if self.window.as_ref().is_none_or(|window| now < window.end) {
-            self.backlog_at_end = backlog;
-        }
+    }
+
+    pub fn count_outcome(&mut self, name: &'static str, messages: u64) {
+        *self.outcomes.entry(name).or_default() += messages;
     }
 
     pub fn offer(&mut self, message: MessageId, route: Route, class: &'static str) {
@@ -127,7 +113,8 @@ impl Messages {
         self.undelivered.get_or_insert_with(message, || Journey::new(route));
         self.series.offer(offered_at);
         self.counts_at(offered_at).offered += 1;
-        self.set_backlog(offered_at, self.backlog + 1);
+        self.record_activity(offered_at);
+        self.backlog.add(offered_at);
     }
 
     pub fn record(&mut self, message: MessageId) -> Option<&mut MessageRecord> {
@@ -142,24 +129,41 @@ impl Messages {
     /// Records that a copy was refused or lost.
     pub fn fail(&mut self, now: SimTime, message: MessageId, failure: Failure) {
         let Some(journey) = self.undelivered.get_mut(message) else { return };
-        let was_in_backlog = journey.setback.is_none();
         self.effects.fail(message, journey, failure);
-        if was_in_backlog {
-            self.set_backlog(now, self.backlog - 1);
-            self.settled.push(Settled { message, is_delivered: false });
+        self.settle(now, Settled { message, is_delivered: false });
+    }
+
+    /// Records that a message stays undelivered, although nothing of it is in flight now.
+    pub fn settle(&mut self, now: SimTime, settled: Settled) {
+        let Some(journey) = self.undelivered.get_mut(settled.message) else { return };
+        if let Some(counted_until) = &mut journey.counted_until {
+            *counted_until = self.backlog.extend(*counted_until, now);
+        } else {
+            journey.counted_until = Some(self.backlog.settle(now));
+            self.record_activity(now);
+            self.settled.push(settled);
+        }
+    }
+
+    /// Counts an act on a message that was delivered before.
+    pub fn act_again(&mut self, message: MessageId) {
+        self.count_outcome("duplicated", 1);
+        if let Some(record) = self.record(message) {
+            record.times_acted += 1;
         }
     }
 
     /// Records a delivery. Returns the latency in nanoseconds if it is the message's first.
     pub fn deliver(&mut self, now: SimTime, message: MessageId, class: Option<&'static str>) -> Option<u64> {
-        if let Some(record) = self.record(message) {
-            record.times_acted += 1;
-        }
-        let journey = self.undelivered.remove(message)?;
-        let was_in_backlog = journey.setback.is_none();
-        // Set it even if it is unchanged, because every delivery extends `activity`.
-        self.set_backlog(now, self.backlog - u64::from(was_in_backlog));
-        if was_in_backlog {
+        let Some(journey) = self.undelivered.remove(message) else {
+            self.act_again(message);
+            return None;
+        };
+        self.record_activity(now);
+        if let Some(counted_until) = journey.counted_until {
+            self.backlog.extend(counted_until, now);
+        } else {
+            self.backlog.remove(now);
             self.settled.push(Settled { message, is_delivered: true });
         }
         let route = &journey.route;
@@ -175,7 +179,9 @@ impl Messages {
         }
         if let Some(record) = self.record(message) {
             let class = class.unwrap_or(record.class);
-            *record = MessageRecord { class, ended_at: now, fault, met, ..std::mem::take(record) };
+            let times_acted = record.times_acted + 1;
+            *record =
+                MessageRecord { class, ended_at: now, fault, met, times_acted, ..std::mem::take(record) };
         }
         Some(latency_ns)
     }
@@ -187,8 +193,12 @@ impl Messages {
         let MessageRecord { from, to, offered_at, ended_at, .. } = *record;
         self.series.retract(ended_at, ended_at.0 - offered_at.0);
         self.completed -= u64::from(self.is_measured(ended_at));
-        let journey = Journey::new(Route::new(offered_at, from, to, Lane(0)));
-        self.undelivered.get_or_insert_with(message, || journey).fail(failure, None, &self.effects.causes);
+        let mut journey = Journey::new(Route::new(offered_at, from, to, Lane(0)));
+        journey.fail(failure, None, &self.effects.causes);
+        let now = self.effects.causes.now;
+        self.backlog.add(now);
+        journey.counted_until = Some(self.backlog.settle(now));
+        self.undelivered.get_or_insert_with(message, || journey);
     }
 
     /// Counts the messages that are undelivered at the end of the run.
@@ -199,7 +209,13 @@ impl Messages {
             let mut setback = journey.conclusion(&self.effects.causes);
             setback.met.extend(setback.fault);
             self.effects.never_delivered(message, route, &setback);
-            let Setback { failure, fault, at: ended_at, met } = setback;
+            let Setback { failure, fault, at: failed_at, latest_at: ended_at, met } = setback;
+            self.count_outcome(failure.kind.id(), 1);
+            if failure.kind == FailureKind::Waiting
+                && let Some(counted_until) = journey.counted_until
+            {
+                self.backlog.extend_to_end(counted_until);
+            }
             self.series.never_delivered(route.offered_at, failure.kind);
             *losses.entry(failure.loss).or_default() += 1;
             let counts = self.counts_at(route.offered_at);
@@ -212,7 +228,9 @@ impl Messages {
             }
             if let Some(record) = self.record(message) {
                 let failure = Some(Box::new(failure));
-                *record = MessageRecord { ended_at, failure, fault, met, ..std::mem::take(record) };
+                let was_retried = ended_at > failed_at;
+                *record =
+                    MessageRecord { ended_at, was_retried, failure, fault, met, ..std::mem::take(record) };
             }
         }
         // The monitor of a third-party protection may have counted its messages itself.
@@ -222,6 +240,11 @@ impl Messages {
             outcome.losses = losses;
         }
         if let Some(log) = &mut self.log {
+            for (message, fault) in &self.effects.lost_answers {
+                if let Some(record) = log.records.get_mut(*message) {
+                    record.met.push(*fault);
+                }
+            }
             let Causes { spans, now, .. } = &self.effects.causes;
             log.faults = spans.iter().map(|(_, period)| (period.kind, period.span(*now))).collect();
         }
@@ -243,11 +266,13 @@ impl Messages {
             ("completed", self.completed),
             ("window-us", self.window_us(end)),
         ];
-        let backlog = [("at-start", self.backlog_at_start), ("at-end", self.backlog_at_end)];
+        let [backlog, peak_backlog, backlog_over_time] = self.backlog.figures(end);
+        let outcomes = Shape::Counts(std::mem::take(&mut self.outcomes));
         let mut figures = vec![
             (THROUGHPUT, Figure::new("Throughput", "messages", Shape::Counts(throughput.into()))),
-            (BACKLOG, Figure::new("Backlog", "messages", Shape::Counts(backlog.into()))),
-            (PEAK_BACKLOG, Figure::new("Peak backlog", "", row_of_maxima(&["peak"], &[self.peak_backlog]))),
+            (OUTCOMES, Figure::new("Outcomes", "messages", outcomes)),
+            backlog,
+            peak_backlog,
             (
                 REFUSED_MESSAGES,
                 Figure::new("Refused messages, by reason", "messages", Shape::Counts(refused)),
@@ -264,7 +289,7 @@ impl Messages {
                 Shape::Latency([("traffic", std::mem::take(&mut self.latency))].into_iter().collect());
             figures.push((STEADY_LATENCY, Figure::new("Latency after the warm-up", "messages", latency)));
         }
-        self.series.change_backlog(end, self.backlog, self.backlog);
+        figures.push(backlog_over_time);
         figures.extend(std::mem::take(&mut self.series).figures());
         figures
     }

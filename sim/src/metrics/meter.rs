@@ -69,9 +69,9 @@ impl Meter {
         self.instrument.observation(node, value, &mut self.metrics);
     }
 
-    /// The number of offered messages that are not yet delivered, refused or lost.
-    pub const fn backlog(&self) -> u64 {
-        self.metrics.messages.backlog
+    /// The number of offered messages that have not settled.
+    pub fn backlog(&self) -> u64 {
+        self.metrics.messages.backlog.unsettled()
     }
 
     /// Counts the messages that were refused or lost, and have not been delivered since.
@@ -101,7 +101,7 @@ impl Meter {
     /// When a message was offered, unless it has settled.
     pub fn in_flight_since(&self, message: MessageId) -> Option<SimTime> {
         let journey = self.metrics.messages.undelivered.get(message)?;
-        journey.setback.is_none().then_some(journey.route.offered_at)
+        journey.counted_until.is_none().then_some(journey.route.offered_at)
     }
 
     /// Records the space that a node's files occupy.
@@ -153,6 +153,10 @@ fn record_common_event(metrics: &mut Metrics, now: SimTime, event: &Event<'_>) {
             if let Some((journey, _)) = metrics.messages.journey(message) {
                 journey.route.send(now, from, to, channel);
             }
+            let effects = &mut metrics.messages.effects;
+            if let Some(stalled_links) = &mut effects.stalled_links {
+                stalled_links.count_frame((from, to), channel, &effects.causes);
+            }
         }
         Event::FrameDelivered { message: Some(message), to, .. } => {
             if let Some((journey, _)) = metrics.messages.journey(message) {
@@ -163,7 +167,7 @@ fn record_common_event(metrics: &mut Metrics, now: SimTime, event: &Event<'_>) {
             // A loss on the way to a relay has been traced already.
             let (node, _) = event.place();
             metrics.trace(message, |causes, route| {
-                causes.loss(route, cause, node.unwrap_or(route.sender), route.receiver)
+                causes.loss(route.lane, cause, node.unwrap_or(route.sender), route.receiver)
             });
             metrics.messages.fail(now, message, Failure::of_loss(cause));
         }

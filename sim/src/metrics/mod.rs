@@ -7,6 +7,7 @@
 //! The measurement window is the time after the warm-up of steady traffic. Without steady traffic, it lasts
 //! from the first message to the last.
 
+mod backlog;
 mod capacity;
 mod effects;
 mod gauge;
@@ -38,9 +39,14 @@ pub use capacity::{
 pub(crate) use capacity::{CapacityMeter, LossLimit};
 pub use capacity::{RECOVERY, UTILISATION};
 #[doc(hidden)]
-pub use effects::{EFFECT_PREFIX, FaultEffect, LOCKOUT, OTHER_CAUSES, lockout_ns};
-pub(crate) use effects::{UnseenRecovery, adopt_recoveries, outages};
+pub use effects::{
+    ConfirmedKinds, EFFECT_PREFIX, FaultEffect, LOCKOUT, OTHER_CAUSES, REMOVAL_PREFIX, Removal,
+    UNMET_ENTRIES, confirm_costs, lockout_ns, unmet_entries,
+};
+pub(crate) use effects::{UnseenRecovery, adopt_recoveries, outages, plan_without};
 pub use gauge::Gauge;
+#[cfg(feature = "streams")]
+pub(crate) use journey::Keeper;
 pub(crate) use journey::WITHHELD;
 #[doc(hidden)]
 pub use lower_bounds::LOWER_BOUNDS;
@@ -68,6 +74,13 @@ use slices::Slices;
 /// Counts for the measurement window. `offered` messages were due in it; of those, `delivered` arrived at any time and
 /// `refused` were refused and never arrived. `completed` counts deliveries inside the window, and `window-us` is its length.
 pub const THROUGHPUT: &str = "throughput";
+/// Counts for the whole run: the undelivered messages by [`FailureKind::id`], the acts that were `duplicated`, and the
+/// [`ADMITTED_MAIL`].
+#[doc(hidden)]
+pub const OUTCOMES: &str = "groundhog-outcomes";
+/// The mail that a receiver has admitted, whether or not its application took it.
+#[doc(hidden)]
+pub const ADMITTED_MAIL: &str = "admitted-mail";
 /// Counts of the messages in flight `at-start` and `at-end` of the window.
 pub const BACKLOG: &str = "backlog";
 /// A table with one cell: the maximum number of messages in flight.
@@ -84,7 +97,7 @@ pub const WARMUP_REFUSALS: &str = "groundhog-warm-up-refusals";
 /// Latency of the window's delivered messages. Only runs with `[traffic]` have it.
 pub const STEADY_LATENCY: &str = "steady-latency";
 /// Time series of the messages `offered` and first `delivered`. Those that never arrived are counted at the time of their
-/// offer, as `refused`, `lost` or `in flight at the end`.
+/// offer, as `refused`, `lost`, `in flight at the end` or `unsent`.
 pub const THROUGHPUT_OVER_TIME: &str = "throughput-over-time";
 /// Time series of the `mean` and `maximum` latency, at the time of delivery, and of `p50`, `p90` and `p99`. A percentile
 /// covers as many consecutive slices as it needs to have ten samples above it, and each of them holds its value. It is 0 where
@@ -136,6 +149,13 @@ pub trait Instrument: Send {
 
     /// Adds the instrument's own metrics at the end of the run.
     fn finish(&mut self, _figures: &mut ByName<Figure>) {}
+}
+
+/// An observation: a fault has dropped the answer to a message, such as its receipt.
+#[derive(Clone, Copy)]
+pub(crate) struct LostAnswer {
+    pub message: MessageId,
+    pub fault: PeriodId,
 }
 
 /// Collects the metrics of one run.
@@ -217,6 +237,54 @@ impl Metrics {
                 record.class = MAIL_CLASS;
             }
         }
+    }
+
+    /// Records who has a mail now.
+    #[cfg(feature = "streams")]
+    pub(crate) fn hand_mail_to(&mut self, message: MessageId, keeper: Keeper) {
+        let Some((journey, _)) = self.messages.journey(message) else { return };
+        // Carriers may be given another copy of a mail that its receiver has admitted.
+        if journey.keeper != Some(Keeper::Receiver) {
+            journey.keeper = Some(keeper);
+        }
+        if keeper == Keeper::Receiver {
+            self.messages.count_outcome(ADMITTED_MAIL, 1);
+            self.messages.settle(self.now, Settled { message, is_delivered: true });
+        }
+    }
+
+    /// Records that no carrier has a mail any more. The application may still take one that was admitted.
+    #[cfg(feature = "streams")]
+    pub(crate) fn lose_mail(&mut self, message: MessageId, failure: Failure) {
+        if let Some((journey, _)) = self.messages.journey(message)
+            && journey.keeper.take() == Some(Keeper::Receiver)
+        {
+            // The admission has overcome every earlier failure.
+            journey.setback = None;
+        }
+        self.fail(message, failure);
+    }
+
+    /// Like [`fail`](Self::fail), for a copy that `node` has refused.
+    #[cfg(feature = "streams")]
+    pub(crate) fn fail_at(&mut self, node: NodeId, message: MessageId, failure: Failure) {
+        match self.messages.journey(message) {
+            Some((journey, _)) if journey.survives_refusal_by(node) => {
+                journey.traced = None;
+                self.messages.settle(self.now, Settled { message, is_delivered: false });
+            }
+            _ => self.fail(message, failure),
+        }
+    }
+
+    /// Records that a fault has dropped the answer to a message.
+    pub(crate) fn lose_answer(&mut self, LostAnswer { message, fault }: LostAnswer) {
+        self.messages.effects.lose_answer(message, fault);
+    }
+
+    /// The fault that has last dropped an answer to a message.
+    pub(crate) fn answer_lost_by(&self, message: MessageId) -> Option<PeriodId> {
+        self.messages.effects.lost_answers.get(&message).copied()
     }
 
     /// The fault that has made an undelivered message fail.

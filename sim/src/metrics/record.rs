@@ -15,8 +15,10 @@ pub struct MessageRecord {
     pub to: NodeId,
     pub class: &'static str,
     pub offered_at: SimTime,
-    /// When it was delivered or failed, or else the end of the run.
+    /// When it was delivered or its last copy failed, or else the end of the run.
     pub ended_at: SimTime,
+    /// Whether it is undelivered although it was tried again after its failure.
+    pub was_retried: bool,
     /// `None` if it was delivered.
     pub failure: Option<Box<Failure>>,
     /// The fault that made it fail or arrive late.

@@ -7,7 +7,7 @@ use super::journey::FailureKind;
 use super::percentiles::PercentileSeries;
 use super::samples::LatencySamples;
 use super::slices::Slices;
-use super::{BACKLOG_OVER_TIME, LATENCY_OVER_TIME, LATENCY_SAMPLES, THROUGHPUT_OVER_TIME};
+use super::{LATENCY_OVER_TIME, LATENCY_SAMPLES, THROUGHPUT_OVER_TIME};
 use crate::figures::{ByName, Figure, Shape};
 use crate::latency::LADDER;
 use crate::units::SimTime;
@@ -34,15 +34,14 @@ impl DeliverySeries {
 pub(super) struct MessageSeries {
     slices: Slices,
     offered: Vec<u64>,
-    /// The refused, the lost or unsent, and the waiting messages, each at the time of its offer.
-    undelivered: [Vec<u64>; 3],
+    /// The refused, lost, waiting and unsent messages, each at the time of its offer.
+    undelivered: [Vec<u64>; 4],
     delivered: DeliverySeries,
     /// The sum of the latencies in each slice, for the mean. Latencies of days add up to more than 64 bits.
     total_latency_ns: Vec<u128>,
     percentiles: Vec<PercentileSeries>,
     samples: LatencySamples,
     classes: ByName<DeliverySeries>,
-    highest_backlog: Vec<u64>,
 }
 
 impl MessageSeries {
@@ -73,18 +72,13 @@ impl MessageSeries {
         }
     }
 
-    /// Records that the backlog changes now, after it has been `previous` since the last call.
-    pub fn change_backlog(&mut self, now: SimTime, previous: u64, backlog: u64) {
-        self.highest_backlog.resize(self.highest_backlog.len().max(self.slices.index(now) + 1), previous);
-        self.slices.raise(&mut self.highest_backlog, now, backlog);
-    }
-
     /// Counts a message that is still undelivered at the end of the run.
     pub fn never_delivered(&mut self, offered_at: SimTime, kind: FailureKind) {
-        let [refused, lost, in_flight] = &mut self.undelivered;
+        let [refused, lost, in_flight, unsent] = &mut self.undelivered;
         let series = match kind {
             FailureKind::Refused => refused,
-            FailureKind::Lost | FailureKind::Unsent => lost,
+            FailureKind::Lost => lost,
+            FailureKind::Unsent => unsent,
             FailureKind::Waiting => in_flight,
         };
         *self.slices.entry(series, offered_at) += 1;
@@ -102,20 +96,19 @@ impl MessageSeries {
         let mean_ns = totals.map(|(total_ns, count)| (total_ns / u128::from(*count).max(1)) as u64).collect();
         let mut latency = ByName::from_iter([("mean", mean_ns), ("maximum", self.delivered.longest_ns)]);
         latency.extend(self.percentiles.into_iter().map(PercentileSeries::finish));
-        let [refused, lost, in_flight] = self.undelivered;
+        let [refused, lost, in_flight, unsent] = self.undelivered;
         let throughput = ByName::from_iter([
             ("offered", self.offered.clone()),
             ("delivered", self.delivered.count),
             ("refused", refused),
             ("lost", lost),
             ("in flight at the end", in_flight),
+            ("unsent", unsent),
         ]);
-        let backlog = ByName::from_iter([("highest", self.highest_backlog)]);
         let mut figures = vec![
             (THROUGHPUT_OVER_TIME, Figure::new("Messages", "messages", Shape::Rates(throughput))),
             (LATENCY_OVER_TIME, Figure::new("Latency", "nanoseconds", Shape::Longest(latency))),
             (LATENCY_SAMPLES, self.samples.figure()),
-            (BACKLOG_OVER_TIME, Figure::new("Backlog", "messages", Shape::Rates(backlog))),
         ];
         if self.classes.is_empty() {
             return figures;

@@ -16,6 +16,9 @@ pub(crate) struct Ending {
     /// A second run measures the recoveries that the workload does not show.
     #[serde(skip_serializing_if = "is_default")]
     pub probes_recovery: bool,
+    /// A requirement needs the result of that run, so only the limit on polls may stop it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub needs_probes: bool,
     /// The run goes on to check `recovery/rest`.
     #[serde(skip_serializing_if = "is_default")]
     pub checks_rest: bool,
@@ -28,6 +31,7 @@ impl Ending {
             awaits_work: true,
             // A second run of real processes could make a passing program exceed the watchdog's limit.
             probes_recovery: !draft.script.source.is_empty() && !draft.scenario.protection.is_external(),
+            needs_probes: false,
             checks_rest: draft.roll::<u8>(&TIME.rest, &mut draft.dice(TIME.rest.path, 0)) == 1,
         }
     }
@@ -41,7 +45,7 @@ impl Plan {
     /// Chooses whether recoveries are measured with probes, or reported as lower bounds. The events stay the same.
     #[doc(hidden)]
     pub fn set_probes_recovery(&mut self, probes_recovery: bool) {
-        let ending = Ending { probes_recovery, ..self.ending() };
+        let ending = Ending { probes_recovery, needs_probes: probes_recovery, ..self.ending() };
         self.change_extensions(|extensions| extensions.ending = Some(ending));
     }
 

@@ -10,6 +10,7 @@ use crate::metrics::{Failure, Instrument, Metrics};
 use crate::plan::LinkFault;
 use crate::world::World;
 use crate::world::network::REPLAYED;
+use std::any::Any;
 
 /// No event has this cause, so it can share the number of a refusal.
 const NO_EFFECT: LossCause = LossCause::new(6, 8, "no-effect");
@@ -49,11 +50,21 @@ impl Instrument for ProgramInstrument {
                 && let Some(record) = metrics.messages.record(message)
                 && record.times_acted > 0
             {
-                record.times_acted = effects;
+                let uncounted = effects.saturating_sub(std::mem::replace(&mut record.times_acted, effects));
+                metrics.messages.count_outcome("duplicated", uncounted);
             }
         }
         if let Some(custom) = &mut self.custom {
             custom.event(event, metrics);
+        }
+    }
+
+    fn observation(&mut self, node: NodeId, value: &dyn Any, metrics: &mut Metrics) {
+        if let Some(lost) = value.downcast_ref() {
+            metrics.lose_answer(*lost);
+        }
+        if let Some(custom) = &mut self.custom {
+            custom.observation(node, value, metrics);
         }
     }
 
@@ -69,6 +80,9 @@ pub(super) fn count_duplicate(world: &mut World, node: NodeId, packet: &Packet) 
     let Some(metrics) = world.metrics() else { return };
     let intended_at = packet.sent.message.intended;
     let is_first = metrics.is_undelivered(packet.id());
+    // A sender tries again for lack of an answer, whatever its receiver has forgotten.
+    let answer_lost_by =
+        if packet.copy > 0 && !packet.duplicate { metrics.answer_lost_by(packet.id()) } else { None };
     let causes = metrics.causes();
     // Only a restart after the first delivery can have made the node forget that.
     let restart = causes.stop_since(node, intended_at);
@@ -81,6 +95,8 @@ pub(super) fn count_duplicate(world: &mut World, node: NodeId, packet: &Packet) 
     metrics.duplicated(packet.id(), |causes| {
         if packet.copy == REPLAYED {
             causes.spans.latest(Site::Node(node), Attack::REPLAY.kind)
+        } else if answer_lost_by.is_some() {
+            answer_lost_by
         } else if restart.is_some() && !causes.node(node).delivered_since_stop.contains(&packet.id()) {
             restart
         } else if packet.duplicate {

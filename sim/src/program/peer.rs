@@ -193,7 +193,14 @@ impl Peer {
     /// [`next_control_message`](Self::next_control_message). Link faults apply, but attackers do not replay
     /// it. It is dropped if the nodes are not connected.
     pub fn send_control_message(&self, to: NodeId, bytes: Bytes) {
-        self.node.alive(|world| transport::send_control_message(world, self.id(), to, bytes));
+        self.node.alive(|world| transport::send_control_message(world, (self.id(), to), None, bytes));
+    }
+
+    /// Like [`send_control_message`](Self::send_control_message). A fault that drops it has met `message`.
+    #[cfg(any(feature = "registry", feature = "receipts"))]
+    pub(crate) fn send_answer(&self, to: NodeId, message: MessageId, bytes: Bytes) {
+        let answer = Some(crate::world::AnswerTo(message));
+        self.node.alive(|world| transport::send_control_message(world, (self.id(), to), answer, bytes));
     }
 
     /// Accepts a packet: the application acts on it now. Whatever prevents a second act after a crash must

@@ -170,6 +170,11 @@ pub trait Protection: Send + Sync + 'static {
         format!("{node}: {}", action.describe_fields())
     }
 
+    /// The kind under which the costs of an action are counted, if it is an attack or a disruption.
+    fn fault_kind_of(&self, _action: &Entry) -> Option<&'static str> {
+        None
+    }
+
     /// Describes a protection-specific fault, whose own fields are `fields`.
     fn told_fault(&self, _plan: &Plan, _fault: &Fault, fields: &Entry) -> FaultDescription {
         FaultDescription::of_fields(fields)

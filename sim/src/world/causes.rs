@@ -4,15 +4,42 @@ use super::World;
 use super::network::{FrameHandle, Outgoing};
 use crate::ledger::causes::{Causes, ClockError, Queue, Route};
 use crate::ledger::effects::{Effect, EffectCause};
+use crate::ledger::loss::LossCause;
 use crate::ledger::spans::{Attack, PeriodId, Site};
-use crate::metrics::Metrics;
+use crate::metrics::{LostAnswer, Metrics};
 use crate::plan::{ClockFault, LinkFault};
 use crate::sorted::SharedSort;
 use crate::units::{FaultId, Lane, MessageId, NodeId, SimTime};
 use groundhog_engine::store::name::FileName;
 use std::ops::Range;
 
+/// The metadata of a frame that answers a message, such as its receipt.
+#[derive(Clone, Copy)]
+pub(crate) struct AnswerTo(pub MessageId);
+
+impl AnswerTo {
+    pub(super) fn of(frame: &Outgoing) -> Option<Self> {
+        if frame.message.is_some() { None } else { frame.carried.downcast_ref().copied() }
+    }
+}
+
 impl World {
+    /// Records that an answer of `node` is lost. `find` names the fault behind that.
+    pub(crate) fn record_lost_answer(
+        &mut self,
+        node: NodeId,
+        AnswerTo(message): AnswerTo,
+        cause: LossCause,
+        find: impl FnOnce(&Causes) -> Option<PeriodId>,
+    ) {
+        if self.shows_logs() {
+            self.log(node, format!("its answer to message {message} is lost: {}", cause.id()));
+        }
+        if let Some(fault) = self.causes().and_then(|causes| find(causes)) {
+            self.observe(node, &LostAnswer { message, fault });
+        }
+    }
+
     /// `None` if the protection has no instrument.
     pub(crate) fn metrics(&mut self) -> Option<&mut Metrics> {
         Some(self.meter.as_mut()?.metrics_at(self.timeline.now()))

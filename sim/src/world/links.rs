@@ -9,11 +9,11 @@
 //! both call `World::other_end_notices`, which calls `Protection::closed` for the other end once a
 //! notification of the close has reached it or it has timed out.
 
-use super::World;
 use super::completions::SlotKey;
 use super::network::{Connection, Delivery, Frame, FrameHandle, Outgoing, Scheduled, Sent, UnnoticedClose};
 use super::timeline::QueueEntry;
-use crate::ledger::causes::Queue;
+use super::{AnswerTo, World};
+use crate::ledger::causes::{Causes, Queue};
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
 use crate::plan::{Fault, FaultKind, LinkFault};
@@ -119,6 +119,7 @@ impl World {
         self.track_frame(&outgoing.bytes);
         let is_impaired = self.network.is_impaired(from, to);
         let is_lost_anyway = is_impaired && self.network.loses_anyway(&outgoing);
+        let answer = AnswerTo::of(&outgoing);
         let (frame, sent) = self.network.send(self.timeline.now(), outgoing);
         self.record(&Event::FrameSent { frame, message, copy, from, to, lane, channel, bytes });
         if is_impaired {
@@ -142,15 +143,19 @@ impl World {
                 None
             }
             Sent::Lost { cause, given_up_at } => {
-                self.trace(message, |causes, route| {
+                let find = |causes: &Causes| {
                     if cause == LossCause::LINK_LOSS && !is_lost_anyway {
                         causes
                             .link_fault((from, to), channel, |fault| matches!(fault, LinkFault::Loss { .. }))
                     } else {
-                        causes.loss(route, cause, from, to)
+                        causes.loss(lane, cause, from, to)
                     }
-                });
+                };
+                self.trace(message, |causes, _| find(causes));
                 self.record(&Event::FrameLost { frame, message, cause });
+                if let Some(answer) = answer {
+                    self.record_lost_answer(from, answer, cause, find);
+                }
                 Some(given_up_at)
             }
         }
@@ -196,10 +201,13 @@ impl World {
     }
 
     fn record_loss(&mut self, frame: &Frame, cause: LossCause) {
-        self.trace(frame.sent.message, |causes, route| {
-            causes.loss(route, cause, frame.sent.from, frame.sent.to)
-        });
-        self.record(&Event::FrameLost { frame: frame.number, message: frame.sent.message, cause });
+        let Outgoing { from, to, lane, message, .. } = frame.sent;
+        let find = |causes: &Causes| causes.loss(lane, cause, from, to);
+        self.trace(message, |causes, _| find(causes));
+        self.record(&Event::FrameLost { frame: frame.number, message, cause });
+        if let Some(answer) = AnswerTo::of(&frame.sent) {
+            self.record_lost_answer(from, answer, cause, find);
+        }
     }
 
     /// Passes a frame from the transport to its receiver, or holds it back while the receiver is stalled.

@@ -69,13 +69,11 @@ impl World {
     }
 
     /// Whether logs are captured.
-    #[cfg(feature = "streams")]
     pub(crate) const fn shows_logs(&self) -> bool {
         self.ledger.shows_logs()
     }
 
     /// Adds a log line for `node` to the timeline.
-    #[cfg(feature = "streams")]
     pub(crate) fn log(&mut self, node: NodeId, text: String) {
         let event = Event::Seen { event: &Log { node, life: self.life(node), text } };
         self.ledger.emit_log_line(self.timeline.now(), &event, &self.actor);

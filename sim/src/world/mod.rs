@@ -64,6 +64,7 @@ pub(crate) mod view;
 
 #[doc(hidden)]
 pub use crate::compat::renamed::world::*;
+pub(crate) use causes::AnswerTo;
 #[cfg(feature = "external")]
 pub(crate) use disk_faults::CallErrors;
 

@@ -65,6 +65,7 @@ pub(crate) fn messages_over_time(
         step_slices = window.step_for(series);
     }
     plots.extend(latency.and_then(|figure| window.latency_chart(figure, &on(Charted::Latency))));
+    plots.iter_mut().for_each(|plot| window.faults.name(plot));
     if let Some(backlog) = outcome.figures.get(BACKLOG_OVER_TIME) {
         plots.extend(window.backlog_charts(backlog, step_slices, &on(Charted::Backlog)));
     }

@@ -14,9 +14,9 @@ const ONE_PER_S: u64 = 1_000_000;
 /// The series of the throughput that is no outcome.
 const OFFERED: &str = "offered";
 
-/// The colours of the outcomes, in the order of their series: delivered, refused, lost and the others.
+/// The colours of the outcomes, in the order of their series: delivered, refused, lost, waiting and unsent.
 const OUTCOME_COLOURS: [Colour; 5] =
-    [Colour::series(0), Colour::series(1), Colour::series(5), Colour::series(4), Colour::series(2)];
+    [Colour::series(0), Colour::series(1), Colour::series(5), Colour::series(4), Colour::series(7)];
 const OUTCOME_OPACITY: f64 = 0.85;
 
 /// The axis reaches one part in this many above the stack, which would otherwise cover the shading of faults.

@@ -20,11 +20,12 @@ use crate::runner::diagnosis;
 use crate::runner::recording::{Recording, simulate_or_record};
 use crate::support::external;
 use crate::support::registration::REGISTERED;
-use crate::support::simulate::RunSettings;
+use crate::support::simulate::{RunSettings, simulate_unchecked};
 use crate::support::target::Target;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::executor;
+use groundhog_sim::metrics::confirm_costs;
 use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::RunError;
@@ -186,6 +187,19 @@ impl Campaign {
             Err(error) => (Err(Box::new(self.run_failure(target, plan, &error))), None),
         };
         let (mut result, recording) = monitor.track_run(worker, target, plan.seed, run);
+        if let Ok((outcome, _)) = &mut result {
+            let kinds = &self.targets[target].confirmed_kinds;
+            let run = |variant: &Plan| {
+                monitor.track_run(worker, target, plan.seed, || {
+                    simulate_unchecked(variant, &self.run_settings).ok()
+                })
+            };
+            confirm_costs(plan, outcome, kinds, &run);
+            // A requirement cannot be judged without its experiment.
+            if !kinds.required.is_empty() && self.run_settings.stop.load(Ordering::Relaxed) {
+                outcome.cut.get_or_insert(Cut::Interrupted);
+            }
+        }
         if let Ok((outcome, _)) = &mut result
             && outcome.cut == Some(Cut::Interrupted)
         {

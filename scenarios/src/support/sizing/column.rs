@@ -273,7 +273,7 @@ impl Column {
     }
 
     pub fn is_lower_bound(&self, metrics: &Metrics) -> bool {
-        metrics.lower_bounds.contains(&self.name.trim_end_matches("[0]"))
+        metrics.lower_bounds.iter().any(|name| name == self.name.trim_end_matches("[0]"))
     }
 
     /// Whether this is a percentile with too few samples above it to be reliable.

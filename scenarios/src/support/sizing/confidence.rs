@@ -125,7 +125,7 @@ impl Estimate {
             Unit::Number | Unit::Nanoseconds => Some(1.0),
         });
         Some(Self {
-            value: check.column.value(metrics)?,
+            value: check.value(metrics)?,
             threshold: check.requirement.threshold,
             events_per_unit: events_per_unit.filter(|events| *events > 0.0),
             is_percent: check.column.unit == Unit::Percent,
@@ -208,7 +208,7 @@ impl Assessment {
         nearby_cluster: f64,
     ) -> Self {
         let holds = check.holds(pooled);
-        let excess = log_ratio(check, check.column.value(pooled));
+        let excess = log_ratio(check, check.value(pooled));
         let measured =
             Self { reading: excess.map(|excess| Reading { excess, noise: 0.0 }), ..Self::certain(holds) };
         match Estimate::new(check, pooled) {
@@ -343,7 +343,7 @@ fn reading(
     let (excess, noise) = match estimate.events_per_unit {
         // A latency changes more evenly with the load than the share of late messages does.
         Some(events_per_percent) if check.column.aggregate == Aggregate::Percentile => {
-            let excess = log_ratio(check, check.column.value(pooled))?;
+            let excess = log_ratio(check, check.value(pooled))?;
             let rarer_latency = pooled.latency_exceeded_by(&check.column.name, provable / events_per_percent);
             let noise = log_ratio(check, rarer_latency).map_or(0.0, |rarer| rarer - excess);
             (excess, if provable > 0.0 { noise } else { f64::INFINITY })

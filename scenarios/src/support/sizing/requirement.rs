@@ -4,9 +4,8 @@
 //! which can be evaluated for any trial.
 
 use super::column::{Aggregate, Column, Selector, Unit};
-use super::metrics::Metrics;
-use groundhog_sim::metrics::EFFECT_PREFIX;
-use groundhog_sim::metrics::UTILISATION;
+use super::metrics::{BY_EXPERIMENT, Metrics};
+use groundhog_sim::metrics::{ConfirmedKinds, EFFECT_PREFIX, UTILISATION};
 use groundhog_sim::quantity::{self, Number, QuantityError};
 use std::cmp::Ordering::{self, Equal, Greater, Less};
 
@@ -79,6 +78,17 @@ impl Requirement {
 
     pub fn names_recovery(&self) -> bool {
         self.metric.is_recovery()
+    }
+
+    /// The kinds of fault whose costs these requirements limit.
+    pub fn kinds_to_confirm(requirements: &[Self]) -> ConfirmedKinds {
+        let mut kinds = ConfirmedKinds::default();
+        for requirement in requirements {
+            kinds
+                .required
+                .extend(requirement.metric.figure_id().strip_prefix(EFFECT_PREFIX).map(str::to_owned));
+        }
+        kinds
     }
 
     /// Parses `METRIC OPERATOR THRESHOLD`.
@@ -163,16 +173,37 @@ impl Check {
     /// Whether the requirement is met. It is not if there was nothing to measure, and a lower bound never meets an
     /// upper limit.
     pub fn holds(&self, metrics: &Metrics) -> bool {
-        if self.column.is_lower_bound(metrics) && self.requirement.side() != Some(Side::Lower) {
+        let is_lower_bound = self.column.is_lower_bound(metrics)
+            || self.by_experiment(metrics).is_some_and(|column| column.is_lower_bound(metrics));
+        if is_lower_bound && self.requirement.side() != Some(Side::Lower) {
             return false;
         }
-        self.column.value(metrics).is_some_and(|value| self.requirement.accepts(value))
+        self.value(metrics).is_some_and(|value| self.requirement.accepts(value))
+    }
+
+    /// The value that is compared with the threshold. An upper limit on the cost of a fault applies to the traced
+    /// cost and to that of the experiment, so it is the higher one.
+    pub fn value(&self, metrics: &Metrics) -> Option<f64> {
+        let traced = self.column.value(metrics)?;
+        let measured = self.by_experiment(metrics).and_then(|column| column.value(metrics));
+        Some(measured.map_or(traced, |measured| measured.max(traced)))
+    }
+
+    /// If it is an upper limit on a cost that a run without the fault has measured, that measurement.
+    fn by_experiment(&self, metrics: &Metrics) -> Option<Column> {
+        let is_upper_limit = match self.requirement.side() {
+            Some(side) => side == Side::Upper,
+            None => self.requirement.threshold <= 0.0,
+        };
+        let name = format!("{}{BY_EXPERIMENT}", self.column.name.trim_end_matches("[0]"));
+        (is_upper_limit && metrics.get(&name).is_some()).then(|| Column { name, ..self.column.clone() })
     }
 
     /// If it limits a cost of a fault: the clause that says how the messages without a known cause could violate it.
     pub fn untraced_doubt(&self, metrics: &Metrics) -> Option<String> {
         let (id, cost) = self.column.name.split_once('.').filter(|(id, _)| id.starts_with(EFFECT_PREFIX))?;
         let (column, outcome) = match cost.trim_end_matches("[0]") {
+            "refused" | "lost" | "unsent" | "waiting" if metrics.confirmed.contains(id) => return None,
             "refused" | "lost" | "unsent" | "waiting" | "recovery" => ("untraced", "never arrived"),
             "delayed" | "overtaken" | "latency" => ("untraced-late", "arrived late"),
             _ => return None,
@@ -197,6 +228,16 @@ impl Check {
         match self.column.value(metrics) {
             None => format!("{name} has no samples"),
             Some(value) if value.is_infinite() => format!("{name} is infinite (undelivered messages)"),
+            Some(traced)
+                if let Some(column) = self.by_experiment(metrics)
+                    && (column.value(metrics) > Some(traced) || column.is_lower_bound(metrics)) =>
+            {
+                let measured = column.format(metrics);
+                format!(
+                    "{name} is {} as traced, but {measured} by a run without that fault",
+                    self.column.format(metrics)
+                )
+            }
             Some(_) => format!("{name} is {}", self.column.format(metrics)),
         }
     }

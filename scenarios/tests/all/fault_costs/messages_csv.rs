@@ -22,6 +22,9 @@ fn check_counts(rows: &[Row<'_>], summary: &Value, printed: &str) {
     assert!(printed.contains(&format!("{} sent {delivered} delivered", rows.len())), "{printed}");
     assert_eq!(summary["lost"], rows.len() - delivered);
     let figures = &summary["figures"];
+    let acts = rows.iter().filter(|row| row["outcome"] == "delivered").map(|row| row["times_acted"]);
+    let duplicates: u64 = acts.map(|acts| acts.parse::<u64>().unwrap() - 1).sum();
+    assert_eq!(printed.contains(&format!("; {duplicates} duplicate")), duplicates > 0, "{printed}");
     let untraced = rows.iter().filter(|row| row["outcome"] != "delivered" && row["fault"].is_empty());
     assert_eq!(figures["other-causes"]["counts"], json!(tally(untraced.map(|row| row["reason"]))));
     // With steady traffic, the refusals are only those of the measured time.

@@ -15,6 +15,23 @@ fn the_first_command_of_the_readme_fits_on_a_screen() {
 }
 
 #[test]
+fn the_tour_names_five_faults_that_each_have_a_cost() {
+    let folder = tempfile::tempdir().unwrap();
+    let summary = stdout_json(&groundhog_in(folder.path(), &["run", "tour", "--out", "out", "--json"]));
+    let chart = fs::read_to_string(folder.path().join("out/charts/messages-per-second.svg")).unwrap();
+    for (kind, column) in [
+        ("clock-step", "refused"),
+        ("stalled-channel", "overtaken"),
+        ("flood", "refused"),
+        ("crash", "lost"),
+        ("custody-stall", "delayed"),
+    ] {
+        assert!(effect_column(&summary, column)[&format!("effect-of-{kind}")] >= 20, "{kind}");
+        assert_eq!(chart.lines().filter(|line| *line == kind.replace('-', " ")).count(), 1, "{kind}");
+    }
+}
+
+#[test]
 fn a_tolerated_duplicate_is_a_cost() {
     let summary = stdout_json(&groundhog(&["run", "same-id-everywhere", "--json"]));
     let duplicated = effect_column(&summary, "duplicated")["effect-of-replay"];
@@ -23,15 +40,11 @@ fn a_tolerated_duplicate_is_a_cost() {
 
 #[test]
 fn a_cost_is_unknown_while_messages_fail_for_no_recorded_cause() {
-    let output = groundhog(&["run", "registry-full", "--require", "effect-of-crash.refused==0"]);
-    let text = single_spaced(&stdout(&output));
-    assert!(
-        text.contains("cost unknown messages in doubt: crash") && text.contains("other causes full"),
-        "{text}"
-    );
-    assert!(!text.contains("no cost") && stderr(&output).contains("may not hold"), "{text}");
-    let generous = groundhog(&["run", "registry-full", "--require", "effect-of-crash.refused<=1000"]);
-    assert_eq!(stderr(&generous), "");
+    let text = single_spaced(&stdout(&groundhog(&["run", "registry-full"])));
+    assert!(text.contains("cost unknown crash (") && text.contains("other causes full"), "{text}");
+    assert!(!text.contains("no cost"), "{text}");
+    let required = groundhog(&["run", "registry-full", "--require", "effect-of-crash.refused==0"]);
+    assert!(!stdout(&required).contains("cost unknown") && stderr(&required).is_empty());
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use super::Scripted;
 use crate::common::exit;
 use groundhog_sim::cases::SKIP_REASONS;
+use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunOptions, run, run_sabotaged};
 use groundhog_sim::units::NodeId;
 
@@ -23,6 +24,11 @@ fn assert_excuses_no_saboteur(reason: &str, keys: &str, entries: &[&str]) {
     let outcome = run(&plan, RunOptions::default()).unwrap();
     assert_eq!(outcome.violations, [], "{keys}");
     assert!(outcome.counted(SKIP_REASONS, reason) > 0, "{keys}: {:?}", outcome.figures.get(SKIP_REASONS));
+    assert_catches_saboteurs(plan, keys);
+}
+
+#[track_caller]
+fn assert_catches_saboteurs(mut plan: Plan, keys: &str) {
     for seed in 0..SEEDS {
         plan.seed = seed;
         let (saboteur, outcome) = run_sabotaged(&plan, &RunOptions::default()).unwrap().unwrap();
@@ -65,6 +71,14 @@ fn settings_and_links_excuse_only_the_messages_that_they_stop() {
     for protection in ["streams", "guard", "registry", "receipts"] {
         assert_excuses_no_saboteur("lossy-link", &format!("protection = '{protection}'"), &[TROUBLED]);
     }
+}
+
+#[test]
+fn a_late_copy_that_has_expired_excuses_no_refusal_of_the_first() {
+    let keys = "protection = 'registry'\nregistry = { late_copies = 4, valid_for_s = 2 }";
+    let mut plan = Scripted::new(keys, &[SERVED]).plan("");
+    plan.quiesce_us = 390_000;
+    assert_catches_saboteurs(plan, keys);
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Scenarios with a `[[script]]`.
 
+mod blame;
 mod edited_plans;
 mod excuses;
 mod guard_records;

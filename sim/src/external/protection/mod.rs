@@ -166,6 +166,10 @@ impl Protection for Supervised {
         PlanFields::of(plan).server
     }
 
+    fn fault_kind_of(&self, act: &Entry) -> Option<&'static str> {
+        self.inner.fault_kind_of(act)
+    }
+
     fn told_fault(&self, plan: &Plan, fault: &Fault, json: &Entry) -> FaultDescription {
         if let Ok(fault) = json.read::<WorkFault>() {
             return fault.describe();

@@ -18,7 +18,7 @@ use super::loss::LossCause;
 use super::spans::{Attack, FaultSpans, Lifetime, Period, PeriodId, Site};
 use crate::plan::{LinkFault, Plan};
 use crate::sorted::{SortedMap, SortedSet};
-use crate::units::{FaultId, MessageId, NodeId, SimTime};
+use crate::units::{FaultId, Lane, MessageId, NodeId, SimTime};
 use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::{CommitEvent, RecordName};
 use std::panic::AssertUnwindSafe;
@@ -225,7 +225,7 @@ impl Causes {
     }
 
     /// The fault for which a message is lost now between two nodes.
-    pub fn loss(&self, route: &Route, cause: LossCause, from: NodeId, to: NodeId) -> Option<PeriodId> {
+    pub fn loss(&self, lane: Lane, cause: LossCause, from: NodeId, to: NodeId) -> Option<PeriodId> {
         match cause {
             LossCause::SENDER_CRASH => self.node(from).stop,
             LossCause::RECEIVER_CRASH => self.latest_stop,
@@ -234,7 +234,7 @@ impl Causes {
             LossCause::PARTITION | LossCause::CONNECTION_CLOSED => {
                 self.cut(from, to).or(self.node(from).stopping).or(self.node(to).stopping)
             }
-            LossCause::LANE_FULL => self.holder_of(Queue::Lane { from, to, lane: route.lane }),
+            LossCause::LANE_FULL => self.holder_of(Queue::Lane { from, to, lane }),
             _ => None,
         }
     }

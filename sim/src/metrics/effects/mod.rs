@@ -6,13 +6,19 @@
 //! A message *meets* a fault if it is in flight while the fault is in effect at its sender, its receiver, a relay or
 //! a link that it uses. That shows what a fault has tested, and never assigns a cost.
 
+mod experiment;
 pub(crate) mod outages;
 mod recoveries;
 mod summary;
+mod unmet_entries;
+mod without;
 
+pub use experiment::{ConfirmedKinds, REMOVAL_PREFIX, Removal, confirm_costs};
 pub use recoveries::{LOCKOUT, lockout_ns};
 pub(crate) use recoveries::{UnseenRecovery, adopt_recoveries};
 pub use summary::{EFFECT_PREFIX, FaultEffect, OTHER_CAUSES};
+pub use unmet_entries::{UNMET_ENTRIES, unmet_entries};
+pub(crate) use without::plan_without;
 
 use super::journey::{Failure, FailureKind, Journey, Setback};
 use crate::ledger::causes::{Causes, Route};
@@ -23,6 +29,7 @@ use outages::{Outages, is_probe};
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
+use unmet_entries::StalledLinks;
 
 pub(super) struct FaultEffects {
     pub causes: Causes,
@@ -34,11 +41,17 @@ pub(super) struct FaultEffects {
     last_cost_at: FxHashMap<PeriodId, SimTime>,
     /// The undelivered messages that are traced to no fault, by reason.
     other_causes: BTreeMap<&'static str, u64>,
+    /// The fault that has last dropped the answer to a message, such as its receipt.
+    pub lost_answers: FxHashMap<MessageId, PeriodId>,
+    /// Only a plan with a script needs them.
+    pub stalled_links: Option<StalledLinks>,
 }
 
 impl FaultEffects {
     pub fn new(causes: Causes) -> Self {
         Self {
+            lost_answers: FxHashMap::default(),
+            stalled_links: causes.plan.has_script().then(StalledLinks::default),
             causes,
             outages: Outages::default(),
             newest_delivered: FxHashMap::default(),
@@ -127,6 +140,13 @@ impl FaultEffects {
             self.count_by_kind(&suspects, |effect| &mut effect.untraced_late);
         } else if journey.setback.is_none() {
             self.causes.record_usual_latency(&journey.route);
+        }
+    }
+
+    /// Counts a message whose answer has met a fault.
+    pub fn lose_answer(&mut self, message: MessageId, fault: PeriodId) {
+        if self.lost_answers.insert(message, fault) != Some(fault) && !is_probe(message) {
+            self.count_by_kind(&[fault], |effect| &mut effect.met);
         }
     }
 

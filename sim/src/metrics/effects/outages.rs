@@ -48,6 +48,8 @@ pub(crate) struct Outage {
     pub offered_at: SimTime,
     /// When the next served message was offered.
     served_at: Option<SimTime>,
+    /// Whether the sender went on to fail for another kind of cause, which may have hidden that this one lasted.
+    pub(super) is_end_hidden: bool,
 }
 
 impl Outage {
@@ -116,6 +118,7 @@ impl Outages {
             message,
             offered_at: route.offered_at,
             served_at: None,
+            is_end_hidden: false,
         };
         if let Some(index) = open.iter().rposition(|earlier| earlier.fault == fault) {
             let earlier = open.remove(index);
@@ -123,6 +126,10 @@ impl Outages {
             // A copy of an older message can fail after a newer message.
             (outage.offered_at, outage.message) =
                 (earlier.offered_at, earlier.message).max((route.offered_at, message));
+        }
+        let kind_of = |fault: Option<PeriodId>| fault.map(|fault| causes.spans.get(fault).kind);
+        for earlier in open.iter_mut() {
+            earlier.is_end_hidden |= kind_of(earlier.fault) != kind_of(fault);
         }
         open.push(outage);
         if fault.is_none() {

@@ -23,6 +23,28 @@ pub(crate) struct UnseenRecovery {
     pub seen_ns: u64,
 }
 
+/// The longest recovery of a run from one kind of fault.
+#[derive(Clone, Copy)]
+pub(super) struct Recovery {
+    /// `None` for a [`LOCKOUT`].
+    pub kind: Option<&'static str>,
+    pub ns: u64,
+    pub is_lower_bound: bool,
+}
+
+pub(super) fn all(outcome: &Outcome) -> Vec<Recovery> {
+    let recovery = |(id, figure): (&&'static str, &Figure)| {
+        let (kind, ns) = match FaultEffect::read(id, figure) {
+            Some((kind, effect)) => (Some(kind), effect.recovery_ns),
+            None if *id == LOCKOUT => (None, lockout_ns(figure)?),
+            None => return None,
+        };
+        let metric = kind.map_or(LONGEST_LOCKOUT, recovery_metric);
+        Some(Recovery { kind, ns, is_lower_bound: lower_bounds::contains(outcome, metric) })
+    };
+    outcome.figures.iter().filter_map(recovery).collect()
+}
+
 fn recovery_metric(kind: &str) -> &'static str {
     metric_id(EFFECT_PREFIX, &format!("{kind}.recovery"))
 }
@@ -55,7 +77,7 @@ pub(super) fn report(
         {
             continue;
         }
-        if outage.is_open() || !(has_probes || outage.has_ended_with_fault(causes)) {
+        if outage.is_open() || outage.is_end_hidden || !(has_probes || outage.has_ended_with_fault(causes)) {
             lower_bounds::set(outcome, kind.map_or(LONGEST_LOCKOUT, recovery_metric), true);
         }
         unseen.push(UnseenRecovery { outage, since, seen_ns });

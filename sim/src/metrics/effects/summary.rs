@@ -1,7 +1,7 @@
 //! Stores the effect of each kind of fault as a metric, so that the results of several seeds can be merged.
 //! Only this module knows the layout of those metrics.
 
-use super::{FaultEffects, UnseenRecovery, recoveries};
+use super::{FaultEffects, UNMET_ENTRIES, UnseenRecovery, recoveries, unmet_entries};
 use crate::figures::{Cell, Figure, Shape, Span};
 use crate::ledger::causes::Causes;
 use crate::ledger::spans::{Lifetime, Period, counted_kind};
@@ -196,7 +196,7 @@ pub(super) fn metric_id(prefix: &str, kind: &str) -> &'static str {
 impl FaultEffects {
     /// Adds the metrics to the outcome of a run. `idle_faults` began but had no effect.
     pub fn finish(self, idle_faults: &SortedSet<FaultId>, outcome: &mut Outcome) -> Vec<UnseenRecovery> {
-        let Self { causes, mut costs, last_cost_at, other_causes, outages, .. } = self;
+        let Self { causes, mut costs, last_cost_at, other_causes, outages, stalled_links, .. } = self;
         // A kind that never struck is reported too.
         for fault in causes.plan.faults.iter().filter(|fault| causes.spans.of_fault(fault.id).is_none()) {
             costs.entry(counted_kind(&causes.plan.describe_fault(fault))).or_default();
@@ -220,6 +220,11 @@ impl FaultEffects {
         let other_causes =
             Figure::new("Not delivered, and traced to no fault", "messages", Shape::Counts(other_causes));
         let mut figures = vec![(OTHER_CAUSES, other_causes)];
+        if let Some(stalled_links) = stalled_links {
+            let met = last_cost_at.keys().map(|id| causes.spans.get(*id).parent.unwrap_or(*id)).collect();
+            let unmet = unmet_entries::figure(&causes, &met, idle_faults, &stalled_links);
+            figures.extend(unmet.map(|figure| (UNMET_ENTRIES, figure)));
+        }
         for (prefix, by_kind) in [(PERIODS_PREFIX, spans), (RECOVERIES_PREFIX, recovery_spans)] {
             for (kind, mut spans) in by_kind {
                 spans.order_by_key(|span| span.from);

@@ -218,6 +218,10 @@ impl<P: Program> Protection for ProgramProtection<P> {
         act.read().map_or_else(|error| error.to_string(), |act: Act| act.words(node))
     }
 
+    fn fault_kind_of(&self, act: &Entry) -> Option<&'static str> {
+        workload::ParsedAction::parse(act).ok()?.fault_kind()
+    }
+
     fn told_fault(&self, _plan: &Plan, _fault: &Fault, fields: &Entry) -> FaultDescription {
         record_damage::describe(fields)
     }

@@ -5,15 +5,15 @@
 //!
 //! - `Sent`: a packet, which holds a message of the workload.
 //! - `Message`: a challenge, which asks a sender to retry that message with a token.
-//! - `()`: a control message, which a program sends on its own.
+//! - `AnswerTo` or `()`: a control message, which a program sends on its own.
 
 use super::{CONTROL_SALT, PACKET_SALT, Transport, arrivals, inbox};
 use crate::ledger::event::Event;
 use crate::program::attacks::{holds, races, tampering};
 use crate::program::work::{CapturedPacket, ControlMessage, Message, Packet, Sent, Work};
 use crate::units::{Lane, MessageId, NodeId};
-use crate::world::World;
 use crate::world::network::{Connection, Frame, FrameMetadata, Outgoing, REPLAYED};
+use crate::world::{AnswerTo, World};
 use bytes::Bytes;
 use std::sync::Arc;
 
@@ -86,15 +86,28 @@ pub(in crate::program) fn send_packet(
     sent
 }
 
-pub(in crate::program) fn send_control_message(world: &mut World, from: NodeId, to: NodeId, bytes: Bytes) {
+pub(in crate::program) fn send_control_message(
+    world: &mut World,
+    (from, to): (NodeId, NodeId),
+    answer: Option<AnswerTo>,
+    bytes: Bytes,
+) {
     if world.connection(from, to).is_none() {
+        if let Some(answer) = answer {
+            let cause = world.network().disconnection_cause(from, to);
+            world.record_lost_answer(from, answer, cause, |causes| causes.loss(Lane(0), cause, from, to));
+        }
         return;
     }
     let count = world.protection_state_mut::<Transport>().control_counts.entry((from, to)).or_default();
     let number = *count;
     *count += 1;
     let header = FrameHeader { from, to, message: None, copy: 0, number, salt: CONTROL_SALT };
-    send_frame(world, header, Arc::new(()), bytes);
+    let metadata: FrameMetadata = match answer {
+        Some(answer) => Arc::new(answer),
+        None => Arc::new(()),
+    };
+    send_frame(world, header, metadata, bytes);
 }
 
 /// Queues an arriving packet, challenge or control message.

@@ -4,6 +4,7 @@
 //! [`ParsedAction`], so that the simulator executes a single type.
 
 use super::{Act, Burst, DiskRollback, RecordedPacket, ReplayMode};
+use crate::ledger::spans;
 use crate::plan::check::{MAX_RUN_US, ensure, ensure_in_range};
 use crate::plan::keys::program::MAX_DRILL_MS;
 use crate::plan::message_limits::{MessageTotal, check_message_size};
@@ -62,6 +63,16 @@ impl From<Attack> for ParsedAction {
 impl ParsedAction {
     pub fn parse(entry: &Entry) -> Result<Self, serde_json::Error> {
         entry.text.cached(|| Self::parse_uncached(entry))
+    }
+
+    /// The kind under which its costs are counted.
+    pub const fn fault_kind(&self) -> Option<&'static str> {
+        match self {
+            Self::Replay { .. } | Self::ReplayAccepted(_) => Some(spans::Attack::REPLAY.kind),
+            Self::Restore(_) => Some(spans::Attack::RESTORED_BACKUP.kind),
+            Self::Tamper { .. } => Some(spans::Attack::FORGERY.kind),
+            _ => None,
+        }
     }
 
     fn parse_uncached(entry: &Entry) -> Result<Self, serde_json::Error> {

@@ -10,12 +10,13 @@ use crate::figures::ByName;
 use crate::ledger::loss::LossCause;
 use crate::ledger::spans::PeriodId;
 use crate::metrics::token_bucket::TokenBucket;
-use crate::metrics::{Gauge, Instrument, Metrics};
+use crate::metrics::{Gauge, Instrument, LostAnswer, Metrics};
 use crate::program::prelude::*;
 use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::receipts::events::ReceiptEvent;
 use groundhog_engine::receipts::{Attempt, Handled};
 use rustc_hash::FxHashMap;
+use std::any::Any;
 
 const WAITS: Gauge = Gauge::new("waits", "waits for receipts", "sends");
 const SEEN_TABLE: Gauge = Gauge::new("seen-table", "seen table", "attempts");
@@ -30,7 +31,7 @@ struct DeviceUsage {
     deferred: SortedSet<Attempt>,
     /// Mirrors its rate limit on introductions.
     introductions: TokenBucket,
-    /// The sends that still wait because a fault has lost their message.
+    /// The sends that still wait because a fault has lost their message or its receipt.
     prolonged_waits: SortedMap<MessageId, PeriodId>,
 }
 
@@ -168,6 +169,14 @@ impl Instrument for ReceiptsInstrument {
             metrics.refused(message, note::WAITS_FULL);
         } else if let Event::Died { node, .. } = event {
             self.devices.remove(node);
+        }
+    }
+
+    fn observation(&mut self, _: NodeId, value: &dyn Any, _: &mut Metrics) {
+        if let Some(&LostAnswer { message, fault }) = value.downcast_ref()
+            && let Some(sender) = self.senders.get(&message)
+        {
+            self.devices.entry(*sender).or_default().prolonged_waits.insert(message, fault);
         }
     }
 

@@ -1,9 +1,26 @@
 //! Tests the reasons of nodes whose state is hidden. A fault is an excuse only if the node serves without it.
 
 use super::{Excused, Reason};
+use crate::figures::{Figure, Shape};
 use crate::invariants::of_world::{DELIVERS, READY};
-use crate::outcome::Violation;
-use crate::plan::{ClockPlan, DiskFault, FaultKind, Plan};
+use crate::metrics::{FULL_DISK, plan_without};
+use crate::outcome::{Outcome, Violation};
+use crate::plan::{DiskFault, FaultKind, Plan};
+
+/// Counts the excuses that an experiment has refuted, by reason.
+const REFUTED: &str = "refuted-excuses";
+
+/// The plan in which a node has failed without its excuses, if `outcome` has such a violation.
+pub fn plan_without_excuses(original: &Plan, outcome: &Outcome) -> Option<Plan> {
+    let mut plan = None;
+    for reason in [Reason::NoSpace, Reason::Damaged, Reason::Clock, Reason::DiskError] {
+        if outcome.counted(REFUTED, reason.id()) > 0 {
+            let experiment = Experiment::new(plan.as_ref().unwrap_or(original), reason);
+            plan = experiment.map(|experiment| experiment.plan).or(plan);
+        }
+    }
+    plan
+}
 
 pub(crate) struct Experiment {
     /// The plan without the cause of `reason`.
@@ -23,22 +40,32 @@ impl Experiment {
     }
 
     fn new(original: &Plan, reason: Reason) -> Option<Self> {
-        let mut plan = original.clone();
-        plan.faults.retain(|fault| reason_from(&fault.kind) != Some(reason));
+        let faults = original.faults.iter().filter(|fault| reason_from(&fault.kind) == Some(reason));
+        let mut kinds = Vec::from_iter(faults.map(|fault| original.describe_fault(fault).kind));
         let removed = match reason {
             Reason::Damaged => "the faults that damage data",
             Reason::DiskError => "the disk errors",
             Reason::Clock => {
-                plan.nodes.iter_mut().for_each(|node| node.clock = ClockPlan::default());
+                kinds.extend(original.initial_clock_faults().iter().map(|fault| fault.kind));
                 "the errors of the clocks"
             }
             Reason::NoSpace => {
-                plan.profile.disk_capacity_bytes = 0;
+                kinds.push(FULL_DISK);
                 "the limit on disk space"
             }
             _ => return None,
         };
-        (plan != *original).then_some(Self { plan, reason, removed })
+        Some(Self { plan: plan_without(original, &kinds)?, reason, removed })
+    }
+
+    /// The metric for a run whose excuse this has refuted. `repeat` may have refuted further ones.
+    pub fn figure(&self, repeat: &Outcome) -> (&'static str, Figure) {
+        let further = Reason::IDS.iter().copied().filter(|id| repeat.counted(REFUTED, id) > 0);
+        let counts = further.chain([self.reason.id()]).map(|id| (id, 1)).collect();
+        (
+            REFUTED,
+            Figure::new("Excuses that a run without their cause refuted", "runs", Shape::Counts(counts)),
+        )
     }
 
     /// The violation to report for the original plan, if one of this experiment refutes an excuse.

@@ -30,7 +30,7 @@ pub(super) use nodes::Recovery;
 pub(crate) use nodes::{ROLLBACK_REFUSED, stored_state_subject};
 pub(crate) use reasons::{FailedRetry, Reason, Symptom, has_read_corruption};
 pub(crate) use rest::{Answer, Visit, visitor_keys};
-pub(crate) use retries::{RefusalReport, is_retry};
+pub(crate) use retries::RefusalReport;
 
 use super::World;
 use super::prober::Prober;

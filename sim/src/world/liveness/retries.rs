@@ -41,8 +41,12 @@ const MAX_DOUBLINGS: usize = 24;
 /// The longest wait for the last retries, if a disk, a processor or a link is still busy: a year.
 const MAX_BUSY_NS: u64 = 365 * 86_400 * SECOND_NS;
 
-pub(crate) const fn is_retry(message: MessageId) -> bool {
-    message.ordinal >= FIRST_RETRY
+impl MessageId {
+    /// Whether it was sent after the work of its run, to check that its route is served.
+    #[doc(hidden)]
+    pub const fn is_retry(self) -> bool {
+        self.ordinal >= FIRST_RETRY
+    }
 }
 
 /// An observation through which a program's checker adds advice and causes to a violation.
@@ -85,6 +89,8 @@ struct Series {
     sent: u64,
     /// The retries that were refused without a reason since the last one that had a reason.
     refused: SortedSet<MessageId>,
+    /// The refusals that had no reason, or only a temporary one.
+    unexplained: SortedSet<(MessageId, &'static str)>,
     /// The retries of the final rounds that were not lost by chance.
     spared: SortedSet<MessageId>,
     /// Whether a refusal that should be temporary has come after every lifetime.
@@ -203,6 +209,7 @@ impl World {
                         sent: 0,
                         has_lapsed: false,
                         refused: SortedSet::new(),
+                        unexplained: SortedSet::new(),
                         spared: SortedSet::new(),
                         failure: None,
                     };
@@ -296,6 +303,14 @@ impl World {
         let retries = self.liveness.retries.as_mut().expect("the retries are in progress");
         let is_final = retries.is_final();
         let Some(series) = retries.unserved.get_mut(&route) else { return };
+        if let Symptom::Refused(refusal) = symptom {
+            match reason {
+                None | Some(Reason::Temporary) => _ = series.unexplained.insert((message, refusal)),
+                // A late copy that has really expired does not explain why the first was refused as expired.
+                Some(Reason::Settings) if series.unexplained.contains(&(message, refusal)) => return,
+                Some(_) => {}
+            }
+        }
         match failure.evidence() {
             Evidence::Refusal if has_lapsed => series.has_lapsed = true,
             Evidence::Refusal => _ = series.refused.insert(message),

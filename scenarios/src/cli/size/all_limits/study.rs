@@ -311,7 +311,8 @@ impl<'a> Study<'a> {
         let Arguments { plan_options, from, .. } = self.arguments;
         let target = target_with(self.name, plan_options, &[limits, &self.lengths].concat(), *from)?;
         let names_recovery = self.question.require.iter().any(Requirement::names_recovery);
-        Ok(Target { probes_recovery: Some(names_recovery), ..target })
+        let confirmed_kinds = Requirement::kinds_to_confirm(&self.question.require);
+        Ok(Target { probes_recovery: Some(names_recovery), confirmed_kinds, ..target })
     }
 
     /// `seeds` are offsets from `--from`.

@@ -127,7 +127,8 @@ impl<'a> Experiment<'a> {
         let names_recovery = self.requirements.iter().any(Requirement::names_recovery)
             || self.show.iter().any(|metric| Selector::parse(metric).is_recovery());
         let target = target_with(self.name, self.plan_options, &settings, self.first_seed)?;
-        Ok(Target { probes_recovery: Some(names_recovery), ..target })
+        let confirmed_kinds = Requirement::kinds_to_confirm(&self.requirements);
+        Ok(Target { probes_recovery: Some(names_recovery), confirmed_kinds, ..target })
     }
 
     /// The settings that the first seed of `target` does not apply as requested.

@@ -4,13 +4,13 @@
 //! and its [`Shape`], so the figures of a third-party protection become metrics too.
 
 use super::overload::keeps_rising;
-use super::{Metric, Metrics};
+use super::{BY_EXPERIMENT, Metric, Metrics};
 use groundhog_reports::Totals;
 use groundhog_sim::figures::{Cell, LimitUse, Shape, add_row};
 use groundhog_sim::latency::Latency;
 use groundhog_sim::metrics::{
-    BACKLOG, BACKLOG_TROUGHS, ENDED_EARLY, LOWER_BOUNDS, MET_TRAFFIC, QUARTERS, RECOVERY, REFUSED_MESSAGES,
-    RISING_GAUGES, SETTING, STEADY_LATENCY, THROUGHPUT, WARMUP, WARMUP_REFUSALS,
+    BACKLOG, BACKLOG_TROUGHS, EFFECT_PREFIX, ENDED_EARLY, LOWER_BOUNDS, MET_TRAFFIC, QUARTERS, RECOVERY,
+    REFUSED_MESSAGES, RISING_GAUGES, Removal, SETTING, STEADY_LATENCY, THROUGHPUT, WARMUP, WARMUP_REFUSALS,
 };
 use std::collections::BTreeMap;
 
@@ -123,9 +123,10 @@ impl Metrics {
             metrics.rising = in_every_run.map(|(gauge, _)| *gauge).collect();
         }
         if let Some(Shape::Counts(counts)) = shape_of(totals, LOWER_BOUNDS) {
-            metrics.lower_bounds = counts.keys().copied().collect();
+            metrics.lower_bounds = counts.keys().map(ToString::to_string).collect();
         }
         metrics.add_figures(totals, traffic.period, whole_run);
+        metrics.add_removals(totals, whole_run);
         let deviations = totals.deviations.iter().map(|(id, used)| (*id, used.times)).collect();
         metrics.add_counts("deviations", &deviations, whole_run);
         metrics.add_counts("losses", &totals.losses, whole_run);
@@ -171,6 +172,29 @@ impl Metrics {
                     let undelivered = totals.intended.saturating_sub(totals.dispatched);
                     self.add_figure(id, &total.figure.shape, whole_run, undelivered);
                 }
+            }
+        }
+    }
+
+    /// Adds what the runs without a kind of fault have saved.
+    fn add_removals(&mut self, totals: &Totals, whole_run: Period) {
+        for id in totals.figures.keys() {
+            let Some(removal) = id.strip_prefix(EFFECT_PREFIX).and_then(|kind| totals.removal(kind)) else {
+                continue;
+            };
+            if removal.is_complete() {
+                self.confirmed.insert(id);
+            }
+            for (cost, fewer) in Removal::COUNTS.into_iter().zip(removal.fewer) {
+                self.add(
+                    &format!("{id}.{cost}{BY_EXPERIMENT}"),
+                    whole_run.count(fewer.max(0).unsigned_abs()),
+                );
+            }
+            let recovery = format!("{id}.{RECOVERY}{BY_EXPERIMENT}");
+            self.add(&recovery, time_metric(Some(removal.sooner_ns)));
+            if removal.is_lower_bound {
+                self.lower_bounds.push(recovery);
             }
         }
     }

@@ -13,6 +13,9 @@ use groundhog_sim::metrics::FaultSize;
 use percentiles::PercentileSamples;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// Added to the name of a fault's cost, it names what a run without that fault has saved.
+pub const BY_EXPERIMENT: &str = "-by-experiment";
+
 /// One measured number.
 #[derive(Clone, Copy, Debug)]
 pub enum Metric {
@@ -51,7 +54,9 @@ pub struct Metrics {
     /// How large the faults and bursts really were.
     pub fault_sizes: Vec<FaultSize>,
     /// The names of the durations that some run did not see to their end.
-    pub lower_bounds: Vec<&'static str>,
+    pub lower_bounds: Vec<String>,
+    /// The ids of the faults' costs that a run without the fault has checked for every seed.
+    pub confirmed: BTreeSet<&'static str>,
     /// The samples of each percentile, by metric name.
     percentiles: BTreeMap<String, PercentileSamples>,
     /// The heading of each figure.

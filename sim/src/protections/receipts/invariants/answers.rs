@@ -81,10 +81,10 @@ impl Judge for AnsweredFirst {
         if is_violation {
             let CopyCounts { accepted, answered, started, .. } = copies;
             let description = format!(
-                "accepted {} of message {message}, sent {} and started {}",
+                "accepted {} of message {message}, sent {} and acted on it {}",
                 copies_in_words(*accepted),
                 counted((*answered).into(), "receipt"),
-                counted((*started).into(), "handler"),
+                counted((*started).into(), "time"),
             );
             found.violation_about(ViolationSubject::message(node, message), description);
         }

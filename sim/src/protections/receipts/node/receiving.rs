@@ -79,7 +79,7 @@ impl Device {
             peer.host().charge(CpuWork { signatures: 1, ..CpuWork::default() }).await;
             let peer = ScopeGuard::into_inner(peer);
             peer.note(workload_id, copy, note::ANSWERED);
-            peer.send_control_message(sender, frame);
+            peer.send_answer(sender, workload_id, frame);
             Ok(())
         }
         .boxed()

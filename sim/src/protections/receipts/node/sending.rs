@@ -7,7 +7,6 @@ use crate::program::Message;
 use crate::protections::receipts::Config;
 use crate::protections::receipts::calls::{ObservedReceipts, SendBegan, SendResult};
 use crate::protections::receipts::invariants::note;
-use crate::world::liveness::is_retry;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
 use groundhog_engine::receipts::{self as engine, Cause, Jitter, Kind, Sender};
@@ -21,7 +20,7 @@ impl Device {
         let random = self.peer.random(random_purpose(message.id));
         let jitter = Jitter([random as u16, (random >> 16) as u16]);
         // A retry must not depend on an introduction that the workload may never make.
-        let must_introduce = is_retry(message.id) && !self.config.timing.are_peers_introduced();
+        let must_introduce = message.id.is_retry() && !self.config.timing.are_peers_introduced();
         let kind = if must_introduce { Kind::Reply } else { self.kind_for_sample((random >> 32) % 1_000) };
         let to = self.peer.account_of(message.to);
         let id = self.assign_wire_id(message);

@@ -4,7 +4,6 @@ use super::submission::{IdWord, Submission};
 use crate::ledger::paged_map::PagedMap;
 use crate::program::{Message, Peer};
 use crate::protections::registry::{Config, LATE_COPY_INTERVAL_MS};
-use crate::world::liveness::is_retry;
 use groundhog_engine::host::Work;
 use groundhog_engine::identity::signing::{KeyPair, Signature};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -72,7 +71,7 @@ impl Client {
         let signed = Submission { releases_rejected, ..signed };
         // Sometimes a forged copy goes first. It must not reserve the real message's id.
         let random = signed.id_word(IdWord::Forgery);
-        if random % 1_000 < self.config.forged_per_mille && !is_retry(message.id) {
+        if random % 1_000 < self.config.forged_per_mille && !message.id.is_retry() {
             let forged = Submission { signature: Signature([0; 64]), ..signed };
             self.peer.send(&message, forged.encode(message.bytes));
         }

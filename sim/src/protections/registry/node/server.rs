@@ -169,7 +169,7 @@ impl Application {
         let number = submission.number.to_be_bytes();
         // The answer travels as a control message, which the client reads in `read_answers`.
         let encoded_answer = [&number[..], &[releases.into()], answer.as_bytes()].concat();
-        self.peer.send_control_message(client, encoded_answer.into());
+        self.peer.send_answer(client, workload_id, encoded_answer.into());
     }
 
     /// Whether this submission is one of the pseudo-random share that are cancelled while their handler runs.

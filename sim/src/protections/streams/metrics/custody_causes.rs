@@ -1,20 +1,19 @@
 //! Records when each node's custody is full, and whether a scripted loss of mail has filled it.
 //!
-//! The losses that the keys of `[mail]` generate are parts of a custody stall, and count under that kind.
+//! If the keys of `[mail]` have generated the loss, the mail that is refused counts under the custody stall.
 
 use super::mail::custody_change;
 use crate::ledger::causes::{Causes, Queue};
-use crate::ledger::spans::{Attack, Lifetime, Period, PeriodId, Site};
+use crate::ledger::spans::{Lifetime, Period, PeriodId, Site};
 use crate::metrics::CUSTODY_STALL;
 use crate::protections::streams::event::Observed;
 use crate::protections::streams::event::transaction::{MailGone, MailStep};
 use crate::protections::streams::model::lifespan::spent;
+use crate::protections::streams::world::attacks::LOST_MAIL;
 use crate::sorted::SortedMap;
 use crate::units::{NodeId, SimTime};
 use groundhog_engine::streams::window::Digest;
 use groundhog_engine::units::WallMs;
-
-const LOST_MAIL: Attack = Attack::new("lost-mail", Lifetime::Instant);
 
 struct HeldMail {
     spent: WallMs,

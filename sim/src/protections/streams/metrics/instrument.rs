@@ -12,7 +12,7 @@ use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
 use crate::metrics::leases::{LEASE, Leases};
 use crate::metrics::token_bucket::TokenBucket;
-use crate::metrics::{Failure, Gauge, Instrument, MAIL_CLASS, Metrics};
+use crate::metrics::{Failure, Gauge, Instrument, Keeper, MAIL_CLASS, Metrics};
 use crate::protections::streams::Config;
 use crate::protections::streams::event::Observed;
 use crate::protections::streams::event::link::{CHUNK_AFTER_COMPLETION, LinkEvent};
@@ -74,6 +74,12 @@ impl StreamsInstrument {
         match *observed {
             // This message is held mail, which is dispatched with `NO_LATENCY` in place of its send times.
             Observed::Dispatched { message: Some(message), intended_ns: NO_LATENCY, .. } => {
+                metrics.hand_mail_to(message, Keeper::Receiver)
+            }
+            Observed::Mail { message: Some(message), step: MailStep::Held { .. }, .. } => {
+                metrics.hand_mail_to(message, Keeper::Carriers)
+            }
+            Observed::Mail { message: Some(message), step: MailStep::Taken, .. } => {
                 if let Some(latency_ns) = metrics.delivered_in_class(message, MAIL_CLASS) {
                     // Mail has only one latency, which serves for both the intended and the actual send.
                     self.mail_latency.record(latency_ns, latency_ns);
@@ -111,7 +117,7 @@ impl StreamsInstrument {
                     MailGone::Expired => LossCause::MAIL_EXPIRED,
                     MailGone::LostEverywhere | MailGone::CarrierLost => LossCause::LOST_AT_CARRIERS,
                 };
-                metrics.fail(message, Failure { reason: why.id(), ..Failure::of_loss(cause) })
+                metrics.lose_mail(message, Failure { reason: why.id(), ..Failure::of_loss(cause) })
             }
             Observed::ConnectionAdmitted { node, .. } => {
                 metrics.update(CONNECTION_SLOTS, node, |slots| slots + 1)
@@ -206,7 +212,7 @@ impl Instrument for StreamsInstrument {
     fn observation(&mut self, node: NodeId, value: &dyn Any, metrics: &mut Metrics) {
         if let Some(refused) = value.downcast_ref::<Refused>() {
             self.tracer.trace(node, refused, metrics);
-            metrics.fail(refused.message, refused.failure);
+            metrics.fail_at(node, refused.message, refused.failure);
         }
     }
 

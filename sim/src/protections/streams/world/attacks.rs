@@ -2,6 +2,9 @@
 
 use crate::ledger::spans::{Attack, Lifetime};
 use crate::metrics;
+use crate::plan::Entry;
+use crate::protections::streams::workload::hostile::HostileBurst;
+use crate::protections::streams::{Act, MailAct};
 
 pub(crate) use crate::ledger::causes::RECONNECT;
 
@@ -11,3 +14,28 @@ pub(crate) const SIGNAL_FLOOD: Attack = Attack::new("signal-flood", Lifetime::Fl
 pub(crate) const HOSTILE_PEER: Attack = Attack::new("hostile-peer", Lifetime::Flood);
 pub(crate) const DEPARTURE: Attack = Attack::new("departure", Lifetime::Instant);
 pub(crate) const SECOND_RUNTIME: Attack = Attack::new("second-runtime", Lifetime::Change);
+pub(crate) const LOST_MAIL: Attack = Attack::new("lost-mail", Lifetime::Instant);
+
+/// The kind under which the costs of an action are counted.
+pub(super) fn kind_of(act: &Entry) -> Option<&'static str> {
+    if let Ok(Some(_)) = HostileBurst::read(act) {
+        return Some(HOSTILE_PEER.kind);
+    }
+    let attack = match act.read_cached().ok()? {
+        Act::Replay(_) => Attack::REPLAY,
+        Act::Flood(_) => FLOOD,
+        Act::Reconnect { .. } => RECONNECT,
+        Act::Signalling { .. } => SIGNAL_FLOOD,
+        Act::PutBack { .. } => Attack::RESTORED_BACKUP,
+        Act::SecondRuntime { .. } => SECOND_RUNTIME,
+        Act::Leave { .. } => DEPARTURE,
+        Act::Mail(MailAct::Flood { .. }) => MAIL_FLOOD,
+        Act::Mail(MailAct::Lose {} | MailAct::LoseOne {}) => LOST_MAIL,
+        // Custody fills if the application is slower than the plan's settings say.
+        Act::Mail(MailAct::Taking { .. }) => return Some(metrics::CUSTODY_STALL),
+        Act::Mail(MailAct::Unreachable { .. }) | Act::Send(_) | Act::RotateDelegatee {} | Act::Join {} => {
+            return None;
+        }
+    };
+    Some(attack.kind)
+}

@@ -6,7 +6,7 @@
 
 use super::prelude::*;
 use super::set_up::set_up_run;
-use super::{excuse, node};
+use super::{attacks, excuse, node};
 use crate::invariants::InvariantSelection;
 use crate::metrics::Instrument;
 use crate::plan::cycles::{Cycle, Load};
@@ -88,6 +88,10 @@ impl Protection for Streams {
             return burst.describe(node);
         }
         act.read().map_or_else(|error| error.to_string(), |act: Act| act.describe(node))
+    }
+
+    fn fault_kind_of(&self, act: &Entry) -> Option<&'static str> {
+        attacks::kind_of(act)
     }
 
     /// Describes a streams-specific fault, whose content is `own`, for reports.

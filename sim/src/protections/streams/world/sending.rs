@@ -168,7 +168,7 @@ impl StreamsWorld<'_> {
         {
             self.trace(Some(message), |causes, route| match cause {
                 LossCause::NO_ROUTE | LossCause::HOP_BUDGET => causes.no_route(node, to),
-                _ => causes.loss(route, cause, node, to),
+                _ => causes.loss(route.lane, cause, node, to),
             });
             self.record(&Event::NotSent { message, node, cause });
         }

@@ -14,7 +14,6 @@ use crate::metrics::Site;
 use crate::protections::streams::event::transaction::Transaction;
 use crate::protections::streams::{Act, Flood, MailAct, ParsedAct};
 use crate::sorted::SortedSet;
-use crate::world::liveness::is_retry;
 use crate::world::nondeterminism::InjectedNondeterminism;
 use smallvec::SmallVec;
 use std::collections::VecDeque;
@@ -127,6 +126,9 @@ impl StreamsWorld<'_> {
     fn queue_message(&mut self, node: NodeId, message: MessageId, burst: &Burst) {
         let now = self.now();
         self.record(&Event::Intended { message, node, to: burst.to, lane: burst.class.into() });
+        if self.shows_logs() {
+            self.log_peculiarities(node, message, burst);
+        }
         if !self.is_ready(node) {
             return self.record(&Event::NotSent { message, node, cause: LossCause::NOT_READY });
         }
@@ -147,6 +149,27 @@ impl StreamsWorld<'_> {
         // The queue is part of the node's volatile state, which a crash discards.
         let queue = &mut self.volatile(node).jobs[burst.class.index()];
         queue.push(SendJob { message, bytes, signed_for, intended_at: now, give_up_at });
+    }
+
+    /// Explains in the timeline what the events of a new message do not show.
+    fn log_peculiarities(&mut self, node: NodeId, message: MessageId, burst: &Burst) {
+        for end in [node, burst.to] {
+            let has_run =
+                self.causes().is_some_and(|causes| causes.node(end).stop.is_some()) || self.is_up(end);
+            if !has_run && !self.node_state(end).should_run {
+                self.log(node, format!("message {message} needs {end}, which has not joined yet"));
+            }
+        }
+        if burst.route == Route::Search
+            && self.is_ready(node)
+            && let Some(first_hop) = self.hop_towards(node, burst.to).filter(|hop| *hop != burst.to)
+        {
+            let text = format!(
+                "message {message} is a lookup, so it is signed for its first hop, {first_hop}, and routing finds {}",
+                burst.to
+            );
+            self.log(node, text);
+        }
     }
 
     /// Polls for the next job of a class. Jobs are in order, unless injected nondeterminism reorders them.
@@ -238,5 +261,5 @@ pub(super) fn burst_of(plan: &Plan, message: MessageId) -> &Burst {
 
 /// Whether a message of the workload is the last of a group of `n`. Always false if `n` is 0.
 pub(super) const fn is_every_nth(n: u32, message: MessageId) -> bool {
-    n > 0 && (message.ordinal + 1).is_multiple_of(n) && !is_retry(message)
+    n > 0 && (message.ordinal + 1).is_multiple_of(n) && !message.is_retry()
 }

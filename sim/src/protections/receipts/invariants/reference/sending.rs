@@ -200,9 +200,9 @@ impl SenderModel {
         now: Duration,
     ) -> Result<(), String> {
         let id = message.id;
-        // A pending refusal must be returned before anything is written. It is therefore looked up first, and
-        // `check_step` then reports this write as the wrong step.
-        let Some(send) = self.pending_refusal.as_mut().or_else(|| self.sends.get_mut(&(to, id))) else {
+        // A pending refusal must be returned before anything is written.
+        self.check_no_refusal_pending()?;
+        let Some(send) = self.sends.get_mut(&(to, id)) else {
             return Err(format!("wrote message {id}, which its application is not sending to that device"));
         };
         send.check_step(SendStep::Write { attempt }, now)?;
@@ -268,6 +268,9 @@ impl SenderModel {
 
     /// Checks the result of a send and its time, and returns the coverage point that it reaches, if any.
     pub fn end(&mut self, key: SendKey, result: SendResult, now: Duration) -> CheckResult {
+        if self.pending_refusal.as_ref().is_some_and(|refused| refused.message.id != key.1) {
+            self.check_no_refusal_pending()?;
+        }
         let send = self
             .pending_refusal
             .take()

@@ -134,13 +134,14 @@ impl SimLane<'_> {
         if (is_undelivered && !is_replay) || in_namespace() {
             return;
         }
-        if let Some(record) = metrics.messages.record(message) {
-            record.times_acted += 1;
-        }
         // An attacker's copy is no delivery, and makes the original a replay.
         if is_undelivered {
+            if let Some(record) = metrics.messages.record(message) {
+                record.times_acted += 1;
+            }
             return;
         }
+        metrics.messages.act_again(message);
         metrics.duplicated(message, |causes| {
             if is_replay {
                 causes.spans.latest(Site::Node(node), Attack::REPLAY.kind)

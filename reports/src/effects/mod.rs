@@ -3,6 +3,8 @@
 //! The terminal, the top of the HTML report and the chart of faults all take their numbers from here, so they
 //! cannot disagree.
 
+mod experiments;
+
 use crate::format::{count, counted};
 use crate::overview::{counts_by_frequency, format_period, named_count};
 use crate::sections::Section;
@@ -12,7 +14,7 @@ use groundhog_sim::cases::{CHECKED, UNSERVED};
 use groundhog_sim::figures::{Cell, LimitUse, Shape};
 use groundhog_sim::metrics::{
     CUSTODY_STALL, EFFECT_PREFIX, FLOOD, FULL_DISK, FaultEffect, LARGEST_FLOOD, LOCKOUT, LOWER_BOUNDS,
-    OTHER_CAUSES, OVER_BUDGET, lockout_ns,
+    OTHER_CAUSES, OVER_BUDGET, Removal, lockout_ns,
 };
 use std::cmp::Reverse;
 
@@ -28,6 +30,9 @@ pub(crate) const COST_COLUMNS: [CostColumn; 6] = [
     ("delayed", |effect| effect.delayed),
 ];
 
+/// The label of the lines about runs without a kind of fault.
+const EXPERIMENT: &str = "experiment";
+
 /// A cell without a number.
 const BLANK: &str = "-";
 
@@ -36,6 +41,29 @@ pub(crate) struct Effect {
     pub kind: &'static str,
     measured: FaultEffect,
     is_recovery_lower_bound: bool,
+    removal: Option<Removal>,
+}
+
+/// What is known about a kind to which no cost is traced.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Standing {
+    NoCost,
+    NoneTraced,
+    Unknown,
+    NeverStruck,
+}
+
+impl Standing {
+    const ALL: [Self; 4] = [Self::NoCost, Self::NoneTraced, Self::Unknown, Self::NeverStruck];
+
+    const fn label(self) -> &'static str {
+        match self {
+            Self::NoCost => "no cost",
+            Self::NoneTraced => "no cost traced",
+            Self::Unknown => "cost unknown",
+            Self::NeverStruck => "never struck",
+        }
+    }
 }
 
 pub(crate) fn label(kind: &str) -> String {
@@ -48,15 +76,54 @@ impl Effect {
         self.kind == CUSTODY_STALL || COST_COLUMNS.iter().any(|(_, value)| value(&self.measured) > 0)
     }
 
-    /// If it has no cost: the line that lists it, and the number of messages that the line is about.
-    fn line(&self) -> (&'static str, u64) {
-        let FaultEffect { struck, packets, met, untraced, untraced_late, .. } = self.measured;
-        if untraced + untraced_late > 0 {
-            (COST_UNKNOWN, untraced + untraced_late)
-        } else if struck + packets > 0 {
-            (NO_COST, met)
+    /// What changes without it, if that is not what was traced to it.
+    fn disagreement(&self) -> Option<String> {
+        experiments::disagreement(&self.measured, self.removal.as_ref()?)
+    }
+
+    fn is_confirmed(&self) -> bool {
+        self.removal.is_some_and(|removal| removal.is_complete())
+    }
+
+    /// The messages that met it, and failed or were late for no recorded cause. The experiment settles the failures.
+    fn messages_in_doubt(&self) -> u64 {
+        self.measured.untraced_late + if self.is_confirmed() { 0 } else { self.measured.untraced }
+    }
+
+    /// `None` if tracing or the experiment has found a cost.
+    fn standing(&self) -> Option<Standing> {
+        if self.has_cost() || self.disagreement().is_some() {
+            None
+        } else if self.messages_in_doubt() > 0 {
+            Some(Standing::Unknown)
+        } else if self.measured.struck + self.measured.packets == 0 {
+            Some(Standing::NeverStruck)
+        } else if self.is_confirmed() {
+            Some(Standing::NoCost)
         } else {
-            (NEVER_STRUCK, 0)
+            Some(Standing::NoneTraced)
+        }
+    }
+
+    pub fn seems_harmless(&self) -> bool {
+        self.standing().is_some()
+    }
+
+    /// How it appears in the line of its standing.
+    fn mention(&self, standing: Standing) -> String {
+        let kind = label(self.kind);
+        let FaultEffect { packets, met, .. } = self.measured;
+        match standing {
+            Standing::NeverStruck => kind,
+            Standing::Unknown => {
+                let messages = counted(self.messages_in_doubt(), "message");
+                format!("{kind} ({messages} failed or came late for no recorded cause)")
+            }
+            // Packets take no time, so the messages that met them say nothing about the attack.
+            _ if packets > 0 && self.kind == "replay" => counted(packets, "replay"),
+            _ if packets > 0 => counted(packets, &format!("{kind} packet")),
+            _ if met == 0 => format!("{kind} (no message was in flight)"),
+            _ => format!("{kind} (with {} in flight)", counted(met, "message")),
         }
     }
 
@@ -67,10 +134,11 @@ impl Effect {
             .map(|(name, value)| (name, value(&self.measured)))
             .filter(|(_, messages)| *messages > 0);
         let costs = Vec::from_iter(costs.map(|(name, messages)| format!("{} {name}", count(messages))));
-        match costs[..] {
-            [] if self.has_cost() => self.recovery(),
-            [] => self.line().0.to_owned(),
-            _ => costs.join(", "),
+        match (self.standing(), self.disagreement()) {
+            _ if !costs.is_empty() => costs.join(", "),
+            (Some(standing), _) => standing.label().to_owned(),
+            (None, Some(change)) if !self.has_cost() => format!("without it, {change}"),
+            (None, _) => self.recovery(),
         }
     }
 
@@ -93,17 +161,6 @@ fn is_lower_bound(totals: &Totals, metric: &str) -> bool {
     matches!(shape, Some(Shape::Counts(metrics)) if metrics.contains_key(metric))
 }
 
-const NO_COST: &str = "no cost";
-const COST_UNKNOWN: &str = "cost unknown";
-const NEVER_STRUCK: &str = "never struck";
-
-fn describe_packets(attack: &Effect) -> String {
-    match attack.kind {
-        "replay" => counted(attack.measured.packets, "replay"),
-        kind => counted(attack.measured.packets, &format!("{} packet", label(kind))),
-    }
-}
-
 /// An entry for each kind of fault in the plans, the worst first. Delays only break ties.
 pub(crate) fn effects(totals: &Totals) -> Vec<Effect> {
     let measured = totals.figures.iter().filter_map(|(id, total)| FaultEffect::read(id, &total.figure));
@@ -111,7 +168,8 @@ pub(crate) fn effects(totals: &Totals) -> Vec<Effect> {
         // Results of earlier releases list no lower bounds.
         let is_unlisted = measured.unrecovered > 0 && !totals.figures.contains_key(LOWER_BOUNDS);
         let is_listed = is_lower_bound(totals, &format!("{EFFECT_PREFIX}{kind}.recovery"));
-        Effect { kind, measured, is_recovery_lower_bound: is_listed || is_unlisted }
+        let removal = totals.removal(kind);
+        Effect { kind, measured, is_recovery_lower_bound: is_listed || is_unlisted, removal }
     }));
     effects.sort_by_key(|Effect { kind, measured, .. }| {
         (Reverse((measured.undelivered() + measured.duplicated, measured.delayed)), *kind)
@@ -147,23 +205,17 @@ pub(crate) fn cost_table(effects: &[Effect], is_detailed: bool) -> Section {
 /// The labelled lines below the table: the other kinds, the other undelivered messages, and remarks.
 pub(crate) fn lines(totals: &Totals, effects: &[Effect]) -> Vec<(String, String)> {
     let mut lines = Vec::new();
-    for (title, opening) in
-        [(NO_COST, "messages met: "), (COST_UNKNOWN, "messages in doubt: "), (NEVER_STRUCK, "")]
-    {
-        let listed = effects.iter().filter(|effect| !effect.has_cost() && effect.line().0 == title);
-        let describe = |effect: &Effect| match effect.line() {
-            (NEVER_STRUCK, _) => label(effect.kind),
-            (_, messages) => format!("{} {}", label(effect.kind), count(messages)),
-        };
-        // Packets take no time, so the messages that met them say nothing about the attack.
-        let (attacks, faults): (Vec<&Effect>, Vec<&Effect>) =
-            listed.partition(|effect| title == NO_COST && effect.measured.packets > 0);
-        let mut parts = Vec::from_iter(attacks.into_iter().map(describe_packets));
-        if !faults.is_empty() {
-            let kinds = Vec::from_iter(faults.into_iter().map(describe));
-            parts.insert(0, format!("{opening}{}", kinds.join(", ")));
-        }
-        lines.push((title.to_owned(), parts.join("; ")));
+    for effect in effects {
+        let sentence =
+            |change| (EXPERIMENT.to_owned(), format!("without the {}, {change}", label(effect.kind)));
+        lines.extend(effect.disagreement().map(sentence));
+    }
+    let removals = Vec::from_iter(effects.iter().filter_map(|effect| Some((effect.kind, effect.removal?))));
+    lines.push((EXPERIMENT.to_owned(), experiments::omissions(&removals)));
+    for standing in Standing::ALL {
+        let listed = effects.iter().filter(|effect| effect.standing() == Some(standing));
+        let mentions = Vec::from_iter(listed.map(|effect| effect.mention(standing)));
+        lines.push((standing.label().to_owned(), mentions.join(", ")));
     }
     if !effects.is_empty() {
         lines.extend(counts_by_frequency(totals, OTHER_CAUSES).map(|reasons| (label(OTHER_CAUSES), reasons)));

@@ -1,0 +1,66 @@
+//! Puts the results of the runs without a kind of fault into words.
+
+use super::label;
+use crate::format::count;
+use crate::overview::format_period;
+use crate::totals::Totals;
+use groundhog_sim::metrics::{FaultEffect, Removal};
+
+impl Totals {
+    /// The result of the runs without one kind of fault, if they were asked for.
+    #[doc(hidden)]
+    pub fn removal(&self, kind: &str) -> Option<Removal> {
+        let mut removals = self.figures.iter().filter_map(|(id, total)| Removal::read(id, &total.figure));
+        removals.find(|(other, _)| *other == kind).map(|(_, removal)| removal)
+    }
+}
+
+/// The changes that differ from the traced costs, such as `30 fewer messages are refused`.
+pub(super) fn disagreement(effect: &FaultEffect, removal: &Removal) -> Option<String> {
+    let mut clauses = Vec::new();
+    for ((outcome, traced), fewer) in
+        Removal::COUNTS.into_iter().zip(Removal::traced(effect)).zip(removal.fewer)
+    {
+        if fewer != traced {
+            clauses.push(describe_change(outcome, fewer, clauses.is_empty()));
+        }
+    }
+    if removal.sooner_ns > 0 {
+        let bound = if removal.is_lower_bound { "at least " } else { "" };
+        clauses.push(format!("recovery is {bound}{} shorter", format_period(removal.sooner_ns)));
+    }
+    let last = clauses.pop()?;
+    Some(if clauses.is_empty() { last } else { format!("{}, and {last}", clauses.join(", ")) })
+}
+
+fn describe_change(outcome: &str, fewer: i64, is_first: bool) -> String {
+    let amount = match fewer {
+        0 => "as many".to_owned(),
+        1.. => format!("{} fewer", count(fewer.unsigned_abs())),
+        _ => format!("{} more", count(fewer.unsigned_abs())),
+    };
+    let (plural, verb) = if fewer.abs() == 1 { ("", "is") } else { ("s", "are") };
+    if outcome == "duplicated" {
+        format!("there {verb} {amount} duplicate{plural}")
+    } else if is_first {
+        format!("{amount} message{plural} {verb} {outcome}")
+    } else {
+        format!("{amount} {verb} {outcome}")
+    }
+}
+
+/// Says which of the experiments that were asked for did not take place. Empty if all did.
+pub(super) fn omissions(removals: &[(&str, Removal)]) -> String {
+    let mut parts = Vec::new();
+    if let Some((kind, _)) = removals.iter().find(|(_, removal)| removal.is_skipped) {
+        parts.push(format!(
+            "skipped, because it would be slow; a --require on effect-of-{kind} runs the plan without that kind"
+        ));
+    }
+    let failed = removals.iter().filter(|(_, removal)| removal.has_failed);
+    let failed = Vec::from_iter(failed.map(|(kind, _)| label(kind)));
+    if !failed.is_empty() {
+        parts.push(format!("the plan could not be run without the {}", failed.join(" or the ")));
+    }
+    parts.join("; ")
+}

@@ -1,0 +1,231 @@
+//! Confirms the traced cost of a kind of fault, by running the same plan without that kind.
+//!
+//! Tracing blames one fault for each cost, so it misses a fault that acts through another. The experiment replaces a
+//! traced count only if the two differ by more than the *noise*: the range of a result over several task orders.
+
+use super::recoveries::{self, Recovery};
+use super::summary::{FaultEffect, metric_id};
+use super::without::plan_without;
+use crate::figures::{Cell, Figure, Shape};
+use crate::metrics::{ENDED_EARLY, OUTCOMES};
+use crate::outcome::Outcome;
+use crate::plan::{Dice, Plan};
+use std::array::from_fn;
+
+/// The id of a metric that [`Removal::read`] reads is this, followed by the kind of fault.
+pub const REMOVAL_PREFIX: &str = "groundhog-without-";
+
+/// The other task orders that measure the noise.
+const OTHER_ORDERS: u64 = 3;
+
+/// Kinds that nobody has asked for are skipped if their runs together would have more events than this.
+const MAX_OPTIONAL_EVENTS: u64 = 1_000_000;
+
+/// A change of a recovery must also exceed this and a tenth of its time, which allows for the error of probes.
+const MIN_CHANGE_NS: u64 = 100_000_000;
+const CHANGE_DIVISOR: u64 = 10;
+
+const COLUMNS: &[&str] = &[
+    "fewer-refused",
+    "fewer-lost",
+    "fewer-unsent",
+    "fewer-waiting",
+    "fewer-duplicated",
+    "more-refused",
+    "more-lost",
+    "more-unsent",
+    "more-waiting",
+    "more-duplicated",
+    "sooner",
+    "lower-bounds",
+    "skipped",
+    "failed",
+];
+
+/// A number for each of [`Removal::COUNTS`].
+type Counts = [i64; Removal::COUNTS.len()];
+
+/// What changes without one kind of fault, in one or more runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Removal {
+    /// By how much each of [`Self::COUNTS`] falls. It is the traced count unless the experiment disagrees.
+    pub fewer: Counts,
+    /// How much sooner the recovery from another kind ends.
+    pub sooner_ns: u64,
+    /// Whether that is only a lower bound.
+    pub is_lower_bound: bool,
+    /// Whether a run was too large for the experiment.
+    pub is_skipped: bool,
+    /// Whether a plan has no such fault to remove, or its run without it did not finish.
+    pub has_failed: bool,
+}
+
+impl Removal {
+    /// The columns of [`FaultEffect`] that the experiment measures.
+    pub const COUNTS: [&str; 5] = ["refused", "lost", "unsent", "waiting", "duplicated"];
+
+    /// The traced values of [`Self::COUNTS`].
+    pub fn traced(effect: &FaultEffect) -> Counts {
+        [effect.refused, effect.lost, effect.unsent, effect.waiting, effect.duplicated].map(u64::cast_signed)
+    }
+
+    /// Whether the experiment was done for every run.
+    pub const fn is_complete(&self) -> bool {
+        !self.is_skipped && !self.has_failed
+    }
+
+    /// Whether the experiment has found nothing but the traced costs.
+    pub fn agrees_with(&self, effect: &FaultEffect) -> bool {
+        self.fewer == Self::traced(effect) && self.sooner_ns == 0
+    }
+
+    /// The kind of fault and the result of its experiment, if the metric with this id holds one.
+    pub fn read(id: &'static str, figure: &Figure) -> Option<(&'static str, Self)> {
+        let kind = id.strip_prefix(REMOVAL_PREFIX)?;
+        let Shape::Table { columns: COLUMNS, rows } = &figure.shape else { return None };
+        let numbers = Vec::from_iter(rows.get(&0)?.iter().map(Cell::number));
+        let (fewer, rest) = numbers.split_at_checked(Self::COUNTS.len())?;
+        let (more, &[sooner_ns, lower_bounds, skipped, failed]) =
+            rest.split_at_checked(Self::COUNTS.len())?
+        else {
+            return None;
+        };
+        let removal = Self {
+            fewer: from_fn(|index| fewer[index].cast_signed() - more[index].cast_signed()),
+            sooner_ns,
+            is_lower_bound: lower_bounds > 0,
+            is_skipped: skipped > 0,
+            has_failed: failed > 0,
+        };
+        Some((kind, removal))
+    }
+
+    fn figure(&self) -> Figure {
+        let mut cells = Vec::from(self.fewer.map(|fewer| Cell::Count(fewer.max(0).unsigned_abs())));
+        cells.extend(self.fewer.map(|fewer| Cell::Count(fewer.min(0).unsigned_abs())));
+        cells.push(Cell::Longest { ns: self.sooner_ns });
+        cells
+            .extend([self.is_lower_bound, self.is_skipped, self.has_failed].map(|is| Cell::Count(is.into())));
+        let table = Shape::Table { columns: COLUMNS, rows: [(0, cells)].into() };
+        Figure::new("What changes without a kind of fault", "", table)
+    }
+}
+
+/// The kinds of fault whose costs are confirmed.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct ConfirmedKinds {
+    /// These are confirmed whatever that takes.
+    pub required: Vec<String>,
+    /// Whether the others are too, unless the run is large.
+    pub has_others: bool,
+}
+
+/// Adds a [`Removal`] for each of `kinds` to the outcome of a plan that has passed. `run` simulates another plan.
+pub fn confirm_costs(
+    plan: &Plan,
+    outcome: &mut Outcome,
+    kinds: &ConfirmedKinds,
+    run: &dyn Fn(&Plan) -> Option<Outcome>,
+) {
+    let is_required = |kind: &str| kinds.required.iter().any(|required| required == kind);
+    let effects = outcome.figures.iter().filter_map(|(id, figure)| FaultEffect::read(id, figure));
+    let effects = Vec::from_iter(effects.filter(|(kind, _)| kinds.has_others || is_required(kind)));
+    if effects.is_empty() || !outcome.has_passed() || outcome.figures.contains_key(ENDED_EARLY) {
+        return;
+    }
+    // Real processes are slow however few events they have.
+    let is_large = plan.protection.is_external()
+        || outcome.events.saturating_mul(effects.len() as u64) > MAX_OPTIONAL_EVENTS;
+    let mut laboratory = Laboratory { plan, results: Results::of(outcome), run, other_orders: Vec::new() };
+    for (kind, effect) in effects {
+        let as_traced = Removal { fewer: Removal::traced(&effect), ..Removal::default() };
+        let removal = if is_large && !is_required(kind) {
+            Removal { is_skipped: true, ..as_traced }
+        } else {
+            laboratory.remove(kind, as_traced.fewer).unwrap_or(Removal { has_failed: true, ..as_traced })
+        };
+        outcome.figures.insert(metric_id(REMOVAL_PREFIX, kind), removal.figure());
+    }
+}
+
+/// What the experiment compares.
+struct Results {
+    counts: Counts,
+    recoveries: Vec<Recovery>,
+}
+
+impl Results {
+    fn of(outcome: &Outcome) -> Self {
+        let counts = Removal::COUNTS.map(|name| outcome.counted(OUTCOMES, name).cast_signed());
+        Self { counts, recoveries: recoveries::all(outcome) }
+    }
+
+    fn recovery(&self, kind: Option<&str>) -> Option<&Recovery> {
+        self.recoveries.iter().find(|recovery| recovery.kind == kind)
+    }
+
+    fn recovery_ns(&self, kind: Option<&str>) -> u64 {
+        self.recovery(kind).map_or(0, |recovery| recovery.ns)
+    }
+}
+
+/// A plan with its results, and the means to run variants of it.
+struct Laboratory<'a> {
+    plan: &'a Plan,
+    results: Results,
+    run: &'a dyn Fn(&Plan) -> Option<Outcome>,
+    /// Filled when a difference first needs the noise.
+    other_orders: Vec<Results>,
+}
+
+impl Laboratory<'_> {
+    fn run_to_end(&self, plan: &Plan) -> Option<Results> {
+        (self.run)(plan).filter(|outcome| outcome.cut.is_none()).as_ref().map(Results::of)
+    }
+
+    fn remove(&mut self, kind: &str, traced: Counts) -> Option<Removal> {
+        let mut plan = plan_without(self.plan, &[kind])?;
+        let mut at_stake = self.results.recoveries.clone();
+        at_stake.retain(|recovery| recovery.kind != Some(kind) && recovery.ns > MIN_CHANGE_NS);
+        if at_stake.is_empty() {
+            plan.set_probes_recovery(false);
+        }
+        let without = self.run_to_end(&plan)?;
+        let mut removal = Removal { fewer: traced, ..Removal::default() };
+        for (index, fewer) in removal.fewer.iter_mut().enumerate() {
+            let measured = self.results.counts[index] - without.counts[index];
+            let count = |results: &Results| results.counts[index].unsigned_abs();
+            if measured != *fewer && measured.abs_diff(*fewer) > self.noise(&count)? {
+                *fewer = measured;
+            }
+        }
+        for Recovery { kind, ns, is_lower_bound } in at_stake {
+            let sooner_ns = ns.saturating_sub(without.recovery_ns(kind));
+            let is_change = match without.recovery(kind) {
+                // The other kind strikes only after the removed one.
+                None => true,
+                Some(remaining) => {
+                    !remaining.is_lower_bound
+                        && sooner_ns > MIN_CHANGE_NS.max(ns / CHANGE_DIVISOR)
+                        && sooner_ns > self.noise(&|results| results.recovery_ns(kind))?
+                }
+            };
+            if is_change {
+                removal.sooner_ns = removal.sooner_ns.max(sooner_ns);
+                removal.is_lower_bound |= is_lower_bound;
+            }
+        }
+        Some(removal)
+    }
+
+    fn noise(&mut self, result: &dyn Fn(&Results) -> u64) -> Option<u64> {
+        for order in self.other_orders.len() as u64..OTHER_ORDERS {
+            let schedule_seed = Dice::new(self.plan.schedule_seed, "noise", order).bits();
+            self.other_orders.push(self.run_to_end(&Plan { schedule_seed, ..self.plan.clone() })?);
+        }
+        let values = || self.other_orders.iter().chain([&self.results]).map(result);
+        Some(values().max()? - values().min()?)
+    }
+}
