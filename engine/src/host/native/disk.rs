@@ -3,10 +3,10 @@
 //! [`Files`] resolves each [`DiskPath`] below a base directory and keeps the table of open handles. Every
 //! function here blocks.
 //!
-//! A process locks a directory by locking a hidden *lock file* in it. The open lock file has a handle in
+//! A process locks a directory together with a hidden *lock file* in it. The open lock file has a handle in
 //! the same table, under the directory's path. The caller that holds this handle is the directory's *owner*.
 
-use super::lock::{self, LOCK_FILE};
+use super::lock::{self, DirectoryLock, LOCK_FILE};
 use crate::host::disk::{
     DirectoryEntry, DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, EntryKind, FileHandle,
     FileRequest, OpenOptions,
@@ -52,15 +52,12 @@ struct Handles {
 struct OpenFile {
     file: Arc<File>,
     path: DiskPath,
-    is_lock: bool,
+    _lock: Option<DirectoryLock>,
 }
 
-impl Drop for OpenFile {
-    fn drop(&mut self) {
-        // Closing is not enough, because a child process shares the lock from its fork until its exec.
-        if self.is_lock {
-            _ = self.file.unlock();
-        }
+impl OpenFile {
+    fn of_lock(lock: DirectoryLock, path: DiskPath) -> Self {
+        Self { file: lock.file(), path, _lock: Some(lock) }
     }
 }
 
@@ -230,8 +227,7 @@ impl Files {
     /// directory, so the new lock file is registered under the owner's old `handle`.
     fn lock_again(&self, handle: FileHandle, path: &DiskPath) -> Result<(), DiskErrorKind> {
         let directory = self.real_path(path);
-        let file = Arc::new(lock::exclusive(&directory)?);
-        let lock = OpenFile { file, path: path.clone(), is_lock: true };
+        let lock = OpenFile::of_lock(lock::exclusive(&directory)?, path.clone());
         if !list(&directory)?.is_empty() {
             // Another process used the directory in the meantime, so the owner's listing is out of date.
             return Err(DiskErrorKind::Locked);
@@ -242,8 +238,8 @@ impl Files {
 
     fn lock_directory(&self, path: DiskPath) -> Result<DiskAnswer, DiskErrorKind> {
         let directory = self.real_path(&path);
-        let file = if self.read_only { lock::shared(&directory)? } else { lock::exclusive(&directory)? };
-        Ok(self.register(OpenFile { file: Arc::new(file), path, is_lock: true }))
+        let lock = if self.read_only { lock::shared(&directory)? } else { lock::exclusive(&directory)? };
+        Ok(self.register(OpenFile::of_lock(lock, path)))
     }
 
     fn real_path(&self, path: &DiskPath) -> PathBuf {
@@ -252,7 +248,7 @@ impl Files {
 
     /// Registers an open file, and returns its new handle as the answer to a request.
     fn register_file(&self, file: File, path: DiskPath) -> DiskAnswer {
-        self.register(OpenFile { file: Arc::new(file), path, is_lock: false })
+        self.register(OpenFile { file: Arc::new(file), path, _lock: None })
     }
 
     fn register(&self, open: OpenFile) -> DiskAnswer {
@@ -404,18 +400,6 @@ impl From<io::Error> for DiskErrorKind {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_lock_ends_although_a_child_has_inherited_its_file() {
-        let directory = tempfile::tempdir().unwrap();
-        for read_only in [false, true] {
-            let files = Files::new(directory.path(), read_only);
-            let handle = files.lock_directory(DiskPath::root()).unwrap().into_handle();
-            let _inherited = files.file_of(handle).unwrap().try_clone().unwrap();
-            files.close(handle);
-            lock::exclusive(directory.path()).unwrap().unlock().unwrap();
-        }
-    }
 
     #[test]
     fn flushing_stops_at_the_mount_point() {

@@ -1,46 +1,82 @@
-//! Directory locks, held as `flock` on a file in the directory.
+//! Directory locks, held as `flock` on a file in the directory and on the directory itself.
 //!
-//! NFS implements `flock` with byte-range locks. An exclusive lock therefore needs a file that is open for
-//! writing, and a reader must ask for a shared lock.
+//! The lock on the file excludes other NFS clients and older releases. NFS implements it with byte-range locks,
+//! so an exclusive lock needs a file that is open for writing, and a reader must ask for a shared lock. The
+//! lock on the directory reaches only this machine, but it still holds if someone deletes the file.
 
 use crate::host::disk::DiskErrorKind;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+use std::sync::Arc;
 
 /// The name of a directory's lock file. Listings omit it.
 pub(super) const LOCK_FILE: &str = ".lock";
 
-/// Locks the directory for its one writer, until the returned file is closed.
-pub(super) fn exclusive(directory: &Path) -> Result<File, DiskErrorKind> {
-    let file = File::options().create(true).truncate(false).write(true).open(directory.join(LOCK_FILE))?;
-    acquire(file, directory, File::try_lock)
+type TryLock = fn(&File) -> Result<(), TryLockError>;
+
+/// Locks a directory until it is dropped.
+#[derive(Debug)]
+pub(super) struct DirectoryLock {
+    directory: Arc<File>,
+    /// `None` if a reader has found no lock file.
+    lock_file: Option<Arc<File>>,
 }
 
-/// Locks the directory for a reader, without creating anything.
-pub(super) fn shared(directory: &Path) -> Result<File, DiskErrorKind> {
-    match File::open(directory.join(LOCK_FILE)) {
-        // A writer would have created the lock file, so there is no writer. Return a handle of the directory,
-        // which locks nothing but shows that the directory exists.
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(File::open(directory)?),
-        opened => acquire(opened?, directory, File::try_lock_shared),
+impl DirectoryLock {
+    /// The file that the lock's handle stands for.
+    pub(super) fn file(&self) -> Arc<File> {
+        Arc::clone(self.lock_file.as_ref().unwrap_or(&self.directory))
     }
 }
 
-/// Locks the opened lock file with `try_lock`, without waiting.
+impl Drop for DirectoryLock {
+    fn drop(&mut self) {
+        // Closing is not enough, because a child process shares the locks from its fork until its exec.
+        _ = self.directory.unlock();
+        if let Some(file) = &self.lock_file {
+            _ = file.unlock();
+        }
+    }
+}
+
+/// Locks the directory for its one writer.
+pub(super) fn exclusive(directory: &Path) -> Result<DirectoryLock, DiskErrorKind> {
+    let file = File::options().create(true).truncate(false).write(true).open(directory.join(LOCK_FILE))?;
+    acquire(Some(file), directory, File::try_lock)
+}
+
+/// Locks the directory for a reader, without creating anything.
+pub(super) fn shared(directory: &Path) -> Result<DirectoryLock, DiskErrorKind> {
+    let file = match File::open(directory.join(LOCK_FILE)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => None,
+        opened => Some(opened?),
+    };
+    acquire(file, directory, File::try_lock_shared)
+}
+
+/// Locks the opened lock file and then the directory with `try_lock`, without waiting.
 fn acquire(
-    file: File,
+    lock_file: Option<File>,
     directory: &Path,
-    try_lock: fn(&File) -> Result<(), TryLockError>,
-) -> Result<File, DiskErrorKind> {
-    match try_lock(&file) {
-        // Removing a directory unlinks its lock file, and the previous owner may have done that since the
-        // file was opened here. Locking it then excludes nobody.
-        Ok(()) if !is_current(&file, directory) => Err(DiskErrorKind::Locked),
-        Ok(()) => Ok(file),
+    try_lock: TryLock,
+) -> Result<DirectoryLock, DiskErrorKind> {
+    let lock = DirectoryLock { directory: File::open(directory)?.into(), lock_file: lock_file.map(Arc::new) };
+    if let Some(file) = &lock.lock_file {
+        match try_lock(file) {
+            // Removing a directory unlinks its lock file, and the previous owner may have done that since the
+            // file was opened here. Locking it then excludes nobody.
+            Ok(()) if !is_current(file, directory) => return Err(DiskErrorKind::Locked),
+            Ok(()) => {}
+            Err(TryLockError::WouldBlock) => return Err(DiskErrorKind::Locked),
+            Err(TryLockError::Error(error)) => return Err(error.into()),
+        }
+    }
+    match try_lock(&lock.directory) {
         Err(TryLockError::WouldBlock) => Err(DiskErrorKind::Locked),
-        Err(TryLockError::Error(error)) => Err(error.into()),
+        // Some file systems cannot lock a directory, and have only the lock file.
+        Ok(()) | Err(TryLockError::Error(_)) => Ok(lock),
     }
 }
 
@@ -60,13 +96,36 @@ mod tests {
     fn an_unlinked_or_replaced_lock_file_is_not_current() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let directory = directory.path();
-        let old = exclusive(directory).expect("locked");
+        let old = exclusive(directory).expect("locked").file();
         assert!(is_current(&old, directory));
         fs::remove_file(directory.join(LOCK_FILE)).expect("removed");
         assert!(!is_current(&old, directory));
-        let new = exclusive(directory).expect("locked again");
+        let new = exclusive(directory).expect("locked again").file();
         assert!(!is_current(&old, directory));
         assert!(is_current(&new, directory));
+    }
+
+    #[test]
+    fn deleting_the_lock_file_admits_no_second_owner_or_reader() {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let directory = directory.path();
+        let owner = exclusive(directory).expect("locked");
+        fs::remove_file(directory.join(LOCK_FILE)).expect("removed");
+        assert_eq!(shared(directory).err(), Some(DiskErrorKind::Locked));
+        assert_eq!(exclusive(directory).err(), Some(DiskErrorKind::Locked));
+        drop(owner);
+        exclusive(directory).expect("free again");
+    }
+
+    #[test]
+    fn a_lock_ends_although_a_child_has_inherited_its_files() {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        for acquire in [exclusive, shared] {
+            let lock = acquire(directory.path()).expect("nobody holds it");
+            let _inherited = [lock.file(), Arc::clone(&lock.directory)];
+            drop(lock);
+            exclusive(directory.path()).expect("free again");
+        }
     }
 
     #[test]

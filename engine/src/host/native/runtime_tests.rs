@@ -130,9 +130,7 @@ fn a_dropped_engine_writes_its_last_batch_and_unlocks_while_its_runtime_is_idle(
         let runtime = Builder::new_current_thread().build().unwrap();
         let (host, directory) = host_on(&runtime);
         let open = || runtime.block_on(open_guard(&host, is_journal)).unwrap();
-        let is_unlocked = || {
-            super::lock::exclusive(&directory.path().join("guard")).is_ok_and(|lock| lock.unlock().is_ok())
-        };
+        let is_unlocked = || super::lock::exclusive(&directory.path().join("guard")).is_ok();
         drop(open());
         assert!(is_unlocked());
 
