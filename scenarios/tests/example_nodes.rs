@@ -9,7 +9,7 @@ mod nodes;
 mod process;
 
 use groundhog_engine::bugs::{Bug, Bugs};
-use process::{run_client, run_if_child, start_server};
+use process::{run_client, run_if_child, run_to_exit, start_server};
 use std::process::Command;
 use tempfile::tempdir;
 
@@ -36,11 +36,16 @@ fn run_and_judge(protection: &str, bug: &str) -> (Option<i32>, String) {
     run_client(&send, &client_directory, &port, &["one", "two"]);
     server.kill();
     let (server, port) = start_server(&serve, &server_directory);
+    // The protection and the bug decide whether a message is refused, which is exit code 1.
+    let run_answered = |command: &str, texts| {
+        let (code, lines) = run_to_exit(command, &client_directory, &port, texts);
+        assert!(code <= 1, "{command}: {lines:?}");
+    };
     // Replay the earlier messages to the restarted server. The receipts example is not sent replays.
     if protection != "receipts" {
-        run_client(&format!("none {protection} replay"), &client_directory, &port, &[]);
+        run_answered(&format!("none {protection} replay"), &[]);
     }
-    run_client(&send, &client_directory, &port, &["three"]);
+    run_answered(&send, &["three"]);
     server.kill();
 
     let mut judge = Command::new(env!("CARGO_BIN_EXE_groundhog"));

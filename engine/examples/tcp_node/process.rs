@@ -81,12 +81,22 @@ pub fn start_server(command: &str, directory: impl AsRef<Path>) -> (Process, Str
     (server, port)
 }
 
+/// Runs a client until it exits, and returns its exit code and its output.
+pub fn run_to_exit(
+    command: &str,
+    directory: impl AsRef<Path>,
+    port: &str,
+    texts: &[&str],
+) -> (i32, Vec<String>) {
+    let mut client = Process::start(command, directory.as_ref(), port, texts);
+    let lines = client.remaining_lines();
+    (client.child.wait().unwrap().code().unwrap(), lines)
+}
+
 /// Runs a client until it exits successfully, and returns its output. The client exits only after the server
 /// has processed all its frames.
 pub fn run_client(command: &str, directory: impl AsRef<Path>, port: &str, texts: &[&str]) -> Vec<String> {
-    let mut client = Process::start(command, directory.as_ref(), port, texts);
-    let lines = client.remaining_lines();
-    let status = client.child.wait().unwrap();
-    assert!(status.success(), "{:?}", std::fs::read_to_string(directory.as_ref().join(ERRORS)));
+    let (code, lines) = run_to_exit(command, &directory, port, texts);
+    assert_eq!(code, 0, "{:?}", std::fs::read_to_string(directory.as_ref().join(ERRORS)));
     lines
 }

@@ -6,10 +6,36 @@
 //! A client's `send` records its frames in the client's directory, replacing the previous recording, and
 //! `replay` sends that recording again.
 
-use super::process::{ERRORS, Process, run_client, run_if_child, start_server};
+use super::nodes::tcp::MAX_CONNECTIONS;
+use super::process::{ERRORS, Process, run_client, run_if_child, run_to_exit, start_server};
 use super::start;
 use std::fs;
+use std::io::Read;
+use std::net::{Shutdown, TcpStream};
+use std::path::Path;
 use tempfile::tempdir;
+
+/// Runs a client that must exit with the code for a refused message, and returns its output.
+fn run_refused(command: &str, directory: impl AsRef<Path>, port: &str, texts: &[&str]) -> Vec<String> {
+    let (code, lines) = run_to_exit(command, directory, port, texts);
+    assert_eq!(code, 1, "{lines:?}");
+    lines
+}
+
+#[test]
+fn a_client_fails_while_idle_connections_fill_the_server_and_succeeds_afterwards() {
+    run_if_child(start);
+    let client = tempdir().unwrap();
+    let store = tempdir().unwrap();
+    let (_server, port) = start_server("serve", &store);
+    let connect = |_| TcpStream::connect(format!("127.0.0.1:{port}")).unwrap();
+    let mut idle: Vec<_> = (0..MAX_CONNECTIONS).map(connect).collect();
+    assert_eq!(run_to_exit("send", &client, &port, &["one"]), (2, Vec::new()));
+
+    idle[0].shutdown(Shutdown::Write).unwrap();
+    idle[0].read_to_end(&mut Vec::new()).unwrap();
+    assert_eq!(run_client("send", &client, &port, &["two"]), ["dispatched: echo two"]);
+}
 
 #[test]
 fn a_killed_server_does_not_dispatch_replayed_frames() {
@@ -23,7 +49,7 @@ fn a_killed_server_does_not_dispatch_replayed_frames() {
     assert_eq!(server.kill(), ["dispatched: one", "dispatched: two"]);
 
     let (server, port) = start_server("serve", &store);
-    let refusals = run_client("replay", &client, &port, &[]);
+    let refusals = run_refused("replay", &client, &port, &[]);
     assert_eq!(refusals, ["the server refused (replay): one", "the server refused (replay): two"]);
     assert_eq!(run_client("send", &client, &port, &["three"]), ["dispatched: echo three"]);
     assert_eq!(server.kill(), ["refused (replay): one", "refused (replay): two", "dispatched: three"]);
@@ -52,7 +78,7 @@ fn a_kill_during_a_burst_causes_no_second_dispatch() {
     sender.kill();
 
     let (server, port) = start_server("serve", &store);
-    run_client("replay", &client, &port, &[]);
+    run_refused("replay", &client, &port, &[]);
     let lines = server.kill();
     let refused = lines.iter().take_while(|line| line.starts_with("refused")).count();
     // A message that was admitted just before the kill is refused although it was never dispatched.
@@ -69,12 +95,12 @@ fn a_killed_guard_refuses_a_replay_and_accepts_the_next_message() {
 
     let (server, port) = start_server("guard serve", &store);
     assert_eq!(run_client("guard send", &client, &port, &["one", "two"]), ["accept: one", "accept: two"]);
-    assert_eq!(run_client("guard replay", &client, &port, &[]), ["replay: one", "replay: two"]);
+    assert_eq!(run_refused("guard replay", &client, &port, &[]), ["replay: one", "replay: two"]);
     server.kill();
 
     let (_server, port) = start_server("guard serve", &store);
     // After a restart, the durable counter refuses old sequences with the verdict `floor`.
-    assert_eq!(run_client("guard replay", &client, &port, &[]), ["floor: one", "floor: two"]);
+    assert_eq!(run_refused("guard replay", &client, &port, &[]), ["floor: one", "floor: two"]);
     assert_eq!(run_client("guard send", &client, &port, &["three"]), ["accept: three"]);
 }
 
@@ -110,10 +136,9 @@ fn a_fork_and_an_unavailable_stream_are_logged_in_plain_words() {
     let store = tempdir().unwrap();
     let log = || fs::read_to_string(store.path().join(ERRORS)).unwrap();
     // Each new client has the same key and an empty store, so it signs sequence 0.
-    let send = |port: &str, text| run_client("send", tempdir().unwrap(), port, &[text]);
     let (server, port) = start_server("serve", &store);
-    send(&port, "one");
-    assert_eq!(send(&port, "two"), ["the server refused (fork): two"]);
+    run_client("send", tempdir().unwrap(), &port, &["one"]);
+    assert_eq!(run_refused("send", tempdir().unwrap(), &port, &["two"]), ["the server refused (fork): two"]);
     server.kill();
     assert!(log().contains("two different transactions with sequence 0 topic=\"fork\""), "{}", log());
 
@@ -125,7 +150,7 @@ fn a_fork_and_an_unavailable_stream_are_logged_in_plain_words() {
     }
     let (server, port) = start_server("serve", &store);
     let texts = ["three"; 30];
-    run_client("send", tempdir().unwrap(), &port, &texts);
+    run_refused("send", tempdir().unwrap(), &port, &texts);
     server.kill();
     // The log allows 10 events per topic and minute, so some of the refusals are suppressed.
     let logged_refusals = log().matches("topic=\"stream-unavailable\" record=").count();
@@ -144,7 +169,7 @@ fn a_registry_handles_simultaneous_submissions_once() {
         run_client("registry send", &client, &port, &["one"]),
         ["accept: one", duplicate, duplicate, duplicate]
     );
-    assert_eq!(run_client("registry replay", &client, &port, &[]), [duplicate; 4]);
+    assert_eq!(run_refused("registry replay", &client, &port, &[]), [duplicate; 4]);
     assert_eq!(server.kill(), ["handled: one"]);
 }
 

@@ -2,7 +2,7 @@
 
 use super::log::VerdictLog;
 use super::tcp::{self, FrameReader};
-use super::{NETWORK, Result, Role, Setup};
+use super::{ACCEPT, NETWORK, Result, Role, Setup, fail_if_refused};
 use bytes::Bytes;
 use groundhog_engine::guard::conduct::Standing;
 use groundhog_engine::guard::envelope::Envelope;
@@ -42,7 +42,7 @@ async fn serve_connection(
         }
         let envelope = Envelope::decode(&frame)?;
         let result = guard.receive(&envelope, connection).await.map_err(|refused| refused.reason);
-        let verdict = result.as_ref().map_or_else(|reason| reason.id(), |_| "accept");
+        let verdict = result.as_ref().map_or_else(|reason| reason.id(), |_| ACCEPT);
         // `groundhog judge` expects only authentic messages in the log.
         if !matches!(result, Err(Refusal::InvalidSignature(_))) {
             let Envelope { key, sequence, stamped: signed_at, .. } = &envelope;
@@ -79,8 +79,11 @@ pub async fn send(setup: &Setup, texts: &[String]) -> Result<()> {
 /// Sends the frames one at a time, and prints the server's answer to each.
 pub async fn exchange(setup: &Setup, frames: &[Bytes]) -> Result<()> {
     let mut connection = tcp::connect(setup.port).await?;
+    let mut is_refused = false;
     for frame in frames {
-        println!("{}", tcp::request(&mut connection, frame).await?);
+        let answer = tcp::request(&mut connection, frame).await?;
+        println!("{answer}");
+        is_refused |= !answer.starts_with(ACCEPT);
     }
-    Ok(())
+    fail_if_refused(is_refused)
 }

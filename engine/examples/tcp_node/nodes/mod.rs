@@ -9,7 +9,7 @@ mod log;
 mod receipts;
 mod registry;
 mod streams;
-mod tcp;
+pub mod tcp;
 
 use bytes::Bytes;
 use groundhog_engine::bugs::Bugs;
@@ -23,14 +23,34 @@ const USAGE: &str = "usage:
   tcp_node [PROTECTION] serve DIR PORT          Serve clients (port 0 selects a free port)
   tcp_node [PROTECTION] send DIR PORT TEXT...   Send messages and record their frames in DIR
   tcp_node [PROTECTION] replay DIR PORT         Send the most recent recording again (not for receipts)
-PROTECTION is streams (the default), guard, registry or receipts.";
+PROTECTION is streams (the default), guard, registry or receipts.
+A client exits with 1 if the server refuses a message, and with 2 after any other failure.";
 
 const NETWORK: NetworkId = NetworkId(1);
+
+/// The verdict with which the answer of a guard or a registry starts if it has accepted the message.
+const ACCEPT: &str = "accept";
 
 /// The file in a client's directory that holds the frames of its last `send`.
 const RECORDING: &str = "sent.frames";
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
+
+#[derive(Debug)]
+struct Refused;
+
+impl std::fmt::Display for Refused {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("the server refused a message")
+    }
+}
+
+impl std::error::Error for Refused {}
+
+/// The result of a client that has got all its answers.
+fn fail_if_refused(is_refused: bool) -> Result<()> {
+    if is_refused { Err(Refused.into()) } else { Ok(()) }
+}
 
 /// One of the two ends of the example. Each has its own account.
 #[derive(Clone, Copy)]
@@ -86,13 +106,13 @@ impl Setup {
     }
 }
 
-/// Runs a node until it ends. Returns 0 on success, or prints the error and returns 2.
+/// Runs a node until it ends. Prints any error, and returns the exit code.
 pub fn exit_code(arguments: &[String], bugs: Bugs) -> u8 {
     match run(arguments, bugs) {
         Ok(()) => 0,
         Err(error) => {
             eprintln!("{error}");
-            2
+            if error.is::<Refused>() { 1 } else { 2 }
         }
     }
 }

@@ -5,7 +5,7 @@
 
 use super::log::{VerdictLog, hex};
 use super::tcp::{self, FrameReader};
-use super::{NETWORK, Result, Role, Setup};
+use super::{ACCEPT, NETWORK, Result, Role, Setup, fail_if_refused};
 use bytes::Bytes;
 use futures_util::future::try_join_all;
 use groundhog_engine::guard::envelope::{Envelope, InvalidSignature};
@@ -68,13 +68,13 @@ impl Session {
         let authenticate = async { envelope.verify(NETWORK, Crypto::Ed25519).map(|_| None) };
         let handle = async {
             // Logged now, so that it precedes the refusals of the other copies.
-            self.log(message, true, "accept");
+            self.log(message, true, ACCEPT);
             println!("handled: {}", envelope.payload.escape_ascii());
             tokio::time::sleep(HANDLER_TIME).await;
             Ok::<_, InvalidSignature>(())
         };
         let Err(rejection) = self.registry.submit(message, authenticate, handle).await else {
-            return Ok("accept");
+            return Ok(ACCEPT);
         };
         let is_authentic = !matches!(rejection, Rejection::Invalid(_));
         self.log(message, is_authentic, rejection.id());
@@ -107,11 +107,13 @@ pub async fn send(setup: &Setup, texts: &[String]) -> Result<()> {
 /// Submits each frame on all connections at once, and prints its answers in alphabetical order.
 pub async fn exchange(setup: &Setup, frames: &[Bytes]) -> Result<()> {
     let mut connections = try_join_all((0..CONNECTIONS).map(|_| tcp::connect(setup.port))).await?;
+    let mut is_refused = false;
     for frame in frames {
         let mut answers =
             try_join_all(connections.iter_mut().map(|connection| tcp::request(connection, frame))).await?;
         answers.sort();
         println!("{}", answers.join("\n"));
+        is_refused |= !answers.iter().any(|answer| answer.starts_with(ACCEPT));
     }
-    Ok(())
+    fail_if_refused(is_refused)
 }

@@ -7,10 +7,11 @@
 use super::echo::{EchoNode, Printer, REFUSED, Responder};
 use super::log::VerdictLog;
 use super::tcp::{self, FrameReader};
-use super::{Result, Role, Setup};
+use super::{Result, Role, Setup, fail_if_refused};
 use bytes::Bytes;
 use groundhog_engine::streams::node::{Connection, Frame, Route, Source, Transport};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use tokio::io::AsyncWriteExt;
 use tokio::net::tcp::OwnedWriteHalf;
 use tokio::sync::{Mutex, Semaphore, mpsc};
@@ -21,6 +22,9 @@ const MAX_UNRELEASED_FRAMES: usize = 8;
 /// Further refusals are dropped while this many wait to be written to the client.
 const MAX_UNSENT_REFUSALS: usize = 1_024;
 
+/// The server's last frame, if it has processed all of the client's. A closed connection does not show that.
+const DONE: Bytes = Bytes::from_static(b"done");
+
 /// The receiving end of a TCP connection, as a [`Transport`].
 struct TcpLane {
     /// This end of the connection.
@@ -30,11 +34,21 @@ struct TcpLane {
     connection: Connection,
     /// One permit for each further frame that may be received before one is released.
     credit: Semaphore,
+    /// Whether the peer has ended its frames: the client by closing its half, and the server with [`DONE`].
+    is_complete: AtomicBool,
+    has_refusal: AtomicBool,
 }
 
 impl TcpLane {
     fn new(role: Role, reader: FrameReader, connection: Connection) -> Self {
-        Self { role, reader: Mutex::new(reader), connection, credit: Semaphore::new(MAX_UNRELEASED_FRAMES) }
+        Self {
+            role,
+            reader: Mutex::new(reader),
+            connection,
+            credit: Semaphore::new(MAX_UNRELEASED_FRAMES),
+            is_complete: AtomicBool::new(false),
+            has_refusal: AtomicBool::new(false),
+        }
     }
 }
 
@@ -47,10 +61,14 @@ impl Transport for TcpLane {
         self.credit.acquire().await.ok()?.forget();
         loop {
             let next = self.reader.lock().await.next().await;
-            let bytes = match next {
-                Ok(Some(bytes)) => bytes,
-                Ok(None) => return None,
-                Err(error) => {
+            let bytes = match (next, self.role) {
+                (Ok(Some(bytes)), _) if bytes != DONE => bytes,
+                (Ok(Some(_)), _) | (Ok(None), Role::Server) => {
+                    self.is_complete.store(true, Relaxed);
+                    return None;
+                }
+                (Ok(None), Role::Client) => return None,
+                (Err(error), _) => {
                     eprintln!("connection closed: {error}");
                     return None;
                 }
@@ -60,6 +78,7 @@ impl Transport for TcpLane {
                 // This transport does no routing, so every frame is for this node.
                 return Some(Frame::new(bytes, Route::Local, ()));
             }
+            self.has_refusal.store(true, Relaxed);
             // The text is unsigned, so keep control characters away from the terminal.
             println!("the server {}", String::from_utf8_lossy(&bytes).replace(char::is_control, "?"));
         }
@@ -94,7 +113,11 @@ pub async fn serve(setup: &Setup) -> Result<()> {
                 server.node.run_lane(peer, &lane, &responder).await;
             };
             let ((), write_result) = tokio::join!(respond, write_refusals(unsent, &writer));
-            write_result
+            write_result?;
+            if lane.is_complete.load(Relaxed) {
+                tcp::write_frames(&mut *writer.lock().await, &[DONE]).await?;
+            }
+            Ok(())
         }
     })
     .await
@@ -124,16 +147,20 @@ pub async fn replay(setup: &Setup) -> Result<()> {
     exchange(&EchoNode::open(setup, Role::Client).await?, setup.port, &frames).await
 }
 
-/// Sends frames and prints the replies until the server closes the connection.
+/// Sends frames and prints the replies until the server is done.
 async fn exchange(client: &EchoNode, port: u16, frames: &[Bytes]) -> Result<()> {
     let peer = Role::Server.account();
     let (reader, mut writer) = tcp::connect(port).await?;
     let lane = TcpLane::new(Role::Client, reader, client.node.connect(peer)?);
     let write = async {
         tcp::write_frames(&mut writer, frames).await?;
-        // The server closes the connection once it has read to the end and has answered every frame.
+        // The server is done once it has read to the end and has answered every frame.
         writer.shutdown().await
     };
     let (write_result, ()) = tokio::join!(write, client.node.run_lane(peer, &lane, &Printer));
-    Ok(write_result?)
+    write_result?;
+    if !lane.is_complete.load(Relaxed) {
+        return Err("the server closed the connection".into());
+    }
+    fail_if_refused(lane.has_refusal.load(Relaxed))
 }

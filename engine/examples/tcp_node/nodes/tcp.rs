@@ -4,12 +4,24 @@ use super::Result;
 use bytes::Bytes;
 use std::io;
 use std::net::Ipv4Addr;
+use std::sync::Arc;
+use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Semaphore;
+use tokio::time::{sleep, timeout};
 
 /// Streams splits a long message into chunks. This limit fits the largest chunk with its signed envelope.
 const MAX_FRAME_BYTES: u32 = 64 * 1024;
+
+/// Far below the usual limit of 1,024 open files, because the store needs some too.
+pub const MAX_CONNECTIONS: usize = 128;
+
+/// A connection ends if it takes this long to read or write one frame, so that idle peers make room.
+const FRAME_TIMEOUT: Duration = Duration::from_mins(1);
+
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Reads frames, each of which is preceded by its length as a big-endian `u32`.
 pub struct FrameReader<R = OwnedReadHalf>(BufReader<R>);
@@ -21,6 +33,10 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
 
     /// Returns `None` if the peer closed the connection between two frames.
     pub async fn next(&mut self) -> io::Result<Option<Bytes>> {
+        timeout(FRAME_TIMEOUT, self.read_frame()).await?
+    }
+
+    async fn read_frame(&mut self) -> io::Result<Option<Bytes>> {
         if self.0.fill_buf().await?.is_empty() {
             return Ok(None);
         }
@@ -39,7 +55,7 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
 pub async fn write_frames(writer: &mut (impl AsyncWrite + Unpin), frames: &[Bytes]) -> io::Result<()> {
     for frame in frames {
         let length = u32::try_from(frame.len()).map_err(io::Error::other)?;
-        writer.write_all(&[&length.to_be_bytes(), &frame[..]].concat()).await?;
+        timeout(FRAME_TIMEOUT, writer.write_all(&[&length.to_be_bytes(), &frame[..]].concat())).await??;
     }
     Ok(())
 }
@@ -49,21 +65,33 @@ pub async fn connect(port: u16) -> io::Result<(FrameReader, OwnedWriteHalf)> {
     Ok((FrameReader::new(reader), writer))
 }
 
-/// Accepts connections for ever, and runs `handle` for each in a task of its own.
+/// Accepts connections for ever, and runs `handle` for each in a task of its own. It closes those beyond
+/// [`MAX_CONNECTIONS`] at once.
 pub async fn serve<F>(port: u16, mut handle: impl FnMut(FrameReader, OwnedWriteHalf) -> F) -> Result<()>
 where
     F: Future<Output = Result<()>> + Send + 'static,
 {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await?;
     println!("listening on port {}", listener.local_addr()?.port());
+    let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     loop {
-        let (socket, _address) = listener.accept().await?;
+        let socket = match listener.accept().await {
+            Ok((socket, _address)) => socket,
+            // An error, such as too many open files, does not break the listener.
+            Err(error) => {
+                eprintln!("cannot accept a connection: {error}");
+                sleep(ACCEPT_RETRY_DELAY).await;
+                continue;
+            }
+        };
+        let Ok(permit) = Arc::clone(&permits).try_acquire_owned() else { continue };
         let (reader, writer) = socket.into_split();
         let connection = handle(FrameReader::new(reader), writer);
         tokio::spawn(async move {
             if let Err(error) = connection.await {
                 eprintln!("connection closed: {error}");
             }
+            drop(permit);
         });
     }
 }
