@@ -4,11 +4,12 @@
 //! peer that delivered it. The last missing chunk returns the whole message and frees its buffers.
 //!
 //! Memory is counted as *cost*: a chunk's length plus a fixed overhead, so that tiny chunks are not almost
-//! free. Incomplete messages and tombstones expire with the message's lifetime.
+//! free. The entry of each incomplete message counts towards the total limit too. Tombstones have a total limit
+//! of their own, so that they never keep a chunk out. Both expire with the message's lifetime.
 //!
 //! A peer's entries outlast its connection, because its frames may still be queued and it may reconnect. Keys
 //! cost a stranger nothing, so a node *evicts* the peers that have no connection, least recently active first:
-//! if a connected peer needs their memory, or if more than [`PEERS_MAX`] peers have entries.
+//! if a connected peer needs their memory, or beyond [`PEERS_MAX`] or [`TOMBSTONES_MAX`].
 
 use super::{CHUNK_DATA_MAX_BYTES, CHUNKS_MAX, Chunk, Envelope, MESSAGE_MAX_BYTES, MessageKey};
 use crate::bugs::{Bug, Bugs};
@@ -33,7 +34,7 @@ pub struct ReassemblyLimits {
     pub chunks: u32,
     /// Bytes of one chunk.
     pub chunk_bytes: usize,
-    /// Total cost of all buffered chunks.
+    /// Total cost of all buffered chunks, plus 640 bytes for each incomplete message after the first 1,024.
     pub cost_bytes: usize,
     /// Cost of one peer's buffered chunks.
     pub peer_cost_bytes: usize,
@@ -46,8 +47,17 @@ pub struct ReassemblyLimits {
 /// The default of [`ReassemblyLimits::slot_cost_bytes`].
 const CHUNK_OVERHEAD_BYTES: usize = 128;
 
-/// Bounds the memory that has no cost: tombstones, and the entry of each peer.
+/// The memory of an incomplete message without its chunks: its entry, and the first node of its tree of chunks.
+const MESSAGE_OVERHEAD_BYTES: usize = 640;
+
+/// The number of incomplete messages whose overhead is free, so that a small limit applies to chunks alone.
+const FREE_MESSAGES: usize = 1_024;
+
+/// Bounds the entries of peers, which have no cost.
 const PEERS_MAX: usize = 1_024;
+
+/// Bounds the tombstones of all peers together.
+const TOMBSTONES_MAX: usize = 65_536;
 
 impl ReassemblyLimits {
     /// The production limits. Each peer may buffer one message of the maximum size.
@@ -227,6 +237,8 @@ pub struct Reassembly {
     by_activity: BTreeMap<u64, Did>,
     stored_chunks: u64,
     cost_bytes: usize,
+    pending_messages: usize,
+    tombstones: usize,
     counters: ReassemblyCounters,
     /// `None` outside a node, where no peer is evicted.
     connections: Option<Occupancy>,
@@ -249,6 +261,8 @@ impl Reassembly {
             by_activity: BTreeMap::new(),
             stored_chunks: 0,
             cost_bytes: 0,
+            pending_messages: 0,
+            tombstones: 0,
             counters: ReassemblyCounters::default(),
             connections: None,
             bugs: Bugs::NONE,
@@ -266,7 +280,7 @@ impl Reassembly {
     /// [`Rejected`].
     pub fn take(&mut self, peer: Did, envelope: &Envelope, now: WallMs) -> Result<Reassembled, Rejected> {
         let cost = envelope.chunk.data.len() + self.limits.slot_cost_bytes;
-        if self.bugs.has(Bug::DepartedChunksKept) && self.has_room_for(cost) {
+        if self.bugs.has(Bug::DepartedChunksKept) && self.has_room_for(cost, 1) {
             self.expire_peer(peer, now);
         } else {
             self.sweep(now);
@@ -345,7 +359,8 @@ impl Reassembly {
         if peer_state.cost_bytes + cost > limits.peer_cost_bytes {
             return Err(Rejected::PeerFull { limit: limits.peer_cost_bytes });
         }
-        while !self.has_room_for(cost) {
+        let new_messages = usize::from(!peer_state.pending.contains_key(&key));
+        while !self.has_room_for(cost, new_messages) {
             let is_connected = self.connections.as_ref().is_some_and(|open| open.is_connected(&peer));
             if !is_connected || !self.evict_one() {
                 return Err(Rejected::Full { limit: limits.cost_bytes });
@@ -360,8 +375,9 @@ impl Reassembly {
         Ok(outcome)
     }
 
-    const fn has_room_for(&self, cost: usize) -> bool {
-        self.cost_bytes + cost <= self.limits.cost_bytes
+    const fn has_room_for(&self, chunk_cost: usize, new_messages: usize) -> bool {
+        let charged_messages = (self.pending_messages + new_messages).saturating_sub(FREE_MESSAGES);
+        self.cost_bytes + chunk_cost + charged_messages * MESSAGE_OVERHEAD_BYTES <= self.limits.cost_bytes
     }
 
     /// Evicts the least recently active peer that has no connection. Returns `false` if there is none.
@@ -389,12 +405,30 @@ impl Reassembly {
         // The message is complete, so a tombstone replaces its buffers.
         let complete = peer_state.pending.remove(&key).expect("the message was just updated");
         peer_state.cost_bytes -= complete.cost(self.limits.slot_cost_bytes);
-        peer_state.tombstones.push_back(Tombstone { key, expires });
-        if peer_state.tombstones.len() > self.limits.tombstones {
-            peer_state.tombstones.pop_front();
+        self.add_tombstone(peer_state, Tombstone { key, expires });
+        Reassembled::Complete(complete.into_message())
+    }
+
+    /// Drops the peer's oldest tombstone if there is no room for another.
+    fn add_tombstone(&mut self, peer_state: &mut Peer, tombstone: Tombstone) {
+        let tombstones = &mut peer_state.tombstones;
+        tombstones.push_back(tombstone);
+        let has_room =
+            tombstones.len() <= self.limits.tombstones && self.make_room_for_tombstones(tombstones.len());
+        if !has_room {
+            tombstones.pop_front();
             self.counters.tombstones_overflowed += 1;
         }
-        Reassembled::Complete(complete.into_message())
+    }
+
+    /// Evicts peers until `count` more tombstones fit, and returns whether they do.
+    fn make_room_for_tombstones(&mut self, count: usize) -> bool {
+        while self.tombstones + count > TOMBSTONES_MAX {
+            if !self.evict_one() {
+                return false;
+            }
+        }
+        true
     }
 
     /// Drops all expired messages and tombstones, without visiting the peers that have none.
@@ -414,17 +448,21 @@ impl Reassembly {
             self.counters.expired += 1;
         }
         peer_state.tombstones.retain(|tombstone| now <= tombstone.expires);
+        // One tombstone with a long lifetime would otherwise keep the memory of all that have expired.
+        peer_state.tombstones.shrink_to(2 * peer_state.tombstones.len());
         let Some(next_expiry) = peer_state.expiries().min() else { return };
         self.insert_peer(peer, Peer { next_expiry, ..peer_state });
     }
 
     /// A peer's state changes only between this call and [`Self::insert_peer`], which keeps the indexes and the
-    /// total cost correct.
+    /// totals correct.
     fn remove_peer(&mut self, peer: Did) -> Option<Peer> {
         let peer_state = self.peers.swap_remove(&peer)?;
         self.by_expiry.remove(&(peer_state.next_expiry, peer));
         self.by_activity.remove(&peer_state.last_active);
         self.cost_bytes -= peer_state.cost_bytes;
+        self.pending_messages -= peer_state.pending.len();
+        self.tombstones -= peer_state.tombstones.len();
         Some(peer_state)
     }
 
@@ -435,6 +473,8 @@ impl Reassembly {
         self.by_expiry.insert((peer_state.next_expiry, peer));
         self.by_activity.insert(peer_state.last_active, peer);
         self.cost_bytes += peer_state.cost_bytes;
+        self.pending_messages += peer_state.pending.len();
+        self.tombstones += peer_state.tombstones.len();
         self.peers.insert(peer, peer_state);
     }
 
@@ -474,7 +514,7 @@ impl Reassembly {
     }
 
     /// The number of incomplete messages of all peers.
-    pub fn pending_messages(&self) -> usize {
-        self.peers.values().map(|peer| peer.pending.len()).sum()
+    pub const fn pending_messages(&self) -> usize {
+        self.pending_messages
     }
 }

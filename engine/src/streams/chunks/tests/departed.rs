@@ -67,3 +67,34 @@ fn visitors_leave_a_bounded_number_of_unexpired_entries() {
         assert_eq!((reassembly.peers(), reassembly.pending_of(&PEER)), (1_024, 1));
     }
 }
+
+#[test]
+fn the_entries_of_tiny_messages_count_towards_the_total_limit() {
+    // Each message has a chunk of one byte. The first 1,024 entries are free, and each further one costs 640.
+    let (mut reassembly, connect) = node_with_room_for(1_024 + 10 * 641);
+    for peer in (0..5).map(visitor) {
+        let _connection = connect(peer);
+        for id in 0..=u8::MAX {
+            reassembly
+                .take(peer, &TestChunk { id, position: 0, total: 2, bytes: 1 }.envelope(), NOW)
+                .unwrap();
+            assert!(reassembly.pending_messages() <= 1_034);
+        }
+    }
+    assert_eq!([0, 1].map(|number| reassembly.pending_of(&visitor(number))), [0, 256]);
+}
+
+#[test]
+fn the_tombstones_of_all_peers_are_bounded_and_those_of_departed_peers_go_first() {
+    let (mut in_node, _connect) = node_with_room_for(usize::MAX);
+    // Outside a node, no peer counts as departed.
+    for (reassembly, expected) in [(&mut in_node, [0, 128]), (&mut Reassembly::default(), [128, 0])] {
+        for peer in (0..=512).map(visitor) {
+            for id in 0..128 {
+                reassembly.take(peer, &single_chunk(id), NOW).unwrap();
+            }
+        }
+        assert_eq!(reassembly.expiries().count(), 65_536);
+        assert_eq!([0, 512].map(|number| reassembly.tombstones_of(&visitor(number))), expected);
+    }
+}

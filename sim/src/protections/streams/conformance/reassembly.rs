@@ -23,6 +23,13 @@ const CHUNK_SIZES: RangeInclusive<usize> = 1_024..=64_512;
 /// The number of peers with entries at which a new one evicts a peer that has no connection.
 const MAX_PEERS: usize = 1_024;
 
+/// Each incomplete message beyond this number adds [`ENTRY_BYTES`] to the total cost.
+const FREE_ENTRIES: usize = 1_024;
+const ENTRY_BYTES: usize = 640;
+
+/// The number of tombstones of all peers at which a new one evicts a peer, or else its own peer's oldest.
+const MAX_TOMBSTONES: usize = 65_536;
+
 /// Identifies a message by its origin and transaction id.
 type MessageKey = (Did, TransactionId);
 
@@ -167,6 +174,16 @@ impl ReassemblyModel {
         self.peers.iter().map(|(_, model)| model.cost_bytes(&self.limits)).sum()
     }
 
+    /// The cost of the entries of all incomplete messages, with or without a new one.
+    fn entry_cost_bytes(&self, has_new_entry: bool) -> usize {
+        let entries: usize = self.peers.iter().map(|(_, model)| model.partial.len()).sum();
+        (entries + usize::from(has_new_entry)).saturating_sub(FREE_ENTRIES) * ENTRY_BYTES
+    }
+
+    fn tombstones(&self) -> usize {
+        self.peers.iter().map(|(_, model)| model.completed.len()).sum()
+    }
+
     /// Why a chunk is invalid regardless of earlier chunks, if it is.
     fn envelope_defect(&self, envelope: &Envelope, now: WallMs) -> Option<&'static str> {
         let Chunk { position, total, data } = &envelope.chunk;
@@ -192,7 +209,8 @@ impl ReassemblyModel {
         if model.cost_bytes(&limits) + cost > limits.peer_cost_bytes {
             return "peer-full";
         }
-        while self.cost_bytes() + cost > limits.cost_bytes {
+        let is_new = !model.partial.contains_key(&(envelope.origin, envelope.id));
+        while self.cost_bytes() + cost + self.entry_cost_bytes(is_new) > limits.cost_bytes {
             if !(self.connected.contains(&peer) && self.evict()) {
                 return "reassembly-full";
             }
@@ -203,6 +221,11 @@ impl ReassemblyModel {
             self.evict();
         }
         let outcome = self.store(&mut model, envelope);
+        while outcome == "complete" && self.tombstones() + model.completed.len() > MAX_TOMBSTONES {
+            if !self.evict() {
+                model.completed.pop_back();
+            }
+        }
         self.next_expiry = model.expiries().chain(self.next_expiry).min();
         if !model.is_empty() {
             self.peers.push((peer, model));
@@ -336,6 +359,25 @@ mod tests {
         };
         assert!(violations_at(WallMs(11)).is_empty());
         assert_eq!(violations_at(WallMs(10)), ["links/reassembly"]);
+    }
+
+    #[test]
+    fn the_entry_of_a_message_has_a_cost_once_the_free_ones_are_used() {
+        let violated = violated_by(Component::Reassembly, |auditor| {
+            // This is room for the chunks of 1,029 messages, but with their entries only for 1,025.
+            let limits = ReassemblyLimits { cost_bytes: 1_025 * 132 + 640, ..ReassemblyLimits::DEFAULT };
+            let mut engine = Reassembly::new(limits);
+            let mut model = ReassemblyModel::new(limits, auditor);
+            for number in 0..1_026_u128 {
+                let peer = Did([number as u8 % 3; 20]);
+                let envelope = Envelope { id: TransactionId(number.to_be_bytes()), ..first_chunk(peer, 2) };
+                let outcome =
+                    engine.take(peer, &envelope, WallMs(0)).map_or_else(|error| error.id(), |_| "waits");
+                model.check(peer, &envelope, WallMs(0), outcome, &engine);
+            }
+            assert_eq!(engine.pending_messages(), 1_025);
+        });
+        assert!(violated.is_empty());
     }
 
     #[test]
