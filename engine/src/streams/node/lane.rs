@@ -174,10 +174,10 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         let message = self.verify(payload).await?;
         let destination = message.transaction().destination;
         let is_lookup = message.transaction().kind().is_lookup();
-        // A lookup that a relay has split is the only reassembled message that may be signed for another
-        // node.
+        // Only mail to hold, and a lookup that a relay has split, may be signed for another node.
+        let is_mail = route == Route::Hold && message.transaction().kind() == MessageKind::Custom;
         let is_relayed_lookup = is_lookup && is_split_by_relay(chunk);
-        if destination != node.streams.config.account && !is_relayed_lookup {
+        if destination != node.streams.config.account && !is_mail && !is_relayed_lookup {
             return Err(ReceiveError::OtherDestination(destination));
         }
         // The origin signs a lookup's chunks for the first hop, so that hop reassembles them even if their

@@ -263,6 +263,16 @@ async fn no_route_dispatches_a_message_for_another_node() {
     assert_eq!(receive(&node, Route::Hold, &frames).await, ["replay"]);
 }
 
+#[tokio::test]
+async fn chunked_mail_is_held_once_across_a_crash() {
+    let frames = application_frames(OTHER_DESTINATION, LONG_BYTES).await;
+    let machine = TestMachine::new();
+    for expected in ["held", "replay"] {
+        let node = boot(&machine, receiver()).await;
+        assert_eq!(receive(&node, Route::Hold, &frames).await, [expected]);
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_failed_write_prevents_dispatch() {
     let frames = application_frames(receiver().account(), SHORT_BYTES).await;

@@ -3,7 +3,7 @@
 //! [`Oracle::predict_frame`] returns the first [`Expected`] step. Each check consumes that prediction and
 //! replaces it with the next, until the engine releases the frame.
 
-use super::wire::{CHUNK, LOOKUPS, WirePayload, WireTransaction};
+use super::wire::{CHUNK, CUSTOM, LOOKUPS, WirePayload, WireTransaction};
 use super::{ADMITTED, Auditor, Defects, Facts, Oracle, UNDECODABLE, expected_defect, unmet_requirements};
 use bytes::Bytes;
 use groundhog_engine::streams::chunks::Reassembled;
@@ -83,11 +83,12 @@ impl Oracle {
         };
         let transaction = &payload.transaction;
         let is_relayed_lookup = LOOKUPS.contains(&transaction.kind()) && self.is_split_by_relay(envelope);
+        let is_mail = route == Route::Hold && transaction.kind() == CUSTOM;
         // Each pair is a requirement, and the defect if it is not met.
         let mut defects = unmet_requirements([
             (transaction.kind() != CHUNK, "nested-chunk"),
             (transaction.envelope_fields() == envelope.envelope_fields(), "other-transaction"),
-            (transaction.destination == self.account || is_relayed_lookup, "other-destination"),
+            (transaction.destination == self.account || is_mail || is_relayed_lookup, "other-destination"),
         ]);
         defects.extend(self.payload_defects(&payload, now.0));
         if !defects.is_empty() {
