@@ -50,9 +50,8 @@ fn connect(node: &TestNode, peer: &Signer) -> SlotLease {
     node.streams.connected(peer.account()).unwrap()
 }
 
-/// A transaction to the test node that carries `data`.
-fn with_data(origin: &Signer, sequence: u64, data: &[u8]) -> Transaction {
-    let draft = Draft {
+fn draft(sequence: u64, data: &[u8]) -> Draft<'_> {
+    Draft {
         destination: receiver().account(),
         id: TransactionId([8; 16]),
         sequence: Sequence(sequence),
@@ -60,8 +59,12 @@ fn with_data(origin: &Signer, sequence: u64, data: &[u8]) -> Transaction {
         data,
         issued: NOW,
         lifetime_ms: DEFAULT_LIFETIME_MS,
-    };
-    Transaction::sign(&draft, origin, NETWORK, CRYPTO).unwrap()
+    }
+}
+
+/// A transaction to the test node that carries `data`.
+fn with_data(origin: &Signer, sequence: u64, data: &[u8]) -> Transaction {
+    Transaction::sign(&draft(sequence, data), origin, NETWORK, CRYPTO).unwrap()
 }
 
 /// A transaction that carries the next payload of the namespace's `sender`.
@@ -270,4 +273,22 @@ async fn a_stream_with_a_bad_record_is_refused_on_its_link_too() {
     let bob = signer_of(BOB);
     let connection = connect(&node, &bob);
     assert_eq!(verdict_on(&node, &connection, with_data(&bob, 1, &payload)).await, "first");
+}
+
+#[tokio::test]
+async fn mail_to_hold_does_not_use_the_window_of_its_connection() {
+    let node = start_node(fixtures::config(Bugs::NONE)).await;
+    let origin = fixtures::origin_signer();
+    let connection = connect(&node, &origin);
+    let mut sender = namespace_sender();
+    let data = sender.payload(EPOCH, PAYLOAD_CONTENT);
+    let mail = Draft { destination: Did([9; 20]), ..draft(0, &data) };
+    let mail = fixtures::verified(Transaction::sign(&mail, &origin, NETWORK, CRYPTO).unwrap(), Bugs::NONE);
+    let arrival = Arrival {
+        introducer: Introducer::Slot(connection.slot()),
+        link: Some(connection.link()),
+        witness: &receiver(),
+    };
+    assert_eq!(outcome_id(node.streams.admit_here(&mail, arrival).await), "first");
+    assert_eq!(verdict_on(&node, &connection, with_new_payload(&origin, 0, &mut sender)).await, "first");
 }

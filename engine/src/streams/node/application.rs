@@ -108,7 +108,7 @@ crate::named! {
         /// The reassembled message is malformed or does not match its chunks.
         #[error(transparent)]
         Reassembled(#[from] NotLogical) => NotLogical::id,
-        /// Held mail failed verification.
+        /// Held mail failed verification, or a frame to hold is not an application message.
         #[error(transparent)]
         Mail(#[from] WitnessError) => WitnessError::id,
     }

@@ -7,7 +7,8 @@
 //! or keep it as mail (`Hold`). Only a message that *ends here* is admitted; others are forwarded or
 //! rejected. The header is unsigned, so the signed destination decides where a message ends, except for:
 //!
-//! - Mail to hold, which ends here although it is signed for an offline node.
+//! - Mail to hold, which ends here although it is signed for an offline node. Only an application message for
+//!   another node can be mail.
 //! - A *lookup*, which travels along the ring to a node that its origin does not know. It is signed for the
 //!   first hop, so the header decides.
 //! - The chunks of a long lookup after its first hop. That hop reassembles the origin's chunks, and splits
@@ -21,6 +22,7 @@ use crate::bugs::Bug;
 use crate::identity::Did;
 use crate::locked;
 use crate::streams::chunks::{Envelope, Reassembled};
+use crate::streams::inbox::WitnessError;
 use crate::streams::message::MessageKind;
 use crate::streams::payload::Payload;
 use crate::streams::record::Introducer;
@@ -76,6 +78,7 @@ struct Backlog<Tag> {
 /// A complete, verified message whose route ends at this node.
 struct Candidate {
     message: Verified,
+    route: Route,
     /// Whether it is treated as admitted without a replay check. Only an injected bug sets this.
     skips_admission: bool,
 }
@@ -105,7 +108,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
             match self.unpack(bytes, route, &mut tag).await {
                 Ok(Some(candidate)) => {
                     OptionFuture::from(self.node.streams.host.charge_admission()).await;
-                    self.submit(candidate, route, tag);
+                    self.submit(candidate, tag);
                 }
                 Ok(None) => self.transport.release(tag),
                 Err(error) => {
@@ -126,6 +129,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         tag: &mut T::Tag,
     ) -> Result<Option<Candidate>, ReceiveError> {
         let message = self.verify(Payload::decode(bytes)?).await?;
+        let route = self.permitted_route(&message, route)?;
         let kind = message.transaction().kind();
         let destination = message.transaction().destination;
         let is_signed_for_us = destination == self.node.streams.config.account;
@@ -140,7 +144,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
                 return Ok(None);
             }
             if self.node.is_injected(Bug::RelayHeaderTrusted) {
-                return Ok(Some(Candidate { message, skips_admission: true }));
+                return Ok(Some(Candidate { message, route, skips_admission: true }));
             }
             return Err(ReceiveError::OtherDestination(destination));
         }
@@ -152,7 +156,23 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         // admission.
         let bug = if route == Route::Hold { Bug::MailHeldUnadmitted } else { Bug::RequestRunsUnadmitted };
         let skips_admission = !is_signed_for_us && self.node.is_injected(bug);
-        Ok(Some(Candidate { message, skips_admission }))
+        Ok(Some(Candidate { message, route, skips_admission }))
+    }
+
+    /// The route that applies to a message whose header specifies `route`. Any peer can ask this node to hold a
+    /// message that it has seen. If that one is for this node, holding it would make its direct copy a replay.
+    fn permitted_route(&self, message: &Verified, route: Route) -> Result<Route, WitnessError> {
+        let transaction = message.transaction();
+        if route != Route::Hold {
+            return Ok(route);
+        }
+        if transaction.destination == self.node.streams.config.account {
+            return Ok(Route::Local);
+        }
+        match transaction.kind() {
+            MessageKind::Custom | MessageKind::Chunk => Ok(Route::Hold),
+            kind => Err(WitnessError::NotMail { kind }),
+        }
     }
 
     /// Passes a chunk to reassembly, and returns the verified message that it completes. Returns `None` if it
@@ -172,12 +192,12 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         }
         let Some(payload) = self.reassemble(chunk, tag)? else { return Ok(None) };
         let message = self.verify(payload).await?;
+        let route = self.permitted_route(&message, route)?;
         let destination = message.transaction().destination;
         let is_lookup = message.transaction().kind().is_lookup();
         // Only mail to hold, and a lookup that a relay has split, may be signed for another node.
-        let is_mail = route == Route::Hold && message.transaction().kind() == MessageKind::Custom;
         let is_relayed_lookup = is_lookup && is_split_by_relay(chunk);
-        if destination != node.streams.config.account && !is_mail && !is_relayed_lookup {
+        if destination != node.streams.config.account && route != Route::Hold && !is_relayed_lookup {
             return Err(ReceiveError::OtherDestination(destination));
         }
         // The origin signs a lookup's chunks for the first hop, so that hop reassembles them even if their
@@ -187,7 +207,11 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
             return Ok(None);
         }
         // The injected bug relies on reassembly alone to refuse a repeated message.
-        Ok(Some(Candidate { message, skips_admission: node.is_injected(Bug::TombstonesInsteadOfWindow) }))
+        Ok(Some(Candidate {
+            message,
+            route,
+            skips_admission: node.is_injected(Bug::TombstonesInsteadOfWindow),
+        }))
     }
 
     /// Buffers a chunk and reports the step. Returns the unverified payload if the chunk completes it.
@@ -250,8 +274,8 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
     }
 
     /// Stages an admission and queues the message for the second stage.
-    fn submit(&self, candidate: Candidate, route: Route, mut tag: T::Tag) {
-        let Candidate { message, skips_admission } = candidate;
+    fn submit(&self, candidate: Candidate, mut tag: T::Tag) {
+        let Candidate { message, route, skips_admission } = candidate;
         let source = self.transport.source(&tag);
         let introducer = source.introducer;
         // The link is the state of the frame's connection. It is `None` if there is no open connection.

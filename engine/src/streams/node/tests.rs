@@ -264,6 +264,21 @@ async fn no_route_dispatches_a_message_for_another_node() {
 }
 
 #[tokio::test]
+async fn only_an_application_message_for_another_node_is_held() {
+    for length in [SHORT_BYTES, LONG_BYTES] {
+        for (kind, destination, expected) in [
+            (MessageKind::Custom, receiver().account(), "dispatched"),
+            (MessageKind::ProbeRequest, OTHER_DESTINATION, "not-mail"),
+            (LOOKUP, OTHER_DESTINATION, "not-mail"),
+        ] {
+            let frames = signed_frames(kind, destination, length).await;
+            let node = boot(&TestMachine::new(), receiver()).await;
+            assert_eq!(receive(&node, Route::Hold, &frames).await, [expected], "{kind:?}, {length} bytes");
+        }
+    }
+}
+
+#[tokio::test]
 async fn chunked_mail_is_held_once_across_a_crash() {
     let frames = application_frames(OTHER_DESTINATION, LONG_BYTES).await;
     let machine = TestMachine::new();

@@ -72,6 +72,7 @@ pub enum Route {
     Local,
     /// Relay it to another node.
     Forward,
-    /// Hold it as mail for an absent node.
+    /// Hold it as mail for an absent node. A message for this node is dispatched instead, and any other is
+    /// rejected unless it is an application message.
     Hold,
 }

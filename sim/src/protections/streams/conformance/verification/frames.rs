@@ -39,6 +39,10 @@ impl Oracle {
         };
         let mut defects = self.payload_defects(&payload, now.0);
         let transaction = payload.transaction;
+        let route = self.effective_route(&transaction, route);
+        if route == Route::Hold && ![CUSTOM, CHUNK].contains(&transaction.kind()) {
+            defects.push("not-mail");
+        }
         let ends_here = self.ends_here(&transaction, route);
         if !ends_here && route != Route::Forward {
             defects.push("other-destination");
@@ -52,6 +56,11 @@ impl Oracle {
         } else {
             Expected::Admit(self.facts(&transaction, &encoded, now.0))
         }
+    }
+
+    /// A node never holds a transaction that is signed for itself.
+    fn effective_route(&self, transaction: &WireTransaction, route: Route) -> Route {
+        if route == Route::Hold && transaction.destination == self.account { Route::Local } else { route }
     }
 
     /// Whether this node is the last one on a transaction's way. Mail ends at its holder, a lookup ends
@@ -83,11 +92,12 @@ impl Oracle {
         };
         let transaction = &payload.transaction;
         let is_relayed_lookup = LOOKUPS.contains(&transaction.kind()) && self.is_split_by_relay(envelope);
-        let is_mail = route == Route::Hold && transaction.kind() == CUSTOM;
+        let is_mail = self.effective_route(transaction, route) == Route::Hold;
         // Each pair is a requirement, and the defect if it is not met.
         let mut defects = unmet_requirements([
             (transaction.kind() != CHUNK, "nested-chunk"),
             (transaction.envelope_fields() == envelope.envelope_fields(), "other-transaction"),
+            (!is_mail || transaction.kind() == CUSTOM, "not-mail"),
             (transaction.destination == self.account || is_mail || is_relayed_lookup, "other-destination"),
         ]);
         defects.extend(self.payload_defects(&payload, now.0));
