@@ -11,7 +11,7 @@ use super::events::{CustodyChange, CustodyStall, EngineEvent};
 use super::key::{Class, NetworkId, StreamKey, Table};
 use super::link_local::{Link, Namespaces};
 use super::message::MessageKind;
-use super::quota::QuotaConfig;
+use super::quota::{QuotaConfig, payer};
 use super::record::Introducer;
 use super::slots::{DEFAULT_SUCCESSORS, NoFreeSlot, Occupancy, SlotLease, SlotLimits};
 use super::tables::{ArrivingTransaction, BadStream, Counters, Tables, TransitionOutcome};
@@ -373,8 +373,7 @@ impl Streams {
             self.host.report_choice(&eviction);
         }
         if let Some(charge) = charge {
-            // An origin has one quota per class at this node, whichever destination it signs for.
-            let payer = StreamKey { destination: self.config.account, ..stream };
+            let payer = payer(&stream, self.config.account);
             self.host.report(&EngineEvent::Quota { transition, stream: payer, charge });
         }
         // Only a link-local transaction is decided without a record.

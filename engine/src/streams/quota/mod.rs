@@ -1,4 +1,4 @@
-//! Limits the rate at which an origin's messages are admitted, separately for each of its streams.
+//! Limits the rate at which an origin's messages are admitted, separately for each [`payer`].
 //!
 //! Each stream has a *record* of two in-memory token buckets: one counts messages and the other bytes. Each
 //! *lane*, which here is a traffic class, has a bounded table of records. This file has the limits, errors
@@ -17,11 +17,24 @@ pub use lane::{OriginQuota, QuotaEviction, QuotaUndo};
 
 use super::key::{Class, StreamKey};
 use super::wire::put_number;
+use crate::identity::Did;
 use crate::units::MonotonicNs;
 
 /// The minimum byte charge for a message with [`MessageLimit::Delegated`], which takes no message token. At
 /// the default rates, this allows 256 such messages per second. The name is unrelated to delegated keys.
 pub const DELEGATED_MIN_CHARGE_BYTES: u64 = 16_384;
+
+/// The destination in the key of the quota that an origin has for all other nodes together.
+const OTHER_NODES: Did = Did([0; 20]);
+
+/// The key of the quota that pays for `stream` at the node `account`.
+///
+/// Any peer can bring copies of an origin's mail and lookups for other nodes, so those must not use the quota of
+/// its messages for this one. They share one quota, or an origin could multiply it by naming many destinations.
+pub(super) fn payer(stream: &StreamKey, account: Did) -> StreamKey {
+    let destination = if stream.destination == account { account } else { OTHER_NODES };
+    StreamKey { destination, ..*stream }
+}
 
 /// The limits of one lane. All of them are at least 1 in a [`QuotaConfig`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

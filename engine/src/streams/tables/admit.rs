@@ -24,7 +24,7 @@ use crate::streams::error::{AdmitError, Refusal};
 use crate::streams::events::Decision;
 use crate::streams::key::{StreamKey, Table};
 use crate::streams::link_local::{Link, Treatment};
-use crate::streams::quota::{QuotaCharge, QuotaError};
+use crate::streams::quota::{QuotaCharge, QuotaError, payer};
 use crate::streams::record::{CustodyEntry, Introducer};
 use crate::streams::slots::{CapacityLimit, Charges};
 use crate::streams::window::{Digest, Verdict, Window};
@@ -238,8 +238,7 @@ impl Tables {
         let Some(quota) = &mut self.quota else { return QuotaCheck { charge: None, result: Ok(()) } };
         let ArrivingTransaction { stream, data_bytes, monotonic_now, .. } = *arriving;
         let limit = arriving.treatment.limit;
-        // An origin has one quota per class at this node, whichever destination it signs for.
-        let payer = StreamKey { destination: self.config.account, ..*stream };
+        let payer = payer(stream, self.config.account);
         let (result, undo) = quota.reserve(&payer, data_bytes, limit, monotonic_now);
         self.unreported_eviction = undo.as_ref().and_then(|undo| undo.eviction());
         if let Err(error) = result {

@@ -107,7 +107,7 @@ async fn a_refusal_by_the_quota_leaves_window_and_disk_as_they_were_and_is_count
 }
 
 #[tokio::test]
-async fn an_origin_has_one_quota_for_all_destinations() {
+async fn an_origin_has_one_quota_for_this_node_and_one_for_all_others() {
     let node = TestNode::start_with(config_with_quota(SMALL_QUOTA)).await;
     let alice = signer_of(ALICE);
     // Two messages for other nodes use up Alice's burst of 2.
@@ -122,7 +122,7 @@ async fn an_origin_has_one_quota_for_all_destinations() {
         assert_eq!(outcome_id(as_destination.await), "not-destination");
         assert_eq!(outcome_id(as_holder.await), expected);
     }
-    assert_eq!(node.verdict(transaction_from(ALICE, 0)).await, "message-rate-exhausted");
+    assert_eq!(node.verdict(transaction_from(ALICE, 0)).await, "first");
 }
 
 #[tokio::test]

@@ -22,25 +22,38 @@ struct OriginUsage {
 /// The traffic that one node has received in its current boot.
 #[derive(Default)]
 pub struct Node {
-    /// An origin has one allowance per class at a node, whichever destination it signs for.
-    usage_by_payer: FxHashMap<(Did, Class), OriginUsage>,
-    /// The number of origins that have sent traffic, by class.
-    origins_by_class: [u64; 4],
+    /// The node whose account it uses. It is kept because finding it searches the plan.
+    account_owner: Option<NodeId>,
+    usage_by_payer: FxHashMap<Payer, OriginUsage>,
+    /// The number of payers that have had traffic, by class.
+    payers_by_class: [u64; 4],
 }
 
 /// Checks dispatches and quota refusals against each origin's observed traffic.
 pub type OriginRate = PerNode<Node>;
 
-/// The origin and class whose quota pays for the stream's traffic.
-const fn payer(stream: &StreamKey) -> (Did, Class) {
-    (stream.origin, stream.class)
+/// In each class, an origin has one allowance for the node itself, and one for all other destinations together.
+#[derive(PartialEq, Eq, Hash)]
+struct Payer {
+    origin: Did,
+    class: Class,
+    is_for_node: bool,
+}
+
+impl Node {
+    fn payer(&mut self, node: NodeId, stream: &StreamKey, now: &Now<'_>) -> Payer {
+        let account_owner = *self.account_owner.get_or_insert_with(|| now.plan.accounts().of(node));
+        let is_for_node = now.names.node(&stream.destination) == Some(account_owner);
+        Payer { origin: stream.origin, class: stream.class, is_for_node }
+    }
 }
 
 impl OriginRate {
     fn note_arrival(&mut self, node: NodeId, stream: &StreamKey, now: &Now<'_>) {
-        let Node { usage_by_payer, origins_by_class } = self.at(node);
-        let usage = usage_by_payer.entry(payer(stream)).or_insert_with(|| {
-            origins_by_class[stream.class.index()] += 1;
+        let payer = self.at(node).payer(node, stream, now);
+        let Node { usage_by_payer, payers_by_class, .. } = self.at(node);
+        let usage = usage_by_payer.entry(payer).or_insert_with(|| {
+            payers_by_class[stream.class.index()] += 1;
             OriginUsage { first_arrival_ns: monotonic_ns(node, now), possibly_charged: 0, dispatched: 0 }
         });
         usage.possibly_charged += 1;
@@ -48,8 +61,9 @@ impl OriginRate {
 
     /// Notes an arrival that has cost its origin nothing. Replays, forks, stale transactions and refusals are
     /// not charged, and a failed batch refunds its charges.
-    fn note_uncharged(&mut self, node: NodeId, stream: &StreamKey) {
-        if let Some(usage) = self.at(node).usage_by_payer.get_mut(&payer(stream)) {
+    fn note_uncharged(&mut self, node: NodeId, stream: &StreamKey, now: &Now<'_>) {
+        let payer = self.at(node).payer(node, stream, now);
+        if let Some(usage) = self.at(node).usage_by_payer.get_mut(&payer) {
             usage.possibly_charged = usage.possibly_charged.saturating_sub(1);
         }
     }
@@ -57,7 +71,8 @@ impl OriginRate {
     /// Counts a dispatch, and describes the violation if it exceeds the origin's allowance.
     fn check_dispatch(&mut self, node: NodeId, stream: &StreamKey, now: &Now<'_>) -> Option<String> {
         let Quota { messages_per_s, message_burst, .. } = now.plan.config.quota?;
-        let usage = self.at(node).usage_by_payer.get_mut(&payer(stream))?;
+        let payer = self.at(node).payer(node, stream, now);
+        let usage = self.at(node).usage_by_payer.get_mut(&payer)?;
         usage.dispatched += 1;
         if usage.dispatched <= message_burst {
             return None;
@@ -73,7 +88,7 @@ impl OriginRate {
     }
 
     /// Describes the violation if the observed traffic cannot have exhausted the limit that `reason` names.
-    /// `Quota::records` is the number of origins for which the quota's table has room.
+    /// `Quota::records` is the number of payers for which the quota's table has room.
     fn check_refusal(
         &mut self,
         node: NodeId,
@@ -82,9 +97,9 @@ impl OriginRate {
         now: &Now<'_>,
     ) -> Option<String> {
         let state = self.at(node);
-        let possibly_charged =
-            state.usage_by_payer.get(&payer(stream)).map_or(0, |usage| usage.possibly_charged);
-        let origins = state.origins_by_class[stream.class.index()];
+        let payer = state.payer(node, stream, now);
+        let possibly_charged = state.usage_by_payer.get(&payer).map_or(0, |usage| usage.possibly_charged);
+        let payers = state.payers_by_class[stream.class.index()];
         let contradiction = match (now.plan.config.quota, reason) {
             (_, "quota-clock-regressed") => "the monotonic clock never goes back".to_owned(),
             (None, "message-rate-exhausted" | "byte-rate-exhausted" | "quota-table-capacity-exhausted") => {
@@ -98,9 +113,9 @@ impl OriginRate {
                 )
             }
             (Some(Quota { records, .. }), "quota-table-capacity-exhausted")
-                if origins <= u64::from(records) && sees_every_origin(stream.class, &now.plan) =>
+                if payers <= u64::from(records) && sees_every_origin(stream.class, &now.plan) =>
             {
-                format!("only {origins} streams of its class have arrived, and there is room for {records}")
+                format!("only {payers} streams of its class have arrived, and there is room for {records}")
             }
             (Some(Quota { byte_burst, .. }), "byte-rate-exhausted") => {
                 let charged = possibly_charged.saturating_mul(largest_charge_bytes(&now.plan)?);
@@ -191,7 +206,7 @@ impl Monitor for OriginRate {
                         findings.violation(*node, description);
                     }
                 }
-                self.note_uncharged(*node, &transaction.stream);
+                self.note_uncharged(*node, &transaction.stream, now);
             }
             _ => {}
         }

@@ -40,6 +40,20 @@ fn dispatches_may_not_exceed_the_burst_plus_the_refill() {
 }
 
 #[test]
+fn traffic_for_another_node_justifies_no_refusal_of_traffic_for_this_one() {
+    for (destination, expected_violations) in [(RECEIVER, 0), (OTHER_SENDER, 1)] {
+        let mut ledger = ledger(Some(LIMITS));
+        for sequence in [1, 2] {
+            ledger.arrived(RECEIVER, &transaction(SENDER, destination, sequence, DIGEST_TAG), RETRANSMITTED);
+        }
+        let refused = transaction(SENDER, RECEIVER, 3, DIGEST_TAG);
+        ledger.arrived(RECEIVER, &refused, RETRANSMITTED);
+        ledger.answered(RECEIVER, &refused, RETRANSMITTED, Answer::Refused("message-rate-exhausted"));
+        assert_eq!(ledger.finish().len(), expected_violations);
+    }
+}
+
+#[test]
 fn a_restart_resets_the_allowance_and_no_quota_means_no_limit() {
     let mut restarted = ledger(Some(LIMITS));
     let mut without_quota = ledger(None);

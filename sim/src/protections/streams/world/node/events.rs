@@ -95,10 +95,13 @@ impl Process {
     /// What an admission should cost. `streams/quota-charges` compares this with what the engine charges.
     fn due_charge(&self, admission: &Admission, verified: &Verified) -> DueCharge {
         let namespace = self.plan.config.links.namespace;
+        let mut payer = admission.transaction.stream;
+        // An origin has one quota per class for all other nodes together, whose key has a destination of zeros.
+        if payer.destination != self.config.account {
+            payer.destination.0.fill(0);
+        }
         DueCharge {
-            // An origin has one quota per class at this node, whichever destination it signs for. The quota
-            // is therefore keyed by this node's account.
-            payer: StreamKey { destination: self.config.account, ..admission.transaction.stream },
+            payer,
             // This length comes from the engine. It can be trusted here, because `streams/verification`
             // checks it against the bytes of the frame.
             data_bytes: verified.transaction().data().len() as u64,
