@@ -11,6 +11,7 @@
 //! A handler can defer a message whose sender is still being introduced, and is then run again later. If the
 //! message is abandoned instead, the device is asked to write an *audit record* of that.
 
+use super::backlog::Backlog;
 use super::deferred::{Deferred, GaveUp, Held};
 use super::events::ReceiptEvent;
 use super::frame::{Frame, NO_RECEIPT};
@@ -128,8 +129,9 @@ pub(super) struct Tables {
     introduction_limit: RateLimit,
     /// The slots of messages that wait for their sender's introduction.
     deferred: Deferred,
+    backlog: Backlog,
     counters: Counters,
-    /// Its `waiting` stays 0 here; [`Receipts::traffic`] fills it in from `waits`.
+    /// Its `waiting` and `backlog` stay 0 here; [`Receipts::traffic`] fills them in.
     pub(super) traffic: Traffic,
 }
 
@@ -158,6 +160,7 @@ impl Receipts {
             seen: Seen::new(config.seen_capacity, config.bugs),
             introduction_limit: RateLimit::new(config.introductions_per_s, config.introduction_burst),
             deferred: Deferred::new(config),
+            backlog: Backlog::default(),
             counters: Counters::default(),
             traffic: Traffic::default(),
         };
@@ -168,8 +171,10 @@ impl Receipts {
 
     /// Records an arriving frame immediately. Its receipt and handler run in the background.
     ///
-    /// A message is dropped if `max_backlog` messages are waiting for their receipt or their handler. Its
-    /// sender gets no receipt, and so retries. Receipts for this device's own sends are always taken.
+    /// At most `max_backlog` messages wait for their receipt or their handler. A message is dropped if its sender
+    /// already has as many of them as there is room left, so one sender can take only half. All
+    /// [claimed](Sender::Claimed) senders count as one. The sender of a dropped message gets no receipt, and so
+    /// retries. Receipts for this device's own sends are always taken.
     /// Concurrent calls can exceed the limit by one message each.
     ///
     /// # Errors
@@ -180,7 +185,7 @@ impl Receipts {
         from: Sender,
         frame: &Bytes,
     ) -> Result<Received, NotTaken> {
-        let is_busy = self.0.locked().traffic.backlog >= max_backlog;
+        let is_busy = !self.0.locked().backlog.has_room_for(from, max_backlog);
         if is_busy && matches!(Frame::decode(frame), Ok(Frame::Message { .. })) {
             self.0.count_dropped(from.identity(), NotTaken::Busy.id());
             return Err(NotTaken::Busy);
@@ -208,7 +213,7 @@ impl Receipts {
     /// The traffic counts so far.
     pub fn traffic(&self) -> Traffic {
         let tables = self.0.locked();
-        Traffic { waiting: tables.waits.len(), ..tables.traffic.clone() }
+        Traffic { waiting: tables.waits.len(), backlog: tables.backlog.total(), ..tables.traffic.clone() }
     }
 
     /// The failure counts so far.
@@ -239,11 +244,11 @@ impl Receipts {
         host.report(&ReceiptEvent::Recorded { attempt, kind, is_new });
         tables.traffic.recorded += u64::from(is_new);
         tables.traffic.duplicates += u64::from(!is_new);
-        tables.traffic.backlog += 1;
+        tables.backlog.add(from);
         drop(tables);
-        let backlog_entry = BacklogEntry(Arc::clone(&self.0));
+        let backlog_entry = BacklogEntry { inner: Arc::clone(&self.0), from };
         host.spawn("message", async move {
-            backlog_entry.0.answer_and_handle(attempt, message, is_new).await;
+            backlog_entry.inner.answer_and_handle(attempt, message, is_new).await;
             drop(backlog_entry)
         })?;
         Ok(if is_new { Received::Recorded } else { Received::Duplicate })
@@ -251,11 +256,14 @@ impl Receipts {
 }
 
 /// Counts a message as backlog until its task ends or is dropped.
-struct BacklogEntry(Arc<Inner>);
+struct BacklogEntry {
+    inner: Arc<Inner>,
+    from: Sender,
+}
 
 impl Drop for BacklogEntry {
     fn drop(&mut self) {
-        crate::locked(&self.0.tables).traffic.backlog -= 1;
+        crate::locked(&self.inner.tables).backlog.remove(self.from);
     }
 }
 

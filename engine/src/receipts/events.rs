@@ -77,7 +77,7 @@ impl Reported for ReceiptEvent {
                 )
             }
             Self::Dropped { reason: "busy", .. } => {
-                out.write_str("dropped a message because the backlog is full")
+                out.write_str("dropped a message because its sender's share of the backlog is full")
             }
             Self::Dropped { reason: "introduction-rate-exhausted", .. } => {
                 out.write_str("dropped an introduction because the rate limit is exceeded")

@@ -4,6 +4,7 @@
 //! Implement [`Device`] and create a [`Receipts`]. Send with [`Receipts::send`], and pass each arriving frame
 //! to [`Receipts::receive_within`].
 
+mod backlog;
 #[doc(hidden)]
 pub mod bugs;
 mod config;

@@ -79,3 +79,18 @@ async fn a_full_backlog_drops_messages_until_a_handler_ends() {
     assert_eq!(receive(2), Ok(Received::Recorded));
     assert_eq!(bob.traffic().dropped["busy"], 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn each_sender_can_take_half_of_the_free_backlog_and_all_claimed_ones_count_as_one() {
+    let world = World::new();
+    world.set_wire_policy(|_| Wire::Loses);
+    let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, handler_taking_20_s);
+    let max_backlog = 16;
+    let copy = frame(message(Kind::Reply, 1), FIRST_ATTEMPT);
+    let flood =
+        |from| (0..max_backlog).filter(|_| bob.receive_within(max_backlog, from, &copy).is_ok()).count();
+    let senders = [Sender::Claimed(ALICE), Sender::Claimed(BOB), Sender::Bound(ALICE), Sender::Bound(BOB)];
+    assert_eq!(senders.map(flood), [8, 0, 4, 2]);
+    world.advance_ms(20_001).await;
+    assert_eq!(flood(Sender::Bound(BOB)), 8);
+}

@@ -76,8 +76,8 @@ pub(super) async fn check_limit(peer: &Peer) {
     let device =
         Arc::new(SteadyDevice { host: host.clone(), writes: AtomicU32::new(0), handled: Arc::default() });
     let receipts = Receipts::new(&host, Arc::clone(&device) as Arc<dyn Device>, ReceiptsConfig::default());
-    let check = |case, frame: Frame, expected| {
-        let from = Sender::Bound(Did(numbered_id(0)));
+    let check_from = |sender, case, frame: Frame, expected| {
+        let from = Sender::Bound(Did(numbered_id(sender)));
         let actual = match receipts.receive_within(limit as usize, from, &wire::encode(&frame)) {
             Ok(Received::Recorded) => "recorded",
             Ok(_) => "taken but not recorded",
@@ -85,12 +85,22 @@ pub(super) async fn check_limit(peer: &Peer) {
         };
         peer.observe(&CheckedCase { case, actual, expected });
     };
+    // This sender has nothing in the backlog, so only the total can keep it out.
+    let check = |case, frame, expected| check_from(limit, case, frame, expected);
     // No time passes between these calls, so every recorded message stays in the backlog.
     for number in 0..limit {
-        check("a message within the backlog limit", message_frame(number), "recorded");
+        if number > 0 && number + 1 == limit {
+            check_from(0, "a sender's second message for the last free entry", message_frame(limit), "busy");
+        }
+        check_from(
+            number,
+            "a sender's first message within the backlog limit",
+            message_frame(number),
+            "recorded",
+        );
     }
     check("a message beyond the backlog limit", message_frame(limit), "busy");
-    check("a duplicate beyond the backlog limit", message_frame(0), "busy");
+    check_from(0, "a duplicate beyond the backlog limit", message_frame(0), "busy");
     // A receipt needs no room in the backlog. This one is refused only because no send is waiting for it.
     let receipt = Frame::Receipt { id: MessageId(numbered_id(0)), attempt: 1 };
     check("a stray receipt at a full backlog", receipt, "nobody-waits");
