@@ -16,7 +16,7 @@ use super::deferred::{Deferred, GaveUp, Held};
 use super::events::ReceiptEvent;
 use super::frame::{Frame, NO_RECEIPT};
 use super::rate_limit::RateLimit;
-use super::seen::Seen;
+use super::seen::{Seen, SeenKey};
 use super::sending::Waiter;
 use super::waits::Waits;
 use super::{Attempt, Cause, Device, Dropped, Handled, Kind, Message, NotTaken, ReceiptsConfig, Stalled};
@@ -227,6 +227,7 @@ impl Receipts {
         let Inner { host, config, .. } = &*self.0;
         let attempt = Attempt { peer: from.identity(), message: message.id, number };
         let kind = message.kind;
+        let key = SeenKey::new(attempt, &message);
         let mut tables = self.0.locked();
         if let Err(dropped) = self.0.check_sender_and_rate(from, kind, &mut tables.introduction_limit) {
             if config.bugs.has(Bug::DroppedMessageAnswered) {
@@ -237,9 +238,9 @@ impl Receipts {
         }
         let is_new = if config.bugs.has(Bug::ReceiptBeforeRecord) {
             // With this bug, `answer_and_handle` records the attempt after it has written the receipt.
-            !tables.seen.remembers(attempt)
+            !tables.seen.remembers_key(key)
         } else {
-            tables.seen.record(attempt)
+            tables.seen.record_key(key)
         };
         host.report(&ReceiptEvent::Recorded { attempt, kind, is_new });
         tables.traffic.recorded += u64::from(is_new);
@@ -310,7 +311,7 @@ impl Inner {
             self.answer(attempt, kind).await;
         }
         if bugs.has(Bug::ReceiptBeforeRecord) {
-            self.locked().seen.record(attempt);
+            self.locked().seen.record_key(SeenKey::new(attempt, &message));
         }
         if is_new {
             self.handle(attempt, message).await;

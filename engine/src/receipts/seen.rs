@@ -2,12 +2,29 @@
 //!
 //! An attempt is evicted once `capacity` other attempts have been seen after it. It then counts as new again.
 //!
-//! An attempt is identified by its sender, its message id and its attempt number.
+//! An attempt is identified by its sender, its message id and its attempt number. Anyone can claim those in an
+//! introduction, so an introduction is also identified by its content.
 
-use super::frame::Attempt;
+use super::frame::{Attempt, Message};
 use crate::bugs::{Bug, Bugs};
+use crate::identity::signing::sha256;
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
+
+/// What makes two arrivals copies of each other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct SeenKey {
+    attempt: Attempt,
+    /// The digest of an introduction's kind and body. `None` for an ordinary message, whose sender is proven.
+    content: Option<[u8; 32]>,
+}
+
+impl SeenKey {
+    pub(super) fn new(attempt: Attempt, message: &Message) -> Self {
+        let digest = || sha256(&[&[message.kind as u8], &message.body]);
+        Self { attempt, content: message.kind.is_introduction().then(digest) }
+    }
+}
 
 /// An LRU set of attempts.
 #[derive(Clone, Debug)]
@@ -15,9 +32,9 @@ pub struct Seen {
     capacity: NonZeroUsize,
     /// The logical time at which each attempt was last seen. Not a hash map, because untrusted peers choose
     /// message ids.
-    last_seen: BTreeMap<Attempt, u64>,
+    last_seen: BTreeMap<SeenKey, u64>,
     /// The inverse map, for finding the least recently seen attempt.
-    by_time: BTreeMap<u64, Attempt>,
+    by_time: BTreeMap<u64, SeenKey>,
     bugs: Bugs,
 }
 
@@ -27,13 +44,21 @@ impl Seen {
         Self { capacity, last_seen: BTreeMap::new(), by_time: BTreeMap::new(), bugs }
     }
 
-    /// Whether this attempt is remembered.
+    /// Whether this attempt of an ordinary message is remembered.
     pub fn remembers(&self, attempt: Attempt) -> bool {
+        self.remembers_key(SeenKey { attempt, content: None })
+    }
+
+    /// Records an attempt of an ordinary message; `true` if it is new.
+    pub fn record(&mut self, attempt: Attempt) -> bool {
+        self.record_key(SeenKey { attempt, content: None })
+    }
+
+    pub(super) fn remembers_key(&self, attempt: SeenKey) -> bool {
         self.last_seen.contains_key(&self.key_for(attempt))
     }
 
-    /// Records an attempt; `true` if it is new.
-    pub fn record(&mut self, attempt: Attempt) -> bool {
+    pub(super) fn record_key(&mut self, attempt: SeenKey) -> bool {
         let attempt = self.key_for(attempt);
         // With this injected bug, a duplicate does not make its entry the most recently seen.
         if self.bugs.has(Bug::SeenForgetsByFirstSight) && self.last_seen.contains_key(&attempt) {
@@ -48,8 +73,8 @@ impl Seen {
             let (_, evicted) = self.by_time.pop_first().expect("the table is over capacity");
             tracing::debug!(
                 "evicts attempt {} of message {} from the seen table",
-                evicted.number,
-                evicted.message
+                evicted.attempt.number,
+                evicted.attempt.message
             );
             self.last_seen.remove(&evicted);
         }
@@ -57,15 +82,18 @@ impl Seen {
         previous_time.is_none()
     }
 
-    /// The attempt itself, unless an injected bug leaves out a part of it.
-    fn key_for(&self, mut attempt: Attempt) -> Attempt {
+    /// The key itself, unless an injected bug leaves out a part of it. Such a bug leaves out the content too,
+    /// which would otherwise hide it.
+    fn key_for(&self, SeenKey { mut attempt, mut content }: SeenKey) -> SeenKey {
         if self.bugs.has(Bug::SeenWithoutAttempt) {
             attempt.number = 0;
+            content = None;
         }
         if self.bugs.has(Bug::SeenWithoutSender) {
             attempt.peer.0 = [0; 20];
+            content = None;
         }
-        attempt
+        SeenKey { attempt, content }
     }
 }
 

@@ -50,6 +50,21 @@ async fn a_copy_is_answered_again_and_not_handled_again() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_forged_introduction_does_not_make_the_real_message_a_duplicate() {
+    let world = World::new();
+    let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
+    let forged_reply = Message { body: Bytes::from_static(b"forged"), ..message(Kind::Reply, 1) };
+    for (from, message) in [
+        (Sender::Claimed(ALICE), message(Kind::Opening, 1)),
+        (Sender::Claimed(ALICE), forged_reply),
+        (Sender::Claimed(ALICE), message(Kind::Reply, 1)),
+        (Sender::Bound(ALICE), message(Kind::Ordinary, 1)),
+    ] {
+        assert_eq!(bob.take_frame(from, &frame(message, FIRST_ATTEMPT)), Ok(Received::Recorded));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_message_that_is_sent_again_is_handled_again_even_while_it_is_being_handled() {
     let world = World::new();
     world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);

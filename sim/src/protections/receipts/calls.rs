@@ -4,6 +4,7 @@
 //! the device. Each becomes a [`Call`]. These are observations, not events, so they change neither the
 //! timeline nor the fingerprint.
 
+use super::recent::RecentAttempts;
 use super::wire;
 use crate::program::Peer;
 use bytes::Bytes;
@@ -19,7 +20,7 @@ use groundhog_engine::receipts::{
     Receipts, ReceiptsConfig, Received, SendError, Sender,
 };
 use std::num::NonZeroU32;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// One of a node's engines.
@@ -182,6 +183,11 @@ impl CopyTag {
         [bytes, &self.0.to_be_bytes()].concat().into()
     }
 
+    /// A payload or a frame without its tag.
+    pub fn removed_from(bytes: &Bytes) -> Bytes {
+        bytes.slice(..bytes.len().saturating_sub(size_of::<u64>()))
+    }
+
     /// The tag at the end of a message's payload, or 0 if the payload is too short to hold one.
     pub fn read_from(message: &Message) -> Self {
         Self(message.body.last_chunk().copied().map_or(0, u64::from_be_bytes))
@@ -192,6 +198,9 @@ impl CopyTag {
 pub(super) struct ObservedReceipts {
     observer: Observer,
     receipts: Receipts,
+    /// The attempts that the engine must remember.
+    recent: Mutex<RecentAttempts>,
+    seen_capacity: usize,
 }
 
 impl ObservedReceipts {
@@ -203,7 +212,12 @@ impl ObservedReceipts {
         attempts: NonZeroU32,
     ) -> Self {
         let device = ObservedDevice { observer: observer.clone(), device };
-        Self { observer, receipts: Receipts::with_attempts(host, Arc::new(device), config, attempts) }
+        Self {
+            observer,
+            receipts: Receipts::with_attempts(host, Arc::new(device), config, attempts),
+            recent: Mutex::default(),
+            seen_capacity: config.seen_capacity.get(),
+        }
     }
 
     /// Lets the reference model compare the engine's failure counters with its own.
@@ -253,12 +267,39 @@ impl ObservedReceipts {
     /// Passes a frame to the engine, without a limit on its backlog. `probes::backlog` tests that limit.
     pub fn receive(&self, from: Sender, bytes: &Bytes) -> Result<Received, Dropped> {
         let max_backlog = usize::MAX;
+        let mut frame = wire::decode(bytes);
+        let retagged = frame.as_ref().and_then(|frame| self.retag_duplicate(from, frame, bytes));
+        if let Some(retagged) = &retagged {
+            frame = wire::decode(retagged);
+        }
+        let bytes = retagged.as_ref().unwrap_or(bytes);
         let verdict = self.receipts.receive_within(max_backlog, from, bytes).map_err(|reason| match reason {
             NotTaken::Dropped(dropped) => dropped,
             other => panic!("a device without a limit on its backlog did not take a frame: {other}"),
         });
-        self.observer.observe(Call::Receive { from, frame: wire::decode(bytes), verdict });
+        if let (Ok(_), Some(Frame::Message { message, attempt: number })) = (verdict, &frame) {
+            let attempt = Attempt { peer: from.identity(), message: message.id, number: *number };
+            self.recent().insert(attempt, message, self.seen_capacity);
+        }
+        self.observer.observe(Call::Receive { from, frame, verdict });
         verdict
+    }
+
+    /// The engine compares the bodies of introductions, so a duplicate needs the tag of its first copy. Returns the
+    /// frame with that tag, or `None` if it can keep its own.
+    fn retag_duplicate(&self, from: Sender, frame: &Frame, bytes: &Bytes) -> Option<Bytes> {
+        let Frame::Message { message, attempt: number } = frame else { return None };
+        if !message.kind.is_introduction() {
+            return None;
+        }
+        let attempt = Attempt { peer: from.identity(), message: message.id, number: *number };
+        let first_tag = self.recent().first_tag(attempt, message)?;
+        (first_tag != CopyTag::read_from(message))
+            .then(|| first_tag.appended_to(&CopyTag::removed_from(bytes)))
+    }
+
+    fn recent(&self) -> MutexGuard<'_, RecentAttempts> {
+        self.recent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -13,6 +13,7 @@ pub(crate) mod keys;
 mod metrics;
 mod node;
 mod probes;
+mod recent;
 mod timing;
 mod wire;
 

@@ -1,7 +1,7 @@
 //! The reference model of one receipts engine. [`DeviceModel`] passes each call between the engine and its
 //! device to the sub-model that predicts it.
 
-use super::admission::{IntroductionAllowance, RecentAttempts};
+use super::admission::IntroductionAllowance;
 use super::answering::{AnswerModel, AnsweredCopies};
 use super::handling::HandlerModel;
 use super::sending::SenderModel;
@@ -11,6 +11,7 @@ use super::{
 };
 use crate::protections::receipts::Config;
 use crate::protections::receipts::calls::{AnswerKey, Call, CopyTag, WriteResult};
+use crate::protections::receipts::recent::RecentAttempts;
 use crate::units::NodeId;
 use crate::words::plain;
 use groundhog_engine::identity::Did;
@@ -212,7 +213,7 @@ impl DeviceModel {
         } else if !self.introduction_rate_limit.try_take(config, now) {
             return Err(Dropped::IntroductionRateExhausted);
         }
-        let is_new = self.seen_table.insert(attempt, config.seen_capacity.get());
+        let is_new = self.seen_table.insert(attempt, message, config.seen_capacity.get());
         let wants_answer = attempt.number != NO_RECEIPT;
         if wants_answer {
             let window = config.timing.window(message.kind);
