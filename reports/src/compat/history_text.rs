@@ -12,10 +12,11 @@ const BUG_SEPARATOR: &str = " with ";
 
 /// The names under which a nightly run reports work that it did not finish. History files store no other mark
 /// of it.
-const UNFINISHED_WORK_NAMES: [&str; 9] = [
+const UNFINISHED_WORK_NAMES: [&str; 10] = [
     "regression cases",
     "baselines",
     "self-test",
+    "isolation",
     "error sweeps",
     "real costs",
     "random settings",

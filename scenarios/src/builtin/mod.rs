@@ -2,7 +2,9 @@
 
 #[cfg(test)]
 mod codec_fuzz_tests;
+mod diskless;
 pub mod guard;
+pub mod isolation;
 #[cfg(test)]
 mod judge_fuzz_tests;
 pub mod real_cost;

@@ -3,7 +3,6 @@
 //! A simulation charges modelled costs, so it notices neither. `nodes` drives each protection without the
 //! simulator, `strangers` adds hostile traffic, and `measure` compares its memory and processor time.
 
-mod machine;
 mod measure;
 mod nodes;
 mod strangers;

@@ -4,8 +4,8 @@
 //! that is kept for each sender and for each message therefore both grow if they leak. Time passes just so fast
 //! that expiry keeps the table nearly full.
 
-use super::machine::DisklessMachine;
 use super::measure::{BURST_MESSAGES, Subject};
+use crate::builtin::diskless::DisklessMachine;
 use crate::builtin::streams::bench::admissions::node::{CRYPTO, NETWORK, NODE, PEER, sign_payload};
 use crate::support::Result;
 use bytes::Bytes;

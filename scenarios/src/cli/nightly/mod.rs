@@ -1,5 +1,5 @@
-//! `groundhog nightly`: runs regression cases, baselines, the self-test, sweeps, real costs, random settings and
-//! new seeds.
+//! `groundhog nightly`: runs regression cases, baselines, the self-test, isolation, sweeps, real costs, random
+//! settings and new seeds.
 //!
 //! Every phase stops at its deadline, and required work that is left over is reported as incomplete. The
 //! worst phase determines the exit code.
@@ -9,6 +9,7 @@
 
 mod checks;
 mod costs;
+mod isolation;
 mod list;
 mod named_checks;
 mod phases;
@@ -239,10 +240,11 @@ fn time_limit(arguments: &Arguments, list: Option<&List>) -> Duration {
     arguments.time.or(listed).unwrap_or(DEFAULT_TIME)
 }
 
-/// This shard's part of the regression cases, the self-test, the sweeps and the real costs.
+/// This shard's part of the regression cases, the self-test, isolation, the sweeps and the real costs.
 struct ShardWork {
     corpus: Corpus,
     self_test_bugs: Vec<Bug>,
+    isolated_protections: Vec<&'static str>,
     swept_plans: Vec<&'static str>,
     measured_protections: Vec<&'static str>,
 }
@@ -267,6 +269,7 @@ fn select_shard_work(arguments: &Arguments, targets: &[Target]) -> Result<ShardW
     Ok(ShardWork {
         corpus,
         self_test_bugs: shard.select(&self_test_bugs),
+        isolated_protections: select(&isolation::PROTECTIONS),
         swept_plans: select(&sweeps::PLANS),
         measured_protections: select(&real_costs::PROTECTIONS),
     })

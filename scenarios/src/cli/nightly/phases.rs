@@ -4,11 +4,12 @@
 //! then divide what it has left. Each must end by a fixed share of that time, so none can starve a later one.
 //! Unused time passes to the next.
 //!
-//! The phases with a fixed list of work are in `checks.rs`, `sweeps.rs` and `real_costs.rs`, and those that use
-//! new seeds in `seeds.rs`.
+//! The phases with a fixed list of work are in `checks.rs`, `isolation.rs`, `sweeps.rs` and `real_costs.rs`, and
+//! those that use new seeds in `seeds.rs`.
 
 use super::checks::{BaselineChecks, RegressionCases, SELF_TEST, SelfTest};
 use super::costs::{Item, Pace};
+use super::isolation::{self, ISOLATION};
 use super::named_checks::NamedChecks;
 use super::real_costs::{self, REAL_COSTS};
 use super::seeds::FIRST_SEEDS;
@@ -88,11 +89,12 @@ impl Worker<'_> {
     /// Runs all phases.
     pub(super) fn run(
         &self,
-        ShardWork { corpus, self_test_bugs, swept_plans, measured_protections }: ShardWork,
+        ShardWork { corpus, self_test_bugs, isolated_protections, swept_plans, measured_protections }: ShardWork,
     ) {
         let mut cases = RegressionCases::new(self, corpus);
         let mut baselines = BaselineChecks::new(self);
         let mut self_test = SelfTest::new(self, self_test_bugs);
+        let mut isolation = NamedChecks::new(self, isolation::PHASE, isolated_protections);
         let mut sweeps = NamedChecks::new(self, sweeps::PHASE, swept_plans);
         let mut real_costs = NamedChecks::new(self, real_costs::PHASE, measured_protections);
 
@@ -105,6 +107,7 @@ impl Worker<'_> {
                 FIRST_SEEDS => self.run_skipped_first_seeds(turn, &mut pace),
                 slowdowns::PART => baselines.run(self, turn, pace),
                 SELF_TEST => self_test.run(self, turn),
+                ISOLATION => isolation.run(self, turn),
                 SWEEPS => sweeps.run(self, turn),
                 REAL_COSTS => real_costs.run(self, turn),
                 // A later release has written the backlog.
@@ -122,11 +125,14 @@ impl Worker<'_> {
         let baselines_time = baselines.report(self, pace);
         self_test.run(self, Turn::of_the_rest(checks_end));
         let self_test_time = self_test.report(self);
-        // The sweeps and the real costs share the time of the self-test.
+        // Isolation, the sweeps and the real costs share the time of the self-test.
+        isolation.run(self, Turn::of_the_rest(checks_end));
+        let isolation_time = isolation.report(self);
         sweeps.run(self, Turn::of_the_rest(checks_end));
         let sweeps_time = sweeps.report(self);
         real_costs.run(self, Turn::of_the_rest(checks_end));
-        let shared_time = [self_test_time, sweeps_time, real_costs.report(self)].into_iter().sum();
+        let shared_time =
+            [self_test_time, isolation_time, sweeps_time, real_costs.report(self)].into_iter().sum();
         if let Some(estimate) = self.full_run_time(corpus_time, baselines_time, shared_time, pace) {
             self.results.set_full_run_time(estimate);
         }

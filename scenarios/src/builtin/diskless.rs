@@ -1,5 +1,5 @@
-//! The machine of a measured node. Its time passes only on request, and its disk discards all writes, so that
-//! nearly all memory and processor time are the node's own.
+//! The machine of a node that runs without the simulator. Its time passes only on request, and its disk discards
+//! all writes, so that nearly all memory and processor time are the node's own.
 
 use crate::support::Result;
 use futures_util::FutureExt;
@@ -25,6 +25,11 @@ impl DisklessMachine {
     /// Runs the node's tasks while `duration` passes.
     pub fn pass(&self, duration: Duration) {
         self.0.pass(duration);
+    }
+
+    /// Unfinished tasks refer to the machine, so it is not freed until they are dropped.
+    pub fn end_tasks(&self) {
+        self.0.crash();
     }
 
     /// Runs `work` and the node's tasks. The disk takes no time, so no time has to pass.
