@@ -98,18 +98,22 @@ fn stores_refused_peer(config: GuardConfig) -> Option<bool> {
     Some(machine.content(&path).is_some_and(|content| content != damaged))
 }
 
-fn open(machine: &Arc<MemoryMachine>, config: GuardConfig) -> Option<Guard> {
+pub(super) fn open(machine: &Arc<MemoryMachine>, config: GuardConfig) -> Option<Guard> {
     Guard::open(&machine.host(), DiskPath::new(DATA_DIRECTORY), config).now_or_never()?.ok()
 }
 
 /// Ends the guard's task, which refers to the machine.
-fn close(machine: &MemoryMachine, guard: Guard) {
+pub(super) fn close(machine: &MemoryMachine, guard: Guard) {
     drop(guard);
     machine.settle();
 }
 
 /// Delivers messages, each a sender and a sequence, in one batch. Returns `None` if a call does not end.
-fn judge_all(machine: &Arc<MemoryMachine>, guard: &Guard, messages: &[(Did, u64)]) -> Option<Vec<Verdict>> {
+pub(super) fn judge_all(
+    machine: &Arc<MemoryMachine>,
+    guard: &Guard,
+    messages: &[(Did, u64)],
+) -> Option<Vec<Verdict>> {
     let stamped = machine.host().wall_now();
     let judge =
         |&(from, sequence)| guard.judge(Message { from, sequence: Sequence(sequence), stamped, shown: None });

@@ -8,6 +8,7 @@
 //! therefore penalised for the forgeries among them.
 
 mod failed_batches;
+mod failed_reads;
 mod flood;
 mod forgery;
 mod senders;
@@ -58,6 +59,7 @@ pub(super) async fn run(peer: Peer, config: Config, guard: Arc<ObservedGuard>) {
     if config.probe_floods == 1 {
         flood::fill_filters(&peer, &guard).await;
         failed_batches::run(&peer);
+        failed_reads::run(&peer);
         flood::fill_peer_table(&peer, &guard).await;
         flood::fill_reputations(&peer, &guard).await;
     }
