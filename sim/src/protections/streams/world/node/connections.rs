@@ -77,6 +77,10 @@ impl Process {
         self.reassembly_model().connect(account);
         let connection =
             self.engine.connect(account).expect("no node is connected to more peers than it has slots");
+        if self.plan.config.links.chunks.is_some() {
+            // A peer can have two connections for a moment. Closing one must not expose its chunks to eviction.
+            drop(self.engine.connect(account));
+        }
         self.record(&Observed::ConnectionAdmitted { node, life, peer, slot: connection.slot() });
         let registration = Registration { slot: connection.slot(), source: connection.source() };
         connections.registrations.insert((peer, generation), registration);
