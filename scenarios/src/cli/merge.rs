@@ -11,7 +11,7 @@ use crate::runner::results::history::{self, HistoryTarget};
 use crate::runner::results::run_identity::ShardSet;
 use crate::runner::results::saved::{self, Saved};
 use crate::runner::results::{Results, SummaryOptions};
-use crate::support::external::{reveals_secrets, with_program};
+use crate::support::external::is_program_of;
 use crate::support::print::text;
 use crate::support::simulate::RunSettings;
 use crate::support::{Result, target};
@@ -128,8 +128,7 @@ fn folder_of_shard(number: u32, other_number: u32, other: &Path) -> PathBuf {
 /// Rejects a shard that tested another external program than this call names. Failing seeds are run again for
 /// the report, which needs the same program.
 fn check_program(shard_set: &ShardSet, folder: &Path) -> Result<()> {
-    let current_program = with_program(String::new());
-    if shard_set.program == current_program || reveals_secrets(&shard_set.program) {
+    if is_program_of(&shard_set.program) {
         return Ok(());
     }
     let folder = folder.display();

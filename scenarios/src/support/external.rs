@@ -65,8 +65,40 @@ pub fn with_program(command: String) -> String {
     command + &without_secrets(&words())
 }
 
-/// Whether a command that an earlier release has stored ends with this program, including its secrets.
+/// Whether a command that an earlier release has stored shows a secret of this program.
 pub fn reveals_secrets(command: &str) -> bool {
-    let in_clear = words().iter().fold(String::new(), |line, word| line + " " + &quote(word));
-    command.ends_with(&in_clear) && in_clear != with_program(String::new())
+    let clear = shlex::split(command).unwrap_or_default().join(" ");
+    let shows_secret = secrets::find(&words()).iter().any(|secret| clear.contains(&secret.value));
+    shows_secret && !command.ends_with(&with_program(String::new()))
+}
+
+/// Whether these stored [`arguments`] are those of this program. An earlier release may have hidden other parts.
+pub fn is_program_of(command: &str) -> bool {
+    let words = words();
+    let in_clear = words.iter().fold(String::new(), |line, word| line + " " + &quote(word));
+    let stored = shlex::split(command).unwrap_or_default();
+    command == in_clear
+        || command == with_program(String::new())
+        || (stored.len() == words.len()
+            && stored.iter().zip(&words).all(|(stored, word)| can_expand_to(stored, word)))
+}
+
+/// Whether some values for the variables of the form `${NAME:?}` turn `stored` into `word`.
+fn can_expand_to(stored: &str, word: &str) -> bool {
+    let Some((before, after)) = stored.split_once(":?}") else { return stored == word };
+    let Some(rest) = before.rsplit_once("${").and_then(|(literal, _)| word.strip_prefix(literal)) else {
+        return false;
+    };
+    (1..=rest.len()).filter_map(|length| rest.get(length..)).any(|tail| can_expand_to(after, tail))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_word_matches_however_much_of_it_was_hidden() {
+        assert!(can_expand_to("${KEY:?}", "id") && can_expand_to("A=${A:?} B=${B:?} app", "A=1 B=2 app"));
+        assert!(!can_expand_to("A=${A:?} app", "A=1 other") && !can_expand_to("id", "name"));
+    }
 }
