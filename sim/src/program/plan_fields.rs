@@ -19,6 +19,10 @@ pub(crate) struct PlanFields {
     /// at their own pace at this time.
     #[serde(skip_serializing_if = "is_default")]
     pub coarse_timers_from_us: Option<u64>,
+    /// Whether only node 0 runs an external program, unless that numbers its own packets. The other nodes can then
+    /// only send.
+    #[serde(skip_serializing_if = "is_default")]
+    pub runs_only_receiver: bool,
     /// The node that runs the server of an external program.
     #[serde(skip_serializing_if = "is_default")]
     pub server: Option<NodeId>,

@@ -10,6 +10,7 @@ pub(super) mod http;
 pub(super) mod progress;
 mod requests;
 mod service;
+mod stand_in;
 mod timeouts;
 mod turns;
 mod waiting;
@@ -104,6 +105,9 @@ impl ProgramNode {
     /// Starts the program and handles its work until it stops.
     async fn serve(&mut self, has_server: bool) -> Result<Infallible, Stop> {
         with_world(&self.peer, |world| progress::publish(world));
+        if self.is_stand_in().await {
+            return self.only_send().await;
+        }
         let _own_ports = self.start(has_server).await?;
         self.ask_to_open()?;
         self.take_turn().await?;
@@ -173,6 +177,7 @@ impl ProgramNode {
             }
         }
         self.declarations = declarations;
+        self.share_declarations();
         self.is_instant = false;
         Ok(self.boot.become_ready()?)
     }

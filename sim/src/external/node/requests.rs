@@ -196,7 +196,7 @@ impl ProgramNode {
     }
 
     /// Sends a message for a program that does not number its own packets.
-    fn count_and_send(&self, message: Message) {
+    pub(super) fn count_and_send(&self, message: Message) {
         let outgoing = self.prepare_to_send(message);
         let max_number = self.declarations.max_number();
         let next = |numbering: &mut Numbering| numbering.next(message.skip_to(), max_number);

@@ -127,7 +127,7 @@ pub trait Answer: DeserializeOwned {
 }
 
 /// The answer to `open`, with everything that the program declares.
-#[derive(Debug, Default, PartialEq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 pub struct Opened {
     pub ready: bool,
     /// Whether the program numbers its own packets.
