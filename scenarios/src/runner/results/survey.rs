@@ -10,6 +10,7 @@ use groundhog_sim::figures::Shape;
 use groundhog_sim::metrics::{LOWER_BOUNDS, lower_bounds};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::program::Survey;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -29,23 +30,34 @@ impl Results<'_> {
         if stop.load(Ordering::Relaxed) {
             description += "\nthe survey was stopped by --watchdog, --max-memory or a signal";
         } else if survey.is_budget_spent() {
-            description += &format!("\nmore packets would exceed the --survey-budget of {}", count(budget));
+            description += &format!("\nto search further, raise --survey-budget above {}", count(budget));
         }
+        let mut failing_path = None;
         if !survey.plans().is_empty() && (survey.has_findings() || self.out.is_some()) {
-            description += &match self.write_survey_plans(&survey, &base) {
-                Ok(files) => format!("\nplans for `replay`: {files}"),
-                Err(error) => format!("\nthe plans were not written: {error}"),
-            };
+            match self.write_survey_plans(&survey, &base) {
+                Ok(folder) => {
+                    let names = Vec::from_iter(survey.plans().into_iter().map(|(name, _)| file_name(name)));
+                    description +=
+                        &format!("\nplans for `replay`: {} in {}", names.join(", "), folder.display());
+                    failing_path = survey.failing_plan().map(|name| folder.join(file_name(name)));
+                }
+                Err(error) => description += &format!("\nthe plans were not written: {error}"),
+            }
         }
         let mut summary = text::labelled(Survey::METRIC, &description);
+        // A wrapped command could not be pasted.
+        if let Some(path) = failing_path {
+            summary +=
+                &format!("see it fail  {}\n", with_program(command(["replay", &path.display().to_string()])));
+        }
         let settings = survey.suggested_settings();
         if !settings.is_empty() {
             let mut line = command(["exec", "--no-survey"]) + &passed_options(&["scenario", "set"]);
             for (key, value) in settings {
                 line += &format!(" --set {key}={value}");
             }
-            // A wrapped command could not be pasted.
-            summary += &format!("test it      {}\n", with_program(line));
+            let label = if survey.failing_plan().is_some() { "if intended" } else { "test it" };
+            summary += &format!("{label:13}{}\n", with_program(line));
         }
         self.other_results().survey_summary = summary;
     }
@@ -61,13 +73,16 @@ impl Results<'_> {
         }
     }
 
-    /// Returns the names of the files and their folder.
-    fn write_survey_plans(&self, survey: &Survey, base: &Plan) -> Result<String> {
+    /// Returns their folder.
+    fn write_survey_plans(&self, survey: &Survey, base: &Plan) -> Result<PathBuf> {
         let folder = self.folder_with_prefix("survey-", base)?;
         let files: Vec<(String, String)> =
-            survey.plans().into_iter().map(|(name, plan)| (format!("{name}.json"), plan.to_json())).collect();
+            survey.plans().into_iter().map(|(name, plan)| (file_name(name), plan.to_json())).collect();
         write_files(&folder, &files)?;
-        let names: Vec<&str> = files.iter().map(|(name, _)| name.as_str()).collect();
-        Ok(format!("{} in {}", names.join(", "), folder.display()))
+        Ok(folder)
     }
+}
+
+fn file_name(plan_name: &str) -> String {
+    format!("{plan_name}.json")
 }

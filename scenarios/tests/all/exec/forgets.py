@@ -5,6 +5,8 @@ expires: drops ids after 30 s, but only when it adds one.
 evicts: keeps the latest 20 ids.
 clears: drops all ids once it has more than 20.
 sheds: refuses new packets once it has 20 ids.
+senders: keeps the ids of the latest eight senders.
+collides: takes the 10th, 20th, 30th, 40th and 50th packet of a sender for replays.
 cutoff: refuses what was stamped before its start.
 hangs: never answers a duplicate.
 """
@@ -29,11 +31,17 @@ def refusal(key: str, stamp_ms: int, now_ms: int) -> str | None:
         if "hangs" in MODES:
             signal.pause()
         return "replay"
+    if "collides" in MODES and key.endswith(("-10", "-20", "-30", "-40", "-50")):
+        return "replay"
     if "sheds" in MODES and len(added_ms) == CAPACITY:
         return "full"
     added_ms[key] = now_ms
     if "clears" in MODES and len(added_ms) > CAPACITY:
         added_ms.clear()
+    senders = list(dict.fromkeys(old.split("-")[0] for old in added_ms))
+    if "senders" in MODES and len(senders) > 8:
+        for old in [old for old in added_ms if old.startswith(senders[0] + "-")]:
+            del added_ms[old]
     for old, at_ms in list(added_ms.items()):
         if ("expires" in MODES and now_ms - at_ms > LIMIT_MS) or ("evicts" in MODES and len(added_ms) > CAPACITY):
             del added_ms[old]

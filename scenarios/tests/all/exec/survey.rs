@@ -24,13 +24,15 @@ fn each_limit_is_reported_without_failing_the_command() {
             "for 30 s, through at least 50 newer packets, but not across a restart",
             "horizon_ms=28s",
         ),
-        ("fresh expires", "after 33 s from a sender whose clock leads by 28 s", "restarts=forget"),
+        ("fresh expires", "after 33 s from a sender whose clock leads by 28 s", "survey-few-0/time.json"),
         (
             "fresh evicts",
             "after 20 newer packets, while its timestamp is still fresh",
-            "long_run_messages=22",
+            "survey-few-0/packets.json",
         ),
-        ("clears", "it accepts a replay after 19 newer packets", "long_run_messages=10"),
+        ("clears", "nothing: it accepts a replay right after its original", "survey-few-0/packets.json"),
+        ("senders", "after 8 newer packets, each from another sender", "survey-few-0/senders.json"),
+        ("collides", "refused 5 of", "new_packets=may-refuse"),
         ("sheds", "refuses new packets once it has accepted 20 (full)", "new_packets=may-refuse"),
     ] {
         let text = project().assert_run(&exec("--survey-budget 50", modes), exit::SUCCESS, finding);
@@ -49,6 +51,8 @@ fn a_result_can_be_required_and_replayed() {
     assert!(text.contains("met remembers.packets>=5"), "{text}");
     let without = exec("--no-survey --require 'remembers.time>=1m'", "expires");
     project.assert_run(&without, exit::ERROR, "needs the survey");
+    let (_, commands) = text.split_once("see it fail").unwrap();
+    assert!(commands.contains("if intended") && text.contains("raise --survey-budget above 5"), "{text}");
     let replay = "replay out/survey-few-0/time.json --no-trace -- python3 forgets.py expires";
     project.assert_run(replay, exit::FAILED, "program/acted-once");
 }

@@ -6,6 +6,7 @@
 mod abilities;
 mod designs;
 mod survey;
+mod worst_case;
 
 use crate::common::single_spaced;
 use designs::Cache;

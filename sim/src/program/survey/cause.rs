@@ -1,7 +1,8 @@
 //! Tests whether expiry or eviction explains why a program has accepted a message twice.
 
 use super::DEFAULT_BUDGET;
-use super::experiment::{Bench, Experiment, SHORTEST_INTERVAL_US};
+use super::bench::{Bench, SHORTEST_INTERVAL_US};
+use super::experiment::{Experiment, Traffic};
 use super::ladder::SECOND_US;
 use super::observations::{Observations, ReplayResult};
 use crate::plan::Plan;
@@ -38,10 +39,9 @@ pub(crate) fn describe_forgetting(
     let prompt_us = bench.least_age_us(2);
     let offsets_ms = plan.nodes.iter().map(|node| node.clock.offset_ms);
     let lead_ms = offsets_ms.clone().max()? - offsets_ms.min()?;
-    let expires_by = |age_us: u64, is_busy| {
-        forgets(&Experiment { is_busy, ..bench.at_ages(&[prompt_us, prompt_us + age_us], lead_ms) })
-    };
-    if age_us >= SECOND_US && [false, true].into_iter().any(|is_busy| expires_by(age_us, is_busy)) {
+    let expires_by =
+        |age_us: u64, traffic| forgets(&bench.at_ages(&[prompt_us, prompt_us + age_us], lead_ms, traffic));
+    if age_us >= SECOND_US && (expires_by(age_us, Traffic::Silent) || expires_by(age_us, Traffic::Busy)) {
         let age = round_time(age_us);
         return Some(format!(
             "the id expired: the program refuses a prompt replay, and accepts one after {age}"
@@ -49,8 +49,8 @@ pub(crate) fn describe_forgetting(
     }
     // The burst also takes time, and its packets may only trigger a purge of expired ids.
     let is_evicted = burst_sizes.max()? >= LONG_BURST_MESSAGES
-        && forgets(&bench.at_distances(&[0, packets]))
-        && !expires_by(packets * bench.interval_us, /* is_busy */ true);
+        && forgets(&Experiment::at_distances(&[0, packets]))
+        && !expires_by(packets * bench.interval_us, Traffic::Busy);
     is_evicted.then(|| {
         format!(
             "the id was evicted: the program accepts a replay after {}, and refuses one of the same age without them",

@@ -1,6 +1,7 @@
 //! Runs one experiment, and records what became of its messages.
 
-use super::experiment::{Bench, Experiment};
+use super::bench::Bench;
+use super::experiment::Experiment;
 use crate::invariants::InvariantSelection;
 use crate::ledger::LedgerOptions;
 use crate::ledger::event::Event;
@@ -47,14 +48,15 @@ pub(super) enum ReplayResult {
 
 #[derive(Default)]
 pub(super) struct Observations {
-    /// By action and ordinal.
-    messages: Vec<Vec<MessageRecord>>,
+    /// The originals in order, and then the message that closes the experiment.
+    messages: Vec<MessageRecord>,
+    /// The numbers of originals in the first action, and in all of them.
+    burst: usize,
+    original_count: usize,
     /// The work since the first message.
     pub work: u64,
     has_accepted_replay: bool,
     has_late_effects: bool,
-    /// The time of the last event.
-    pub end_us: u64,
     /// Whether some expiry may follow a clock that is not simulated.
     pub has_real_clock: bool,
     pub error: Option<RunError>,
@@ -66,8 +68,12 @@ impl Observations {
         if stop.load(Ordering::Relaxed) {
             return Self::default();
         }
-        let shared =
-            Arc::new(Mutex::new(Self { has_late_effects: bench.has_late_effects, ..Self::default() }));
+        let shared = Arc::new(Mutex::new(Self {
+            burst: experiment.burst as usize,
+            original_count: experiment.originals_before(u64::MAX),
+            has_late_effects: bench.has_late_effects,
+            ..Self::default()
+        }));
         let mut options = RunOptions { poll_budget: budget * POLLS_PER_WORK, ..RunOptions::default() };
         let recorded = Arc::clone(&shared);
         let callers_stop = Arc::clone(stop);
@@ -105,28 +111,39 @@ impl Observations {
         seen
     }
 
-    fn message(&mut self, MessageId { action: ActionId(action), ordinal }: MessageId) -> &mut MessageRecord {
-        self.messages.resize(self.messages.len().max(action as usize + 1), Vec::new());
-        let burst = &mut self.messages[action as usize];
-        burst.resize(burst.len().max(ordinal as usize + 1), MessageRecord::default());
-        &mut burst[ordinal as usize]
+    /// `None` for a message that a liveness check has added to an action.
+    fn message(
+        &mut self,
+        MessageId { action: ActionId(action), ordinal }: MessageId,
+    ) -> Option<&mut MessageRecord> {
+        let index = match (action as usize, ordinal as usize) {
+            (0, ordinal) if ordinal < self.burst => ordinal,
+            (action @ 1.., 0) => self.burst + action - 1,
+            _ => return None,
+        };
+        self.messages.resize(self.messages.len().max(index + 1), MessageRecord::default());
+        self.messages.get_mut(index)
     }
 
     fn record(&mut self, at_us: u64, event: &Event<'_>) {
-        self.end_us = at_us;
-        if let Event::Intended { message, .. } = *event {
-            self.message(message).sent_us = at_us;
+        if let Event::Intended { message, .. } = *event
+            && let Some(record) = self.message(message)
+        {
+            record.sent_us = at_us;
         }
-        match event.seen::<Finding>() {
-            Some(Finding { message, fact: Fact::Repeated(effects), .. }) => {
-                self.message(message).effects = effects
+        if let Some(Finding { message, fact, .. }) = event.seen::<Finding>()
+            && let Some(record) = self.message(message)
+        {
+            match fact {
+                Fact::Repeated(effects) => record.effects = effects,
+                _ => record.is_missing = fact.is_absence(),
             }
-            Some(Finding { message, fact, .. }) => self.message(message).is_missing = fact.is_absence(),
-            None => {}
         }
         let decision = event.seen::<NodeEvent>();
-        if let Some(NodeEvent::Acted { message, .. }) = decision {
-            self.message(message).effects += 1;
+        if let Some(NodeEvent::Acted { message, .. }) = decision
+            && let Some(record) = self.message(message)
+        {
+            record.effects += 1;
         }
         let (message, copy, answer) = match (event.seen::<Response>(), decision) {
             (Some(Response { message, copy, status, .. }), _) => (message, copy, Some(status)),
@@ -137,7 +154,7 @@ impl Observations {
             }
             _ => return,
         };
-        let record = self.message(message);
+        let Some(record) = self.message(message) else { return };
         if copy == REPLAYED {
             record.replay = Some((at_us, answer));
             let is_repeated = record.effects > 1;
@@ -150,18 +167,19 @@ impl Observations {
         }
     }
 
-    /// The messages of the first burst that were sent.
+    /// The originals that were sent.
     pub fn originals(&self) -> &[MessageRecord] {
-        self.messages.first().map_or(&[], Vec::as_slice)
+        &self.messages[..self.messages.len().min(self.original_count)]
     }
 
-    pub fn replay_of(&self, original: u32) -> ReplayResult {
-        let Some(record) = self.originals().get(original as usize) else { return ReplayResult::Unknown };
+    /// What became of the replay of the original at this index.
+    pub fn replay_of(&self, index: usize) -> ReplayResult {
+        let Some(record) = self.originals().get(index) else { return ReplayResult::Unknown };
         let Some((at_us, answer)) = record.replay else { return ReplayResult::Unknown };
         // A service that answers as it did to the original may have queued a job. The effect of a later message
         // shows that its worker has got past that.
         let is_overtaken =
-            || self.messages.iter().flatten().any(|later| later.sent_us >= at_us && later.has_effect());
+            || self.messages.iter().rev().any(|later| later.sent_us >= at_us && later.has_effect());
         if record.effects > 1 {
             ReplayResult::Accepted
         } else if record.has_effect() && (answer != record.answer || is_overtaken()) {

@@ -1,11 +1,11 @@
 //! Presents a [`Survey`] as text, as a metric, and as the settings of a guarantee.
 
 use super::ladder::{self, HOUR_US, MINUTE_US, SECOND_US};
-use super::{Full, Limit, Survey};
+use super::{Full, Limit, Refusals, Survey};
 use crate::figures::{Cell, Figure, LimitUse, Shape};
 use crate::plan::keys::program::{ATTACKS, GUARANTEE, MAX_LONG_RUN_MESSAGES};
 use crate::program::guarantee::{NewPackets, Restarts};
-use crate::words::{count, counted, time};
+use crate::words::{count, counted, round_time, time};
 use std::fmt;
 
 const DAY_US: u64 = 24 * HOUR_US;
@@ -26,6 +26,11 @@ fn age(us: u64) -> String {
     if us > DAY_US && us.is_multiple_of(DAY_US) { counted(us / DAY_US, "day") } else { exact_time(us) }
 }
 
+/// Rounds down.
+fn uptime(us: u64) -> String {
+    if us >= 2 * DAY_US { counted(us / DAY_US, "day") } else { round_time(us) }
+}
+
 fn newer_packets(packets: u64) -> String {
     counted(packets, "newer packet")
 }
@@ -41,16 +46,24 @@ impl Limit {
     }
 }
 
+impl Refusals {
+    fn describe(&self) -> String {
+        let sent = counted(self.sent, if self.has_many_senders { "new sender" } else { "new packet" });
+        let first = count(self.preceding + 1);
+        format!("it refused {} of {sent}, the first at number {first} ({})", count(self.count), self.reason)
+    }
+}
+
 impl Survey {
     fn headline(&self) -> String {
-        if self.packets.accepted == Some(0) {
+        if self.fewest_packets().accepted == Some(0) {
             return "nothing: it accepts a replay right after its original".to_owned();
         }
         if self.plans().is_empty() {
             return "not measured, because it did not accept the first packets of the survey".to_owned();
         }
         let time = self.time.describe(age).unwrap_or_else(|| "an unknown time".to_owned());
-        let packets = self.packets.describe(newer_packets);
+        let packets = self.fewest_packets().describe(newer_packets);
         let packets = packets.as_deref().unwrap_or("an unknown number of newer packets");
         let restart = match self.survives_restart() {
             Some(true) => ", and across a restart",
@@ -58,6 +71,24 @@ impl Survey {
             None => "; the effect of a restart is unknown",
         };
         format!("for {time}, through {packets}{restart}")
+    }
+
+    /// The range in which new packets kept being sent and replayed.
+    fn searched(&self) -> Option<String> {
+        let mut parts = Vec::new();
+        if self.packets.searched > 0 {
+            parts.push(counted(self.packets.searched, "packet"));
+        }
+        if self.senders.searched > 0 {
+            parts.push(counted(self.senders.searched, "sender"));
+        }
+        if self.searched_uptime_us > 0 {
+            parts.push(format!("{} of uptime", uptime(self.searched_uptime_us)));
+        } else if self.time.refused.is_some() {
+            parts.push("no uptime, so the time holds only for the first packets".to_owned());
+        }
+        let last = parts.pop()?;
+        Some(if parts.is_empty() { last } else { format!("{} and {last}", parts.join(", ")) })
     }
 
     /// The results as columns of one row, and the names of those that are lower bounds.
@@ -68,15 +99,18 @@ impl Survey {
             Cell::Longest { ns: self.time().as_nanos() as u64 },
             level(self.packets()),
             level(self.restarts.refused.unwrap_or(0)),
-            level(self.capacity().unwrap_or(self.packets())),
+            level(self.capacity().unwrap_or(self.packets.searched)),
+            level(self.refusals.as_ref().map_or(0, |refusals| refusals.count)),
         ];
-        let table =
-            Shape::Table { columns: &["time", "packets", "restarts", "capacity"], rows: [(0, row)].into() };
+        let table = Shape::Table {
+            columns: &["time", "packets", "restarts", "capacity", "refused"],
+            rows: [(0, row)].into(),
+        };
         let note = "Replays were refused up to this age, and after this many newer packets and restarts. New packets \
-                    were accepted up to the capacity. The program may go further than the survey did.";
+                    were accepted up to the capacity, except for those that were refused. The program may go further than the survey did.";
         let is_open = [
             ("remembers.time", self.time.accepted.is_none()),
-            ("remembers.packets", self.packets.accepted.is_none()),
+            ("remembers.packets", self.fewest_packets().accepted.is_none()),
             ("remembers.restarts", self.survives_restart().is_none()),
             ("remembers.capacity", self.full.is_none()),
         ];
@@ -84,14 +118,28 @@ impl Survey {
         (Figure { note, ..Figure::new("What the program remembers", "", table) }, lower_bounds.collect())
     }
 
-    /// The settings that test the program against the guarantee that it seems to have. They never replace a stated
-    /// horizon.
-    ///
-    /// A program that checks timestamps means to refuse every replay, so it is tested beyond its limits. Any other
-    /// is tested within them.
+    /// The name of a plan in which the program accepts a replay that its stated guarantee forbids.
+    #[doc(hidden)]
+    pub fn failing_plan(&self) -> Option<&'static str> {
+        let horizon_us = self.stated.horizon_ms * 1_000;
+        let mut limits = vec![("packets", &self.packets), ("senders", &self.senders), ("time", &self.time)];
+        if self.stated.restarts == Restarts::Remember {
+            limits.push(("restarts", &self.restarts));
+        }
+        let is_forbidden = |limit: &Limit| horizon_us == 0 || limit.replay.age_us() < horizon_us;
+        let mut accepted = limits.into_iter().filter(|(_, limit)| limit.accepted.is_some());
+        accepted.find(|(_, limit)| is_forbidden(limit)).map(|(name, _)| name)
+    }
+
+    /// The settings that test the program within the limits that it seems to have. They never replace a stated horizon.
     #[doc(hidden)]
     pub fn suggested_settings(&self) -> Vec<(&'static str, String)> {
         let mut settings = Vec::new();
+        // No guarantee fits a program that can forget a packet at once.
+        let limits = [&self.time, &self.packets, &self.senders];
+        if limits.iter().any(|limit| limit.accepted.is_some() && limit.refused.unwrap_or(0) == 0) {
+            return settings;
+        }
         if self.survives_restart() == Some(false) && self.stated.restarts == Restarts::Remember {
             settings.push((GUARANTEE.restarts.path, "forget".to_owned()));
         }
@@ -100,34 +148,24 @@ impl Survey {
         {
             settings.push((GUARANTEE.horizon_ms.path, exact_time(horizon_us).replace(' ', "")));
         }
-        if self.full.is_some() && self.stated.new_packets == NewPackets::Accept {
+        let refuses = self.full.is_some() || self.refusals.is_some();
+        if refuses && self.stated.new_packets == NewPackets::Accept {
             settings.push((GUARANTEE.new_packets.path, "may-refuse".to_owned()));
         }
-        if let Some(evicting @ 1..) = self.packets.accepted {
-            let is_defect = self.fresh_for_us.is_some();
-            let messages = if is_defect { evicting + evicting.div_ceil(10) } else { evicting.div_ceil(2) };
-            settings.push((
-                ATTACKS.long_run_messages.path,
-                messages.min(MAX_LONG_RUN_MESSAGES.into()).to_string(),
-            ));
-            if is_defect {
-                settings.push((ATTACKS.long_run_every.path, "1".to_owned()));
-            }
+        if let Some(evicting) = self.packets.accepted {
+            let messages = evicting.div_ceil(2).min(MAX_LONG_RUN_MESSAGES.into());
+            settings.push((ATTACKS.long_run_messages.path, messages.to_string()));
         }
         settings
     }
 
     fn apparent_horizon_us(&self) -> Option<u64> {
-        match (self.fresh_for_us, self.time.accepted) {
-            // Seeds replay most often just before the horizon.
-            (Some(_), Some(accepted_us)) => ladder::age_within(accepted_us + accepted_us / 8),
-            (Some(fresh_for_us), None) => ladder::age_within(2 * fresh_for_us),
-            (None, Some(_)) => {
-                let ttl_us = self.time.refused?;
-                ladder::age_within(ttl_us - HORIZON_MARGIN_US.min(ttl_us / 2))
-            }
-            (None, None) => None,
+        if self.time.accepted.is_none() {
+            // A program that checks timestamps means to refuse every replay, so it is tested beyond their limit.
+            return ladder::age_within(2 * self.fresh_for_us?);
         }
+        let ttl_us = self.time.refused?;
+        ladder::age_within(ttl_us - HORIZON_MARGIN_US.min(ttl_us / 2))
     }
 }
 
@@ -143,14 +181,31 @@ impl fmt::Display for Survey {
                 write!(f, " from a sender whose clock leads by {}", age(self.lead_us))?;
             }
             f.write_str(while_fresh)?;
+            if self.time.is_lower_later {
+                write!(f, ", if the original came at an uptime of {}", time(self.time.replay.sent_us))?;
+            }
         } else if self.has_real_clock {
             f.write_str("\nexpiry cannot be measured, because a process reads the real clocks")?;
         }
-        if let Some(packets @ 1..) = self.packets.accepted {
-            write!(f, "\nit accepts a replay after {}{while_fresh}", newer_packets(packets))?;
+        for (limit, source) in [(&self.packets, ""), (&self.senders, ", each from another sender")] {
+            if let Some(packets) = limit.accepted
+                && (packets > 0 || limit.replay.earlier_packets > 0)
+            {
+                write!(f, "\nit accepts a replay")?;
+                if limit.is_lower_later || packets == 0 {
+                    write!(f, " of packet {}", count(limit.replay.earlier_packets + 1))?;
+                }
+                write!(f, " after {}{source}{while_fresh}", newer_packets(packets))?;
+            }
+        }
+        if let Some(refusals) = &self.refusals {
+            write!(f, "\n{}", refusals.describe())?;
         }
         if let Some(Full { packets, reason, .. }) = &self.full {
             write!(f, "\nit refuses new packets once it has accepted {} ({reason})", count(*packets))?;
+        }
+        if let Some(searched) = self.searched() {
+            write!(f, "\nthe search for the worst case covered {searched}")?;
         }
         if let Some((error, _)) = &self.error {
             write!(f, "\nthe survey ended early, because {error}")?;
