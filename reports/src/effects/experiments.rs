@@ -27,7 +27,10 @@ pub(super) fn disagreement(effect: &FaultEffect, removal: &Removal) -> Option<St
     }
     if removal.sooner_ns > 0 {
         let bound = if removal.is_lower_bound { "at least " } else { "" };
-        clauses.push(format!("recovery is {bound}{} shorter", format_period(removal.sooner_ns)));
+        clauses.push(format!(
+            "the recovery from another fault is {bound}{} shorter",
+            format_period(removal.sooner_ns)
+        ));
     }
     let last = clauses.pop()?;
     Some(if clauses.is_empty() { last } else { format!("{}, and {last}", clauses.join(", ")) })
@@ -60,7 +63,10 @@ pub(super) fn omissions(removals: &[(&str, Removal)]) -> String {
     let failed = removals.iter().filter(|(_, removal)| removal.has_failed);
     let failed = Vec::from_iter(failed.map(|(kind, _)| label(kind)));
     if !failed.is_empty() {
-        parts.push(format!("the plan could not be run without the {}", failed.join(" or the ")));
+        let kinds = failed.join(" or the ");
+        parts.push(format!(
+            "none without the {kinds}, which is no entry of the plan, or whose run did not finish"
+        ));
     }
     parts.join("; ")
 }

@@ -158,7 +158,9 @@ fn zero_counter_or_error(name: &str, runs: &[&Metrics]) -> Result<Metric, String
     let mut known: Vec<&str> = measured.chain(possible_names.iter().map(String::as_str)).collect();
     // The first of equally near names wins: prefer `p99` to `latency.control.p99`.
     known.sort_by_key(|name| name.len());
-    let hint = nearest(name, known.into_iter()).map(|near| format!("the nearest is `{near}`; "));
+    // The costs of both kinds of crash are counted together.
+    let meant = name.replace("of-power-failure", "of-crash").replace("of-process-crash", "of-crash");
+    let hint = nearest(&meant, known.into_iter()).map(|near| format!("the nearest is `{near}`; "));
     let hint = hint.unwrap_or_default();
     Err(format!("unknown metric `{name}`; {hint}`size SCENARIO --metrics` lists them"))
 }

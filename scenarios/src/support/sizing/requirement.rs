@@ -199,9 +199,14 @@ impl Check {
         (is_upper_limit && metrics.get(&name).is_some()).then(|| Column { name, ..self.column.clone() })
     }
 
-    /// If it limits a cost of a fault: the clause that says how the messages without a known cause could violate it.
+    /// If it limits a cost of a fault: the clause that says why it may be violated although it is met.
     pub fn untraced_doubt(&self, metrics: &Metrics) -> Option<String> {
         let (id, cost) = self.column.name.split_once('.').filter(|(id, _)| id.starts_with(EFFECT_PREFIX))?;
+        if self.by_experiment(metrics).is_some() && !metrics.confirmed.contains(id) && self.holds(metrics) {
+            return Some(
+                "the plan could not be run without that fault, so only the traced cost is known".to_owned(),
+            );
+        }
         let (column, outcome) = match cost.trim_end_matches("[0]") {
             "refused" | "lost" | "unsent" | "waiting" if metrics.confirmed.contains(id) => return None,
             "refused" | "lost" | "unsent" | "waiting" | "recovery" => ("untraced", "never arrived"),
