@@ -9,8 +9,9 @@ use groundhog_reports::Totals;
 use groundhog_sim::figures::{Cell, LimitUse, Shape, add_row};
 use groundhog_sim::latency::Latency;
 use groundhog_sim::metrics::{
-    BACKLOG, BACKLOG_TROUGHS, EFFECT_PREFIX, ENDED_EARLY, LOWER_BOUNDS, MET_TRAFFIC, QUARTERS, RECOVERY,
-    REFUSED_MESSAGES, RISING_GAUGES, Removal, SETTING, STEADY_LATENCY, THROUGHPUT, WARMUP, WARMUP_REFUSALS,
+    ADMITTED_MAIL, BACKLOG, BACKLOG_TROUGHS, EFFECT_PREFIX, ENDED_EARLY, LOWER_BOUNDS, MET_TRAFFIC, OUTCOMES,
+    QUARTERS, RECOVERY, REFUSED_MESSAGES, RISING_GAUGES, Removal, SETTING, STEADY_LATENCY, THROUGHPUT,
+    WARMUP, WARMUP_REFUSALS,
 };
 use std::collections::BTreeMap;
 
@@ -111,6 +112,7 @@ impl Metrics {
             is_overloaded: !has_ended_early && keeps_rising(lowest_backlog_by_quarter),
             has_ended_early,
             fault_sizes: totals.fault_sizes(),
+            has_admitted_mail: count_in(totals, OUTCOMES, ADMITTED_MAIL) > 0,
             seeds,
             ..Self::default()
         };

@@ -57,6 +57,8 @@ pub struct Metrics {
     pub lower_bounds: Vec<String>,
     /// The ids of the faults' costs that a run without the fault has checked for every seed.
     pub confirmed: BTreeSet<&'static str>,
+    /// Whether a receiver admitted mail, which is service even if its application never took any.
+    has_admitted_mail: bool,
     /// The samples of each percentile, by metric name.
     percentiles: BTreeMap<String, PercentileSamples>,
     /// The heading of each figure.
@@ -92,9 +94,9 @@ impl Metrics {
         }
     }
 
-    /// Whether complete runs offered messages in their measured time, and delivered none.
+    /// Whether complete runs offered messages in their measured time, and neither delivered nor admitted any.
     pub fn delivers_nothing(&self) -> bool {
-        !self.has_ended_early && self.share("undelivered") >= 1.0
+        !self.has_ended_early && !self.has_admitted_mail && self.share("undelivered") >= 1.0
     }
 
     /// The heading of the figure with this id.
