@@ -21,7 +21,7 @@ fn run_small(target: &str, options: &[&str]) -> Output {
 fn no_arguments_prints_a_first_command_to_try() {
     let output = groundhog(&[]);
     assert_eq!(output.status.code(), Some(exit::SUCCESS));
-    assert!(stdout(&output).contains("groundhog run starter --seed 7"));
+    assert!(stdout(&output).contains("groundhog run tour --seed 7"));
 }
 
 #[test]

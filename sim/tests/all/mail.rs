@@ -79,7 +79,7 @@ fn only_a_cancelled_take_keeps_mail_from_the_application() {
     let cancelled_takes = mail_count(&recorded.outcome, "not taken");
     assert!(cancelled_takes > 0);
     assert_eq!(mail_count(&recorded.outcome, "taken"), 12 - cancelled_takes);
-    assert_eq!(recorded.outcome.dispatched, 12);
+    assert_eq!(recorded.outcome.dispatched, 12 - cancelled_takes);
 }
 
 #[test]

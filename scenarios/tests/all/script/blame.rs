@@ -28,7 +28,8 @@ fn a_crash_is_not_blamed_for_the_retries_that_a_partition_causes() {
     let send = "do = 'send', at_us = '2s', node = 1, to = 0, count = 3";
     let crash = "do = 'process-crash', at_us = '5s', node = 0";
     let costs = "--require effect-of-partition.duplicated==6 --require effect-of-crash.duplicated==0";
-    Scripted::new(RECEIPTS, &[LOST_RECEIPTS, send, crash]).assert(
+    let settings = format!("{RECEIPTS}\ncrashes.recent_replays = 0");
+    Scripted::new(&settings, &[LOST_RECEIPTS, send, crash]).assert(
         &format!("run test.toml {costs}"),
         exit::SUCCESS,
         "",
