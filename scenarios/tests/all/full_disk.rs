@@ -177,3 +177,21 @@ fn interrupted_first_opens_do_not_use_up_the_disk() {
     let keys = "protection = 'guard'\nnodes = 2\nmachines.disk_capacity_bytes = 8000";
     assert_eq!(delivered(&run(keys, &[fault, send(20, 1, 0)], "")), 1);
 }
+
+#[test]
+fn directories_whose_removal_cannot_be_flushed_hold_their_space() {
+    let fault = "{ at_us = 0, do = 'failed-directory-flush', node = 0, lasts_us = '200ms' }".to_owned();
+    let keys = "nodes = 2\ndisk = 'strict'\nmachines.disk_capacity_bytes = 5000";
+    let output = run(keys, &[fault, send(1, 1, 0)], "");
+    assert!(output.contains("node 0 (no-space)") && !output.contains("FAILED"), "{output}");
+}
+
+#[test]
+fn a_batch_whose_store_is_removed_has_not_failed_for_lack_of_space() {
+    let keys = "nodes = 2\ndisk = 'strict'\n\
+        machines = { block_bytes = 512, disk_capacity_bytes = '16KiB', flush_us = 20000 }";
+    let flood = "{ at_us = '200ms', do = 'flood', node = 1, to = 0, count = 20, every_us = 0 }".to_owned();
+    let removal = "{ at_us = '1040ms', do = 'store-removed', node = 0, stopped_us = 0 }".to_owned();
+    let output = run(keys, &[flood, send(1, 1, 0), removal], "");
+    assert!(output.contains("store removed") && !output.contains("FAILED"), "{output}");
+}

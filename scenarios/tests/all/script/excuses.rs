@@ -68,6 +68,10 @@ fn settings_and_links_excuse_only_the_messages_that_they_stop() {
     let large = format!("{TROUBLED}, bytes = 2000");
     let quota = "config = { quota_messages_per_s = 100, quota_byte_burst = 1000 }";
     assert_excuses_no_saboteur("impossible-settings", quota, &[&large]);
+    // Only its envelope makes a message of the namespace too large.
+    let namespace = format!("{}\npeers.namespace_bursts = 1", quota.replace("1000", "100"));
+    let small = format!("{TROUBLED}, bytes = 8");
+    Scripted::new(&namespace, &[&small]).assert("run test.toml", exit::SUCCESS, "impossible-settings");
     for protection in ["streams", "guard", "registry", "receipts"] {
         assert_excuses_no_saboteur("lossy-link", &format!("protection = '{protection}'"), &[TROUBLED]);
     }

@@ -39,7 +39,23 @@ impl Disk {
                 space.outside_bytes += bytes_of(inode);
             }
         }
-        space.held_bytes += held.into_iter().map(bytes_of).sum::<u64>();
+        space.held_bytes += self.with_descendants(held).into_iter().map(bytes_of).sum::<u64>();
         space
+    }
+
+    /// Adds what removed directories still hold, because no path remains by which to flush them.
+    fn with_descendants(&self, mut held: SortedSet<InodeId>) -> SortedSet<InodeId> {
+        let mut unvisited = Vec::from_iter(held.iter().copied());
+        while let Some(directory) = unvisited.pop() {
+            for (_, entry) in self.entries.iter().filter(|(_, entry)| entry.directory == directory) {
+                let changes = entry.changes.iter().filter_map(|change| self.name_changes.get(change));
+                for inode in changes.map(|change| change.inode).chain(entry.durable) {
+                    if entry.visible != Some(inode) && held.insert(inode) {
+                        unvisited.push(inode);
+                    }
+                }
+            }
+        }
+        held
     }
 }

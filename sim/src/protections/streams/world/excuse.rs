@@ -11,6 +11,9 @@ use groundhog_engine::streams::key::Table;
 use groundhog_engine::streams::record::Stored;
 use groundhog_engine::units::WallMs;
 
+/// What a payload of the namespace adds to its content: the prefix, the epoch, the incarnation and the number.
+const ENVELOPE_BYTES: u64 = 39;
+
 /// The refusals that can last, from which a saboteur chooses.
 pub(super) const REFUSALS: &[&str] = &[
     "persistence",
@@ -42,7 +45,9 @@ fn of_refusal(world: &World, retry: &FailedRetry, refusal: &str) -> Option<Reaso
     let RunState { plan, nodes, .. } = world.protection_state();
     let node = retry.node;
     let config = &plan.config;
-    let bytes = u64::from(burst_of(plan, retry.message).bytes);
+    let burst = burst_of(plan, retry.message);
+    let is_enveloped = config.links.namespace.is_some() && burst.envelopes > 0;
+    let bytes = u64::from(burst.bytes) + if is_enveloped { ENVELOPE_BYTES } else { 0 };
     let (is_true, reason) = match refusal {
         "persistence" if retry.has_lacked_space(world) => (true, Reason::NoSpace),
         "persistence" if is_store_removed(world, node) => (true, Reason::Damaged),

@@ -143,8 +143,12 @@ impl<F: StoreFacts> Invariant for SpaceCheck<F> {
                 attempt.has_lying_flush = injected;
                 attempt.is_disturbed |= injected;
             }
-            Event::DiskAnswered { error, injected, .. } => match error {
+            Event::DiskAnswered { operation, error, injected, .. } => match error {
                 _ if injected => attempt.is_disturbed = true,
+                // Someone has removed the file that the attempt wrote.
+                Some(DiskErrorKind::NotFound) if operation == DiskOperation::Rename => {
+                    attempt.is_disturbed = true;
+                }
                 Some(DiskErrorKind::NoSpace) if attempt.needed_bytes.is_none() => {
                     attempt.needed_bytes = Some(attempt.needs(facts, node, at, view));
                 }
