@@ -43,7 +43,7 @@ fn a_disk_error_excuses_a_stop_only_if_it_has_caused_that() {
     let output = project.assert_run(&exec("stops"), exit::SUCCESS, "node 1 (awaits-restart)");
     assert!(output.contains("refuses-after-disk-error"), "{output}");
     project.assert_run(&exec("tires"), exit::FAILED, "even without the disk errors");
-    let unshrunk = exec("tires").replace("--no-shrink", "--shrink-for 1ms --out unshrunk");
-    project.assert_run(&unshrunk, exit::FAILED, "recovery/");
-    assert!(!std::fs::read_to_string(project.path("unshrunk/delivers.json")).unwrap().contains("no-space"));
+    let shrunk = exec("tires").replace("--no-shrink", "--out shrunk");
+    project.assert_run(&shrunk, exit::FAILED, "recovery/");
+    assert!(!std::fs::read_to_string(project.path("shrunk/delivers.json")).unwrap().contains("no-space"));
 }
