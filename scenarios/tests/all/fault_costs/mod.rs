@@ -13,7 +13,7 @@ use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::MessageId;
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Cost {
@@ -34,22 +34,37 @@ impl ObservedRun {
         let plan = Plan::from_json(&plan.to_string()).expect("the plan is valid");
         let (sender, receiver) = std::sync::mpsc::channel();
         let mut offers = BTreeMap::new();
+        let mut awaited = BTreeSet::new();
         let mut options = RunOptions::default();
         options.ledger.sink = Some(Box::new(move |line: &Line<'_>| {
             if let Event::Intended { message, .. } = *line.event {
                 offers.insert(message, line.at);
+                awaited.insert(message);
                 sender.send((message, None)).unwrap();
-            } else if let Some((message, offer)) =
-                line.event.dispatched().and_then(|id| offers.remove_entry(&id))
+            }
+            let mut arrived = line.event.dispatched().filter(|message| awaited.remove(message));
+            // Mail arrives when it is taken, not when it is admitted.
+            if line.event.word() == "mail"
+                && let Some(&message) = offers.keys().find(|id| line.text.ends_with(&format!(" {id}")))
             {
-                sender.send((message, Some(line.at.0 - offer.0))).unwrap();
+                if line.text.contains(" held by n") {
+                    awaited.remove(&message);
+                    sender.send((message, None)).unwrap();
+                } else if line.text.contains(" taken message") && !line.text.contains("being taken") {
+                    arrived = Some(message);
+                }
+            }
+            if let Some(message) = arrived {
+                sender.send((message, Some(line.at.0 - offers[&message].0))).unwrap();
             }
         }));
         let outcome = run(&plan, options).expect("the plan runs");
         let reported = outcome.figures.iter().filter_map(|(id, figure)| FaultEffect::read(id, figure));
         let events = Vec::from_iter(receiver.try_iter());
-        let arrivals = events.iter().filter_map(|(message, ns)| Some((*message, (*ns)?))).collect();
-        Self { latencies_ns: events.into_iter().collect(), arrivals, reported: reported.collect() }
+        let latencies_ns = BTreeMap::from_iter(events.iter().copied());
+        let final_events = events.iter().filter(|(message, ns)| latencies_ns[message] == *ns);
+        let arrivals = final_events.filter_map(|(message, ns)| Some((*message, (*ns)?))).collect();
+        Self { latencies_ns, arrivals, reported: reported.collect() }
     }
 
     /// How many more messages are missing than in `healthy`, and how many took more than twice both their own
