@@ -1,6 +1,10 @@
-# A nightly run on four GitHub Actions runners. Copy this file to .github/workflows/. Each shard annotates its failures, and the
+# A nightly run on two GitHub Actions runners. Copy this file to .github/workflows/. Each shard annotates its failures, and the
 # last job merges the shards and gives the verdict. In another repository than Groundhog's, name the action as
 # OWNER/REPOSITORY/.github/actions/install@REF. A self-hosted runner must have version 2.327.1 or newer.
+#
+# Each run costs about 60 runner minutes: `--for` times the number of shards, and a few minutes to start the jobs. A revision of
+# Groundhog that is not in the cache adds about 10 minutes to compile it. To test more, raise `--for`, or extend the matrix and
+# the N of `--shard K/N`. The shards get no history, so work that a run skips is not carried over: raise `--for` if that happens.
 name: nightly
 on:
   schedule:
@@ -23,12 +27,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        shard: [1, 2, 3, 4]
+        shard: [1, 2]
     steps:
       - uses: actions/checkout@v6
       - uses: ./.github/actions/install
       # The run number gives all shards the same seeds, even after midnight or in a rerun, and gives each run new ones.
-      - run: exec groundhog nightly --for 4h --from ${{ github.run_number }}00000000 --shard ${{ matrix.shard }}/4 --out shards/${{ matrix.shard }}
+      - run: exec groundhog nightly --for 28m --from ${{ github.run_number }}00000000 --shard ${{ matrix.shard }}/2 --out shards/${{ matrix.shard }}
       - uses: actions/upload-artifact@v7
         if: always()
         with:
