@@ -105,6 +105,16 @@ pub enum Cell {
     },
 }
 
+/// The content of a [`Cell`], with a maximum as a kind of its own. It is as exhaustive as a cell.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CellValue {
+    Count(u64),
+    Maximum(u64),
+    Limit(LimitUse),
+    LongestNs(u64),
+}
+
 /// Leaks deserialized column names, because a table holds them as `'static`.
 fn leak_columns<'de: 'static, D: Deserializer<'de>>(
     deserializer: D,

@@ -7,7 +7,7 @@ use super::{Section, cases, span_table};
 use crate::format::{count, duration};
 use crate::overview;
 use crate::totals::{ATTACKERS, CUSTODY_STALLS, DeviationUse, FigureTotal, Totals};
-use groundhog_sim::figures::{ByName, Cell, LimitUse, Shape};
+use groundhog_sim::figures::{ByName, Cell, CellValue, LimitUse, Shape};
 use groundhog_sim::latency::{LADDER, Latency, percentile};
 use groundhog_sim::metrics::{
     BACKLOG_TROUGHS, FAULT_SIZES, FOOTPRINT, FaultEffect, LARGEST_FLOOD, LOCKOUT, LOWER_BOUNDS, MET_TRAFFIC,
@@ -165,12 +165,11 @@ fn is_single_row_table(id: &str, unit: &str) -> bool {
 }
 
 fn format_cell(cell: &Cell) -> String {
-    match cell {
-        // A limit of 0 means that there is none, so only the peak is shown.
-        Cell::Count(number) | Cell::Limit(LimitUse { most: number, limit: 0 }) => count(*number),
-        Cell::Limit(LimitUse { most, limit }) => format!("{} of {}", count(*most), count(*limit)),
-        Cell::Longest { ns: 0 } => "-".to_owned(),
-        Cell::Longest { ns } => duration(*ns),
+    match cell.value() {
+        CellValue::Count(number) | CellValue::Maximum(number) => count(number),
+        CellValue::Limit(LimitUse { most, limit }) => format!("{} of {}", count(most), count(limit)),
+        CellValue::LongestNs(0) => "-".to_owned(),
+        CellValue::LongestNs(ns) => duration(ns),
     }
 }
 

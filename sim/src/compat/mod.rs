@@ -3,6 +3,7 @@
 //!
 //! | Module | Contents |
 //! |---|---|
+//! | `cells` | How a maximum is stored in the released type of a table cell |
 //! | `keys` | The released structs of scenario keys |
 //! | `methods`, `streams_methods` | Deprecated methods that forward to their new names |
 //! | `modules`, `paths` | Old paths of modules and items that have moved |
@@ -14,6 +15,7 @@
 //! | `unsimulated_notes` | How plans up to 0.1.6 run on a store that keeps a note |
 //! | `streams_model`, `text`, `unmatched_answers` | Released functions that have since been replaced |
 
+mod cells;
 mod entry_options;
 #[doc(hidden)]
 pub mod keys;

@@ -355,8 +355,6 @@ impl Metrics {
 
 /// A table with one row, whose cells keep their maximum when seeds are combined.
 pub(crate) fn row_of_maxima(columns: &'static [&'static str], values: &[u64]) -> Shape {
-    // When seeds are combined, the `Limit` cell with the highest use is kept if the limits are equal. Giving
-    // every cell a limit of 0 therefore keeps the maximum.
-    let cells = values.iter().map(|value| Cell::Limit(LimitUse { most: *value, limit: 0 }));
+    let cells = values.iter().copied().map(Cell::maximum);
     Shape::Table { columns, rows: [(0, cells.collect())].into() }
 }

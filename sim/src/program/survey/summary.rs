@@ -2,7 +2,7 @@
 
 use super::ladder::{self, HOUR_US, MINUTE_US, SECOND_US};
 use super::{Full, Limit, Refusals, Survey};
-use crate::figures::{Cell, Figure, LimitUse, Shape};
+use crate::figures::{Cell, Figure, Shape};
 use crate::plan::keys::program::{ATTACKS, GUARANTEE, MAX_LONG_RUN_MESSAGES};
 use crate::program::guarantee::{NewPackets, Restarts};
 use crate::words::{count, counted, round_time, time};
@@ -94,13 +94,12 @@ impl Survey {
     /// The results as columns of one row, and the names of those that are lower bounds.
     #[doc(hidden)]
     pub fn metric(&self) -> (Figure, Vec<&'static str>) {
-        let level = |most| Cell::Limit(LimitUse { most, limit: 0 });
         let row = vec![
             Cell::Longest { ns: self.time().as_nanos() as u64 },
-            level(self.packets()),
-            level(self.restarts.refused.unwrap_or(0)),
-            level(self.capacity().unwrap_or(self.packets.searched)),
-            level(self.refusals.as_ref().map_or(0, |refusals| refusals.count)),
+            Cell::maximum(self.packets()),
+            Cell::maximum(self.restarts.refused.unwrap_or(0)),
+            Cell::maximum(self.capacity().unwrap_or(self.packets.searched)),
+            Cell::maximum(self.refusals.as_ref().map_or(0, |refusals| refusals.count)),
         ];
         let table = Shape::Table {
             columns: &["time", "packets", "restarts", "capacity", "refused"],

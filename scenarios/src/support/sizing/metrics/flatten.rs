@@ -6,7 +6,7 @@
 use super::overload::keeps_rising;
 use super::{BY_EXPERIMENT, Metric, Metrics};
 use groundhog_reports::Totals;
-use groundhog_sim::figures::{Cell, LimitUse, Shape, add_row};
+use groundhog_sim::figures::{Cell, CellValue, Shape, add_row};
 use groundhog_sim::latency::Latency;
 use groundhog_sim::metrics::{
     ADMITTED_MAIL, BACKLOG, BACKLOG_TROUGHS, EFFECT_PREFIX, ENDED_EARLY, LOWER_BOUNDS, MET_TRAFFIC, OUTCOMES,
@@ -41,12 +41,11 @@ impl Period {
     }
 
     fn cell(self, cell: Cell) -> Metric {
-        match cell {
-            Cell::Count(count) => self.count(count),
-            // A limit of 0 means that there is none.
-            Cell::Limit(LimitUse { most, limit: 0 }) => Metric::Level(most as f64),
-            Cell::Limit(used) => Metric::Gauge(used),
-            Cell::Longest { ns } => time_metric(Some(ns)),
+        match cell.value() {
+            CellValue::Count(count) => self.count(count),
+            CellValue::Maximum(most) => Metric::Level(most as f64),
+            CellValue::Limit(used) => Metric::Gauge(used),
+            CellValue::LongestNs(ns) => time_metric(Some(ns)),
         }
     }
 }
