@@ -167,6 +167,11 @@ fn the_first_violated_invariant_is_not_listed_again() {
 }
 
 #[test]
+fn a_failure_names_the_source_of_its_injected_bug() {
+    assert_in_order(&replayed_case("seen-without-sender"), &["read first", "engine/src/receipts/seen.rs"]);
+}
+
+#[test]
 fn a_violation_between_two_events_keeps_the_rows_in_order_of_time() {
     let (_folder, text) = run_failing("run lost-receipts --bug dropped-message-answered");
     // A row starts with its time, as in `0.003876 s `.

@@ -7,6 +7,7 @@
 
 mod faults;
 mod settings;
+mod sources;
 
 use self::faults::{UnplannedFaults, cause, faults_until, link_fault, unlisted_faults};
 use self::settings::changed_settings;
@@ -35,6 +36,7 @@ pub const TEXT_COLUMNS: usize = 80;
 pub const SETTINGS: &str = "settings";
 pub const MINIMAL_CASE: &str = "minimal case";
 const FIRST_VIOLATED: &str = "first violated";
+const READ_FIRST: &str = "read first";
 
 /// The number of actions of a plan, and of effects, that a failure lists.
 const MAX_SENTENCES: usize = 12;
@@ -166,6 +168,7 @@ impl Evidence {
             settings,
             cause,
             first_violation,
+            sources: sources::to_read(plan, first.map_or(invariant, |first| first.invariant), invariant),
             timeline,
             diagnosis,
             small_cases,
@@ -193,6 +196,8 @@ pub struct Explanation {
     pub cause: Vec<String>,
     /// The invariant and the description of the run's first violation, if it is of another invariant.
     first_violation: Option<(&'static str, String)>,
+    /// The parts of the engine in which to look for the bug, if the protection is built in.
+    sources: Vec<String>,
     pub timeline: Timeline,
     /// What the same run shows about an external program.
     diagnosis: Option<Diagnosis>,
@@ -200,6 +205,14 @@ pub struct Explanation {
     small_cases: SmallCases,
     /// Whether an external program accepted a message twice without any race or fault.
     is_plain_repetition: bool,
+}
+
+/// What experiments have shown about the cause of a violation.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum CauseTest {
+    /// The violation does not need what the cause had blamed.
+    Corrected,
+    Unrefuted,
 }
 
 impl Explanation {
@@ -216,8 +229,8 @@ impl Explanation {
 
     /// If the cause blames a race or a fault of an external program, tries the case without it, and corrects
     /// the cause if that fails too. Shrinking makes the same test.
-    pub fn test_cause(&mut self, invariant: &str, run_settings: &RunSettings) {
-        let Some(diagnosis) = &mut self.diagnosis else { return };
+    pub fn test_cause(&mut self, invariant: &str, run_settings: &RunSettings) -> CauseTest {
+        let Some(diagnosis) = &mut self.diagnosis else { return CauseTest::Unrefuted };
         let SmallCases { plain_replay, repeated_replay, without_faults, .. } = &self.small_cases;
         let plain_cases = [
             (plain_replay, "no race or fault is needed: a single message and a later replay of it fail too"),
@@ -236,6 +249,7 @@ impl Explanation {
             self.cause = std::iter::once(sentence.to_owned()).chain(diagnosis.describe_message()).collect();
             // What the crashes lost is beside the point.
             *diagnosis = Diagnosis::default();
+            CauseTest::Corrected
         } else if diagnosis.suspects_faults()
             && let Some(plan) = without_faults
             && let Ok(outcome) = simulate(plan, run_settings)
@@ -243,15 +257,17 @@ impl Explanation {
         {
             let sentence = "no fault is needed: the plan also violates this invariant without its faults";
             self.cause = std::iter::once(sentence.to_owned()).chain(diagnosis.describe_message()).collect();
+            CauseTest::Corrected
+        } else {
+            CauseTest::Unrefuted
         }
     }
 
     /// Corrects the cause of a plan that was shrunk only in part, so that it blames no fault without evidence.
     pub fn test_cause_of_unfinished(&mut self, plan: &Plan, invariant: &str, run_settings: &RunSettings) {
-        let untested_cause = self.cause.clone();
-        self.test_cause(invariant, run_settings);
+        let test = self.test_cause(invariant, run_settings);
         let Some(diagnosis) = &self.diagnosis else { return };
-        if self.cause != untested_cause || plan.faults.is_empty() {
+        if test == CauseTest::Corrected || plan.faults.is_empty() {
             return;
         }
         // `test_cause` has removed all faults together, which tests a fault only if it is alone.
@@ -308,6 +324,9 @@ impl Explanation {
         details.push((Failure::CAUSE, truncated_lines(&self.cause, None)));
         if let Some((invariant, description)) = &self.first_violation {
             details.push((FIRST_VIOLATED, format!("{invariant}: {description}")));
+        }
+        if !self.sources.is_empty() {
+            details.push((READ_FIRST, self.sources.join(", ")));
         }
         details.extend(failure.details);
         Failure {
