@@ -78,3 +78,17 @@ fn bursts_that_no_plan_can_hold_are_refused_before_they_are_generated() {
     let arguments = ["run", "starter", "--set=load.bursts=700k", "--set=load.after_quiesce_bursts=500k"];
     assert_exit(&groundhog(&arguments), exit::ERROR, "1200000 bursts in all");
 }
+
+#[test]
+fn a_downtime_is_unused_only_if_no_seed_can_crash() {
+    let is_reported = |crashes: &str| {
+        let folder = tempfile::tempdir().unwrap();
+        let scenario =
+            ONE_LANE.replace("1000", "1") + &format!("crashes = {{ down_us = 1000, at_time = {crashes} }}");
+        std::fs::write(folder.path().join("lane.toml"), scenario).unwrap();
+        let output = groundhog_in(folder.path(), &["run", "lane.toml", "--seeds", "6"]);
+        single_spaced(&stdout(&output)).contains("crashes.down_us 1,000 -> unused")
+    };
+    assert!(is_reported("0"));
+    assert!(!is_reported("{ min = 0, max = 1 }"));
+}

@@ -66,14 +66,15 @@ pub(super) fn recent_replays(draft: &Draft) -> u32 {
     draft.roll(key, &mut draft.dice(key.path, 0))
 }
 
-/// Reports the keys for downtime and replays if no fault uses them. Swarm testing is exempt, because it
-/// switches off the crashes of some seeds on purpose.
+/// Reports the keys for downtime and replays if no seed has a crash that uses them. Swarm testing is exempt,
+/// because it switches off the crashes of some seeds on purpose.
 pub(super) fn report_unused_keys(draft: &Draft) {
     let is_swarm = !draft.levels.is_empty();
     if !draft.uses_down_time && !is_swarm {
-        draft.report_unused(
-            &[keys::CRASHES.down_us.path, keys::CRASHES.recent_replays.path],
-            "the seed has no crash; set crashes.at_time",
+        let crashes = &keys::CRASHES;
+        draft.check_dependency(
+            &[crashes.down_us.path, crashes.recent_replays.path],
+            &[crashes.at_time.path, crashes.in_commit.path, crashes.at_operation.path, crashes.at_poll.path],
         );
     }
 }
