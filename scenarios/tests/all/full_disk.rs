@@ -195,3 +195,15 @@ fn a_batch_whose_store_is_removed_has_not_failed_for_lack_of_space() {
     let output = run(keys, &[flood, send(1, 1, 0), removal], "");
     assert!(output.contains("store removed") && !output.contains("FAILED"), "{output}");
 }
+
+#[test]
+fn a_record_that_was_unreadable_at_the_start_holds_its_space() {
+    let keys = "nodes = 4\nmachines = { disk_capacity_bytes = 18000, block_bytes = 4096 }";
+    let fault = "{ at_us = '2s', do = 'record-unreadable', node = 0, of.origin = [1, 2] }".to_owned();
+    let script = [send(1, 1, 0), send(1, 2, 0), fault, send(900, 3, 0)];
+    let output = run(keys, &script, "");
+    assert!(output.contains("node 0 (no-space)") && !output.contains("FAILED"), "{output}");
+    // The other record was readable, so keeping it is still a defect.
+    let script = script.map(|entry| entry.replace("[1, 2]", "2"));
+    assert!(reports_violation(&run(keys, &script, KEEPS_EXPIRED), "recovery/space"));
+}

@@ -68,8 +68,12 @@ impl Observation for NodeEvent {
     }
 
     fn refused(&self) -> Option<(MessageId, &'static str)> {
-        let Self::Refused { message, in_order: true, why, .. } = *self else { return None };
+        let Self::Refused { message, why, .. } = *self else { return None };
         (why != CHALLENGE).then_some((message, why))
+    }
+
+    fn is_overtaken(&self) -> bool {
+        matches!(self, Self::Refused { in_order: false, .. })
     }
 
     fn diagram_step(&self) -> Option<DiagramStep<'_>> {

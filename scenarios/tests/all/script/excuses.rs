@@ -78,6 +78,46 @@ fn settings_and_links_excuse_only_the_messages_that_they_stop() {
 }
 
 #[test]
+fn peers_that_fill_a_guards_table_excuse_no_saboteur() {
+    let keys = "protection = 'guard'\n\
+        guard = { asks_for_counter = 1, max_age_ms = 20, max_skew_ms = 0, max_peers = 1 }";
+    assert_excuses_no_saboteur("full-table", keys, &[&TROUBLED.replace("node = 2", "node = [2, 3]")]);
+}
+
+#[test]
+fn a_lossy_link_excuses_a_quarantine_only_if_it_hides_its_end() {
+    let keys = "protection = 'guard'\nguard.asks_for_counter = 1\nlinks.loss_per_mille = 990";
+    let scenario = Scripted::new(keys, &[SERVED]);
+    let outcomes =
+        (0..8).map(|seed| run(&scenario.plan(&format!("--seed {seed}")), RunOptions::default()).unwrap());
+    assert_eq!(Vec::from_iter(outcomes.flat_map(|outcome| outcome.violations)), []);
+    assert_catches_refusals("quarantined", "protection = 'guard'\nlinks.loss_per_mille = 100");
+}
+
+#[test]
+fn inherited_records_excuse_only_the_refusals_that_they_cause() {
+    assert_catches_refusals("unproven", "protection = 'guard'\nguard.inherited_peers = 4");
+}
+
+/// Seeds without a served route have no saboteur.
+#[track_caller]
+fn assert_catches_refusals(refusal: &str, keys: &str) {
+    // These are enough to pass the floor of any inherited record.
+    let sends = "do = 'send', at_us = '100ms', node = [1, 2], to = 0, count = 31, every_us = '10ms'";
+    let mut plan = Scripted::new(keys, &[sends]).plan("");
+    plan.quiesce_us = 390_000;
+    let mut caught = 0;
+    for seed in 0..2 * SEEDS {
+        plan.seed = seed;
+        if let Some((saboteur, outcome)) = run_sabotaged(&plan, &RunOptions::default()).unwrap() {
+            assert!(!outcome.violations.is_empty(), "{keys}: {saboteur}");
+            caught += usize::from(saboteur.contains(refusal));
+        }
+    }
+    assert!(caught > 0, "{keys}");
+}
+
+#[test]
 fn a_late_copy_that_has_expired_excuses_no_refusal_of_the_first() {
     let keys = "protection = 'registry'\nregistry = { late_copies = 4, valid_for_s = 2 }";
     let mut plan = Scripted::new(keys, &[SERVED]).plan("");

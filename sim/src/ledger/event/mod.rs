@@ -132,10 +132,16 @@ pub trait Observation: Reported {
         None
     }
 
-    /// The new message that the node refuses in this event, with the reason.
+    /// The message that the node refuses in this event, with the reason.
     #[doc(hidden)]
     fn refused(&self) -> Option<(MessageId, &'static str)> {
         None
+    }
+
+    /// Whether another copy of the refused message, or a later message, has arrived first.
+    #[doc(hidden)]
+    fn is_overtaken(&self) -> bool {
+        false
     }
 
     /// The messages that it concerns, even if its text does not show their names.

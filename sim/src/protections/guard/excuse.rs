@@ -1,7 +1,7 @@
 //! The facts behind each [`Reason`] for which a guard may stay out of service.
 
 use super::Config;
-use super::format::{LEASE_KEY, canonical_key};
+use super::format::{LEASE_KEY, decode, regime_tag, storage_keys};
 use super::visit::RecordKind;
 use crate::accounts::account;
 use crate::invariants::{EffectCause, FileId, LoadedRecord, RecordImage, View};
@@ -9,6 +9,7 @@ use crate::program::WITHHELD;
 use crate::units::{Life, NodeId};
 use crate::world::World;
 use crate::world::liveness::{FailedRetry, Reason};
+use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::store::name::record_name;
 
 pub(super) const NOT_DURABLE: &str = "not-durable";
@@ -20,29 +21,37 @@ pub(super) fn of(world: &World, retry: &FailedRetry, refusal: &str) -> Option<Re
     let own_version = config.record_version(node, world.life(node)).into();
     let is_unsupported =
         |record: &LoadedRecord| RecordKind::of(&record.image, own_version) == RecordKind::Unsupported;
-    let unsupported = || view.loaded_records(node).into_iter().filter(is_unsupported);
+    // An inherited record can have another spelling of the sender's name.
+    let records_of_sender = || {
+        let keys = storage_keys(account(world.plan.seed, from));
+        keys.into_iter().map(|key| view.loaded_record(node, record_name(&key)))
+    };
     match refusal {
         WITHHELD | NOT_DURABLE if retry.has_lacked_space(world) => Some(Reason::NoSpace),
         WITHHELD if is_lease_damaged(&view, node) => Some(Reason::Damaged),
         // It has waited behind a batch that had already run out of space.
         WITHHELD | NOT_DURABLE if world.recovery.node(node).is_stalled_for_space() => Some(Reason::Temporary),
-        "full" if retry.has_rival(world) || unsupported().count() >= config.limits.max_peers => {
-            Some(Reason::Full)
+        "full" => {
+            // A message that starts a quarantine takes an entry too.
+            let has_rival = retry.has_rival(world) || retry.has_refused_rival(world, "quarantined");
+            let unsupported = view.loaded_records(node).into_iter().filter(is_unsupported).count();
+            (has_rival || unsupported >= config.limits.max_peers).then_some(Reason::Full)
         }
-        "unsupported" => {
-            let name = record_name(&canonical_key(account(world.plan.seed, from)));
-            // An inherited record can have another spelling of the sender's name.
-            let is_senders = |record: LoadedRecord| record.name == name || config.inherits(node, from);
-            unsupported().any(is_senders).then_some(Reason::Damaged)
-        }
+        "unsupported" => records_of_sender().any(|record| is_unsupported(&record)).then_some(Reason::Damaged),
         "unproven" => {
-            let is_proven =
-                config.checks_counters(node, world.life(node)) && !config.is_legacy(from, world.life(from));
-            (config.inherits(node, from) && !is_proven).then_some(Reason::Settings)
+            let is_downgrade =
+                config.checks_counters(node, world.life(node)) && config.is_legacy(from, world.life(from));
+            let has_proof = records_of_sender().any(|record| has_durable_counter(&record.image));
+            (is_downgrade && has_proof).then_some(Reason::Settings)
         }
         "stale" if retry.age_ms(world) >= config.limits.max_age_ms => Some(Reason::Settings),
         _ => None,
     }
+}
+
+fn has_durable_counter(image: &RecordImage) -> bool {
+    let RecordImage::Whole { value, .. } = image else { return false };
+    matches!(decode(value)[..], [_, regime, ..] if regime != regime_tag(Regime::Unproven))
 }
 
 /// A lease that a second read would load is not damaged, because the guard must read it again.

@@ -88,6 +88,13 @@ impl FailedRetry {
     pub(crate) fn has_rival(&self, world: &World) -> bool {
         world.liveness.retries.as_ref().is_some_and(|retries| retries.serving.contains(&self.node))
     }
+
+    /// Whether the node has refused another sender for this reason since that wait.
+    #[cfg(feature = "guard")]
+    pub(crate) fn has_refused_rival(&self, world: &World, refusal: &str) -> bool {
+        let mut refusals = world.liveness.retries.iter().flat_map(|retries| retries.refusals.iter());
+        refusals.any(|&(node, reason, from)| node == self.node && reason == refusal && from != self.from)
+    }
 }
 
 /// Whether the node has read data that the disk silently corrupted or lost. Earlier boots count, because the

@@ -4,7 +4,7 @@
 //! every lifetime has passed, and then the final rounds decide.
 
 use super::routes::Route;
-use super::{FailedRetry, Reason, Symptom, stored_state_subject};
+use super::{CLOCK_MARGIN, FailedRetry, Reason, Symptom, stored_state_subject};
 use crate::invariants::of_world::DELIVERS;
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
@@ -16,6 +16,7 @@ use crate::words::{counted, round_time};
 use crate::world::timeline::QueueEntry;
 use crate::world::{World, drain};
 use std::cell::RefCell;
+use std::ops::Range;
 
 /// A retry repeats the action of its route's latest message, under an ordinal from this one on.
 const FIRST_RETRY: u32 = 3_000_000_000;
@@ -93,8 +94,10 @@ struct Series {
     unexplained: SortedSet<(MessageId, &'static str)>,
     /// The retries of the final rounds that were not lost by chance.
     spared: SortedSet<MessageId>,
-    /// Whether a refusal that should be temporary has come after every lifetime.
-    has_lapsed: bool,
+    /// Whether one of the others was.
+    has_lost_by_chance: bool,
+    /// From the first to the latest refusal that should be temporary, but has come after every lifetime.
+    lapsed: Option<Range<SimTime>>,
     /// What decides the route. The final rounds begin without it.
     failure: Option<Failure>,
 }
@@ -108,8 +111,14 @@ impl Series {
         self.failure?.reason
     }
 
+    /// Whether only a lossy link may have hidden the end of a refusal that a retry has started.
+    fn may_have_missed_end(&self, lifetime_ns: u64) -> bool {
+        let is_brief = self.lapsed.as_ref().is_some_and(|lapsed| lapsed.end.0 - lapsed.start.0 < lifetime_ns);
+        is_brief && self.has_lost_by_chance && self.refused.is_empty() && self.reason().is_none()
+    }
+
     fn takes_part_in(&self, round: usize, has_doubled: bool) -> bool {
-        let may_be_quarantined = self.has_lapsed && self.reason().is_none() && has_doubled;
+        let may_be_quarantined = self.lapsed.is_some() && self.reason().is_none() && has_doubled;
         let is_unlucky = self.reason() == Some(Reason::Lossy) && round <= LAST_ROUND;
         !self.is_overdue()
             && (round < FIRST_FINAL_ROUND + DECISIVE_ROUNDS || is_unlucky || may_be_quarantined)
@@ -129,11 +138,19 @@ pub(super) struct Retries {
     rounds_ended_at: Option<SimTime>,
     /// The nodes that have served a retry. The final rounds begin with none.
     pub serving: SortedSet<NodeId>,
+    /// The node, the reason and the sender of each refusal. The final rounds begin with none.
+    pub refusals: SortedSet<(NodeId, &'static str, NodeId)>,
 }
 
 impl Retries {
     fn retry_of(&self, message: MessageId) -> Option<(Route, SimTime)> {
         self.sent.get(message.ordinal.checked_sub(FIRST_RETRY)? as usize).copied()
+    }
+
+    /// Whether nothing has been seen yet of the final retries on this message's route.
+    fn is_undecided(&self, message: MessageId) -> bool {
+        let series = self.retry_of(message).and_then(|(route, _)| self.unserved.get(&route));
+        self.is_final() && series.is_some_and(|series| series.failure.is_none())
     }
 
     const fn is_final(&self) -> bool {
@@ -146,6 +163,7 @@ impl Retries {
         self.next_round += 1;
         if round == FIRST_FINAL_ROUND {
             self.serving.clear();
+            self.refusals.clear();
         }
         for (route, series) in
             self.unserved.iter_mut().filter(|(_, series)| series.takes_part_in(round, has_doubled))
@@ -207,7 +225,8 @@ impl World {
                     let series = Series {
                         repeats: traffic.latest,
                         sent: 0,
-                        has_lapsed: false,
+                        has_lost_by_chance: false,
+                        lapsed: None,
                         refused: SortedSet::new(),
                         unexplained: SortedSet::new(),
                         spared: SortedSet::new(),
@@ -269,7 +288,11 @@ impl World {
             | Event::FrameLost { message: Some(message), cause, .. } => {
                 self.record_failure(message, None, Symptom::Lost(cause));
             }
-            Event::Seen { event } if let Some((message, reason)) = event.refused() => {
+            // An overtaken copy may be refused for that alone, so it counts only if nothing else is known.
+            Event::Seen { event }
+                if let Some((message, reason)) = event.refused()
+                    && (!event.is_overtaken() || retries.is_undecided(message)) =>
+            {
                 self.record_failure(message, event.place().0, Symptom::Refused(reason));
             }
             Event::Seen { event } => {
@@ -304,6 +327,7 @@ impl World {
         let is_final = retries.is_final();
         let Some(series) = retries.unserved.get_mut(&route) else { return };
         if let Symptom::Refused(refusal) = symptom {
+            retries.refusals.insert((retry.node, refusal, from));
             match reason {
                 None | Some(Reason::Temporary) => _ = series.unexplained.insert((message, refusal)),
                 // A late copy that has really expired does not explain why the first was refused as expired.
@@ -312,10 +336,12 @@ impl World {
             }
         }
         match failure.evidence() {
-            Evidence::Refusal if has_lapsed => series.has_lapsed = true,
+            Evidence::Refusal if has_lapsed => {
+                series.lapsed.get_or_insert(failure.at..failure.at).end = failure.at
+            }
             Evidence::Refusal => _ = series.refused.insert(message),
             Evidence::Explained => series.refused.clear(),
-            Evidence::LossByChance => _ = series.spared.remove(&message),
+            Evidence::LossByChance => series.has_lost_by_chance |= series.spared.remove(&message),
             Evidence::Loss => {}
         }
         // Before the final rounds, the reason of an earlier retry may have lapsed.
@@ -326,7 +352,7 @@ impl World {
     }
 
     fn end_retries(&mut self) {
-        let Retries { unserved, began_at, .. } =
+        let Retries { unserved, began_at, lifetimes_ns, .. } =
             self.liveness.retries.take().expect("the retries are in progress");
         for (route, mut series) in unserved {
             // Chance explains nothing if a retry got through.
@@ -337,6 +363,9 @@ impl World {
                 // A third-party protection need not implement `send_probe`.
                 _ if series.sent == 0 => self.liveness.count(DELIVERS, Some(Reason::Settings)),
                 Some(Failure { node, reason: Some(reason), .. }) => self.liveness.excuse_route(node, reason),
+                Some(Failure { node, .. }) if series.may_have_missed_end(lifetimes_ns / CLOCK_MARGIN) => {
+                    self.liveness.excuse_route(node, Reason::Lossy);
+                }
                 _ => self.report_unserved(route, &series, began_at),
             }
         }

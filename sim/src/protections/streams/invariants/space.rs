@@ -32,7 +32,14 @@ impl StoreFacts for SpentStreams {
             Some(Stored::Receiver { spent, .. }) => wall > Some(spent.plus_ms(margin_ms)),
             _ => false,
         };
-        view.visible_records(node).into_iter().map(|(name, _)| name).filter(is_spent).collect()
+        // A node keeps a record that it could not read when it started, even if the file is readable now.
+        let is_known = |name: &RecordName| !view.loaded_record(node, *name).is_bad();
+        view.visible_records(node)
+            .into_iter()
+            .map(|(name, _)| name)
+            .filter(is_spent)
+            .filter(is_known)
+            .collect()
     }
 }
 
