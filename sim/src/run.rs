@@ -18,12 +18,12 @@ use crate::metrics::{ENDED_EARLY, MessageLog, Tolerance, UnseenRecovery, adopt_r
 use crate::outcome::{Cut, Outcome, Violation};
 use crate::plan::{Plan, PlanError};
 use crate::units::{NodeId, SimTime};
-#[doc(hidden)]
-pub use crate::world::disk_copy::DiskCopy;
 use crate::world::history_probe::{HistoryProbe, Moments};
 #[doc(hidden)]
 pub use crate::world::liveness::experiment::plan_without_excuses;
 use crate::world::liveness::{Excused, experiment::Experiment, saboteur::Saboteur};
+#[doc(hidden)]
+pub use crate::world::node_copy::{DiskCopy, Memory};
 use crate::world::nondeterminism::InjectedNondeterminism;
 #[doc(hidden)]
 pub use crate::world::nondeterminism::Nondeterminism;
@@ -171,7 +171,7 @@ pub fn run_probed(plan: &Plan, options: RunOptions, probe: Probe) -> ProbedRun {
     Ok((finished.outcome, finished.probed))
 }
 
-/// Like [`run`], and also returns the disk of `node` as it was just before a time.
+/// Like [`run`], and also returns the disk and the tables of `node` as they were just before a time.
 ///
 /// # Errors
 /// See [`RunError`].
@@ -329,7 +329,7 @@ fn simulate(
         Probing::Nothing | Probing::CrashPoints(_) => {}
         Probing::Messages => world.keep_message_log(),
         Probing::History(probe) => world.probe_history(probe),
-        Probing::Disk { node, before } => world.request_disk_copy(node, before),
+        Probing::Disk { node, before } => world.request_node_copy(node, before),
         Probing::Losses(tolerance) => world.limit_losses(tolerance),
         Probing::Recoveries(unseen) => world.probe_recoveries(unseen),
         Probing::Sabotage(saboteur) => world.add_saboteur(saboteur),
@@ -364,7 +364,7 @@ async fn drive_to_outcome(
             explanations: world.explain(&outcome),
             messages: world.message_log.take().unwrap_or_default(),
             probed: world.probed(),
-            disk_copy: world.take_disk_copy(),
+            disk_copy: world.take_node_copy(),
             moments,
             unseen_recoveries,
             excused: std::mem::take(&mut world.liveness.excused),

@@ -16,6 +16,7 @@ use super::limits::Limits;
 use super::peers::{Arriving, Peers, SEQUENCE_LEASE};
 use super::record::{OWN_KEY, SEMANTICS, peer_key, spelled_key};
 use super::regime::Shown;
+use super::snapshot::Snapshot;
 use super::storage::{JournalOptions, OpenStore};
 use super::table::MAX_DORMANT_PEERS;
 use super::window::Place;
@@ -28,7 +29,7 @@ use crate::identity::signing::Crypto;
 use crate::identity::{Did, NetworkId};
 use crate::locked;
 use crate::store::name::{JOURNAL, record_name};
-use crate::units::{Sequence, WallMs, count};
+use crate::units::{MonotonicNs, Sequence, WallMs, count};
 use futures_util::future::BoxFuture;
 use futures_util::future::OptionFuture;
 use std::num::NonZeroU64;
@@ -351,6 +352,12 @@ impl Guard {
         let (active_peers, dormant_peers) = self.commit.read(Peers::active_and_dormant_counts);
         let failed_batches = self.commit.persistence_failures();
         Counters { active_peers, dormant_peers, failed_batches, ..locked(&self.counters).clone() }
+    }
+
+    /// Copies the peers, with their quarantines as of `now`.
+    #[doc(hidden)]
+    pub fn snapshot(&self, now: MonotonicNs) -> Snapshot {
+        self.commit.read(|peers| peers.snapshot(now))
     }
 
     /// How to treat a peer's connections, given its recorded violations.

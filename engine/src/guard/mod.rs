@@ -25,6 +25,8 @@ pub mod recent;
 pub mod record;
 pub mod regime;
 mod restore;
+#[doc(hidden)]
+pub mod snapshot;
 mod storage;
 mod table;
 pub mod window;

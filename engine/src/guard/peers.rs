@@ -11,6 +11,7 @@ use super::peer::{Admission, Peer, PeerUndo, quarantine_left_ms};
 use super::record::{self, OWN_KEY};
 use super::regime::{Regime, Shown};
 use super::restore::{merge_records, restore_own_counter, restore_peer};
+use super::snapshot::{PeerSnapshot, Snapshot};
 use super::table::PeerTable;
 use super::window::{Place, Seen, Window};
 use super::{GuardConfig, IssueError, Message, Refusal};
@@ -106,6 +107,16 @@ impl Peers {
     /// The numbers of active and of dormant peers.
     pub(super) fn active_and_dormant_counts(&self) -> (usize, usize) {
         (self.peers.active_count(), self.peers.dormant_count())
+    }
+
+    pub(super) fn snapshot(&self, now: MonotonicNs) -> Snapshot {
+        let peers = self.peers.iter().map(|(name, peer)| PeerSnapshot::new(name, peer, now, &self.config));
+        Snapshot {
+            peers: peers.collect(),
+            max_peers: self.config.limits.max_peers,
+            quarantine_of_all_left_ms: quarantine_left_ms(self.all_quarantined_since, now, &self.config),
+            lease: self.has_lease().then(|| self.lease()),
+        }
     }
 
     /// Starts the counter after `lease`, which was unreadable when the guard opened and has now been read.

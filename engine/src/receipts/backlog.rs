@@ -26,6 +26,10 @@ impl Backlog {
         self.total
     }
 
+    pub fn shares(&self) -> impl Iterator<Item = (Option<Did>, usize)> {
+        self.by_share.iter().map(|(share, messages)| (*share, *messages))
+    }
+
     pub fn has_room_for(&self, sender: Sender, capacity: usize) -> bool {
         let own = self.by_share.get(&share_of(sender)).copied().unwrap_or(0);
         own < capacity.saturating_sub(self.total)

@@ -44,7 +44,6 @@ impl Deferred {
     }
 
     /// The number of deferred messages.
-    #[cfg(test)]
     pub(super) const fn occupied(&self) -> usize {
         self.occupied
     }

@@ -18,6 +18,7 @@ use super::frame::{Frame, NO_RECEIPT};
 use super::rate_limit::RateLimit;
 use super::seen::{Seen, SeenKey};
 use super::sending::Waiter;
+use super::snapshot::Snapshot;
 use super::waits::Waits;
 use super::{Attempt, Cause, Device, Dropped, Handled, Kind, Message, NotTaken, ReceiptsConfig, Stalled};
 use crate::bugs::Bug;
@@ -214,6 +215,19 @@ impl Receipts {
     pub fn traffic(&self) -> Traffic {
         let tables = self.0.locked();
         Traffic { waiting: tables.waits.len(), backlog: tables.backlog.total(), ..tables.traffic.clone() }
+    }
+
+    /// Copies the tables.
+    #[doc(hidden)]
+    pub fn snapshot(&self) -> Snapshot {
+        let tables = self.0.locked();
+        Snapshot {
+            waits: tables.waits.iter().collect(),
+            seen: tables.seen.newest_first().collect(),
+            backlog: tables.backlog.shares().collect(),
+            deferred: tables.deferred.occupied(),
+            config: self.0.config,
+        }
     }
 
     /// The failure counts so far.

@@ -25,6 +25,8 @@ pub mod rate_limit;
 pub mod seen;
 mod sending;
 #[doc(hidden)]
+pub mod snapshot;
+#[doc(hidden)]
 pub mod waits;
 
 pub use config::ReceiptsConfig;

@@ -54,6 +54,10 @@ impl Seen {
         self.record_key(SeenKey { attempt, content: None })
     }
 
+    pub(super) fn newest_first(&self) -> impl Iterator<Item = Attempt> {
+        self.by_time.values().rev().map(|key| key.attempt)
+    }
+
     pub(super) fn remembers_key(&self, attempt: SeenKey) -> bool {
         self.last_seen.contains_key(&self.key_for(attempt))
     }

@@ -8,6 +8,7 @@
 //! timers: the sender calls `Waits::due` at the end of each window and delay.
 
 use super::frame::{Attempt, MessageId};
+use super::snapshot::Wait;
 use crate::bugs::{Bug, Bugs};
 use crate::identity::Did;
 use crate::units::MonotonicNs;
@@ -102,6 +103,14 @@ impl<T> Waits<T> {
     /// The number of waiting sends.
     pub(super) fn len(&self) -> usize {
         self.waits.len()
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = Wait> {
+        self.waits.iter().map(|(&(peer, message), send)| Wait {
+            attempt: Attempt { peer, message, number: send.number },
+            is_window_open: send.is_window_open,
+            deadline: send.deadline,
+        })
     }
 
     /// Whether no send is waiting.

@@ -5,7 +5,7 @@
 //! the submission is cancelled.
 
 use super::events::{Ending, RegistryEvent};
-use super::reservations::Reservations;
+use super::reservations::{Reservations, Snapshot};
 use super::{Certificate, Counters, Message, NotReserved, RegistryConfig, Rejection, WhenRejected};
 use crate::bugs::Bug;
 use crate::host::Host;
@@ -48,6 +48,12 @@ impl Registry {
     #[doc(hidden)]
     pub fn last_evicted_signer(&self) -> Option<[u8; 32]> {
         locked(&self.reservations).last_evicted_signer()
+    }
+
+    /// Copies the ids.
+    #[doc(hidden)]
+    pub fn snapshot(&self) -> Snapshot {
+        locked(&self.reservations).snapshot()
     }
 
     /// The counters of this registry and its clones.

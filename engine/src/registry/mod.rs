@@ -29,3 +29,5 @@ pub use error::{NotReserved, Rejection};
 #[doc(hidden)]
 pub use memory::max_memory_bytes;
 pub use message::{Certificate, Message, MessageId};
+#[doc(hidden)]
+pub use reservations::Snapshot;

@@ -17,6 +17,22 @@ enum HandlerState {
     Ended,
 }
 
+/// A copy of what a registry holds, for a developer to look at.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Snapshot {
+    /// The messages whose ids count against the limit, in order of expiry.
+    pub reserved: Vec<Message>,
+    /// The number of handlers that are running.
+    pub running: usize,
+    /// The number of signers whose newest certificate is known.
+    pub signers: usize,
+    /// The registry's settings.
+    pub config: RegistryConfig,
+    /// The limit on ids.
+    pub capacity: usize,
+}
+
 /// The ids that no other delivery may use.
 #[derive(Debug, Default)]
 pub(super) struct Reservations {
@@ -53,6 +69,16 @@ impl Reservations {
 
     pub fn counters(&self) -> Counters {
         Counters { ids: self.len(), signers: self.certificates.len(), ..self.counts.clone() }
+    }
+
+    pub fn snapshot(&self) -> Snapshot {
+        Snapshot {
+            reserved: self.unexpired.iter().map(|&(expires_at_s, id)| Message { id, expires_at_s }).collect(),
+            running: self.ids.values().filter(|handler| **handler == HandlerState::Running).count(),
+            signers: self.certificates.len(),
+            config: self.config,
+            capacity: self.config.capacity(),
+        }
     }
 
     /// Expires every id whose message is no longer valid, and returns those ids.

@@ -14,7 +14,7 @@ use super::message::MessageKind;
 use super::quota::{QuotaConfig, payer};
 use super::record::Introducer;
 use super::slots::{DEFAULT_SUCCESSORS, NoFreeSlot, Occupancy, SlotLease, SlotLimits};
-use super::tables::{ArrivingTransaction, BadStream, Counters, Tables, TransitionOutcome};
+use super::tables::{ArrivingTransaction, BadStream, Counters, Snapshot, Tables, TransitionOutcome};
 use super::transaction::spent_with_bugs;
 use super::tuning::Tuning;
 use super::verify::{Verified, apply_key_bugs};
@@ -439,6 +439,13 @@ impl Streams {
     /// How many streams a table holds, staged ones included.
     pub fn streams(&self, table: Table) -> usize {
         self.read(|tables| tables.stream_count(table)).unwrap_or(0)
+    }
+
+    /// Copies the tables. Returns `None` if the node has no store.
+    #[doc(hidden)]
+    pub fn snapshot(&self) -> Option<Snapshot> {
+        let connections = self.occupancy.connections();
+        self.read(|tables| tables.snapshot(connections))
     }
 
     /// Calls `read` with the tables locked. Returns `None` if the node has no store.

@@ -44,7 +44,7 @@ pub use error::{AdmitError, OpenError, Refusal, ReserveError, TakeError};
 #[doc(inline)]
 pub use record::Introducer;
 #[doc(hidden)]
-pub use tables::{BadStream, SWEPT_AT_A_TIME, StateDigest, TableUse, Unrestorable};
+pub use tables::{BadStream, SWEPT_AT_A_TIME, Snapshot, StateDigest, TableUse, Unrestorable};
 pub use tables::{Counters, RefusedByLimit};
 #[doc(hidden)]
 pub use transaction::{RELAY_INBOX_MAX_MS, spent};

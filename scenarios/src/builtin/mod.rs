@@ -10,15 +10,18 @@ mod judge_fuzz_tests;
 pub mod real_cost;
 pub mod receipts;
 pub mod registry;
+mod state;
 pub mod store;
 pub mod streams;
 
 use groundhog_reports::timeline::{Caption, SequenceNumbers};
 use groundhog_sim::ledger::observer::Line;
 
-/// Gives `runner`, which must not import this module, the captions of the built-in protections' events.
+/// Gives `runner`, which must not import this module, the captions of the built-in protections' events and the
+/// descriptions of their tables.
 pub fn register() {
     crate::runner::timeline::DESCRIBER.get_or_init(|| caption);
+    crate::runner::node_state::INSPECTOR.get_or_init(state::inspector);
 }
 
 /// The caption of an event in a sequence diagram, or `None` to omit the event.

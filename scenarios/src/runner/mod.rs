@@ -12,6 +12,7 @@ mod external_shrinking;
 pub mod incidents;
 #[cfg(feature = "builtin")]
 pub mod judge;
+pub mod node_state;
 pub mod noise;
 pub mod options;
 pub mod random_settings;

@@ -32,6 +32,10 @@ fn a_store_has_only_the_records_from_before_the_given_time() {
             );
         }
         run("replay out/plan.json --node 0 --disk c", exit::ERROR, "use a new or empty folder");
+        let empty = folder.path().join("empty");
+        std::fs::create_dir(&empty).unwrap();
+        let here = groundhog_in(&empty, &["replay", "../out/plan.json", "--node", "0", "--disk", "."]);
+        assert_exit(&here, exit::SUCCESS, "store list");
         run("replay out/plan.json --disk d", exit::ERROR, "needs --node");
         run("replay out/plan.json --disk d --node 0 --max-polls 5", exit::INCOMPLETE, "not written");
     }

@@ -228,6 +228,7 @@ impl Ledger {
             self.readers.monitor.event(at, event, view, &mut self.violations);
         }
         if self.violations.len() > violations_before {
+            on_violation(&self.violations[violations_before..]);
             self.unmute_sink();
         }
         if let Some(sink) = &mut self.sink {
@@ -280,4 +281,11 @@ impl Ledger {
         let (fingerprint, checkpoints) = self.fingerprint.clone().finish();
         Outcome { fingerprint, checkpoints, events, ..outcome }
     }
+}
+
+/// A place for a debugger's breakpoint, which the manual names. The stack still has the code that caused the event.
+#[cold]
+#[inline(never)]
+fn on_violation(violations: &[Violation]) {
+    std::hint::black_box(violations);
 }

@@ -114,7 +114,7 @@ impl World {
             // The queue is never empty, because it holds an `End`, `Retry`, `Visit` or `Probe` until the run has ended.
             let entry = self.timeline.pop().expect("the end is always due");
             self.count_idle_time(previous);
-            self.copy_disk_if_due();
+            self.copy_node_if_due();
             self.process_entry(entry);
             processed += 1;
             if processed >= ENTRIES_PER_BATCH && stop.load(Ordering::Relaxed) {

@@ -15,7 +15,6 @@ pub(crate) mod completions;
 mod crash_triggers;
 pub mod disk;
 mod disk_calls;
-pub(crate) mod disk_copy;
 mod disk_faults;
 mod disk_timing;
 mod drain;
@@ -36,6 +35,7 @@ pub(crate) mod liveness;
 pub(crate) mod logs;
 mod machine;
 pub mod network;
+pub(crate) mod node_copy;
 mod node_handle;
 pub mod nondeterminism;
 pub(crate) mod options;
@@ -187,7 +187,7 @@ pub struct World {
     pub(crate) failure: Option<String>,
     /// Lists crash points, if the run is part of a crash sweep.
     prober: Option<Box<Prober>>,
-    disk_copier: Option<Box<disk_copy::DiskCopier>>,
+    node_copier: Option<Box<node_copy::NodeCopier>>,
     #[cfg(feature = "external")]
     parts: Weak<run_state::Parts>,
     results: Option<ExposedResults>,

@@ -105,7 +105,7 @@ impl World {
                 nondeterminism: nondeterminism.map(Arc::new),
                 store_root,
                 failure: None,
-                disk_copier: None,
+                node_copier: None,
                 #[cfg(feature = "external")]
                 parts: Default::default(),
                 results: ExposedResults::new(&plan, probe.is_some(), externally_visible_events),

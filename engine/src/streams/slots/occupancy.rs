@@ -44,6 +44,10 @@ impl Occupancy {
         locked(&self.0).peers.range((*peer, 0)..=(*peer, u16::MAX)).next().is_some()
     }
 
+    pub fn connections(&self) -> Vec<(Did, SlotIndex)> {
+        locked(&self.0).peers.iter().map(|(peer, slot)| (*peer, SlotIndex::new(*slot))).collect()
+    }
+
     /// Takes the least used free slot. `floor_use` returns how much of its floor each slot uses.
     pub fn take(&self, peer: Did, floor_use: impl FnOnce() -> Vec<u32>) -> Result<SlotLease, NoFreeSlot> {
         let Occupants { is_taken: taken, peers } = &mut *locked(&self.0);

@@ -13,6 +13,7 @@ mod counters;
 mod custody;
 mod reserve;
 mod restore;
+mod snapshot;
 mod state;
 mod sweep;
 
@@ -20,6 +21,7 @@ pub(super) use admit::ArrivingTransaction;
 pub use counters::{Counters, RefusedByLimit, TableUse};
 pub(super) use restore::decode_stream;
 pub use restore::{BadStream, Unrestorable};
+pub use snapshot::Snapshot;
 pub use state::StateDigest;
 pub use sweep::SWEPT_AT_A_TIME;
 

@@ -74,7 +74,7 @@ pub fn introducer_name(introducer: Introducer) -> String {
 }
 
 /// Formats a wall-clock time as a UTC date, or in milliseconds if it is beyond the calendar's range.
-fn format_time(WallMs(unix_ms): WallMs) -> String {
+pub fn format_time(WallMs(unix_ms): WallMs) -> String {
     match i64::try_from(unix_ms).map(jiff::Timestamp::from_millisecond) {
         Ok(Ok(timestamp)) => timestamp.strftime("%F %T UTC").to_string(),
         _ => format!("at {unix_ms} ms"),

@@ -155,7 +155,7 @@ fn journal_json(store: &Store) -> Value {
     })
 }
 
-const fn regime_name(regime: Regime) -> &'static str {
+pub const fn regime_name(regime: Regime) -> &'static str {
     match regime {
         Regime::Unproven => "unproven",
         Regime::Durable => "durable",

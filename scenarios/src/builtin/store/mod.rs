@@ -8,7 +8,8 @@ mod directory;
 mod guard;
 mod streams;
 
-pub use describe::introducer_name;
+pub use describe::{format_time, introducer_name};
+pub use guard::regime_name;
 
 use crate::support::Result;
 use crate::support::print::text::{self, width, wrapped};

@@ -1,6 +1,7 @@
 //! `groundhog store list`, `check` and `clear` for a streams store.
 
 use super::{Clear, Inspect, describe, directory, parse_name};
+use crate::builtin::state::store_totals;
 use crate::runner::exit::{print_answer, print_failures};
 use crate::support::Result;
 use crate::support::invocation::current_command_line;
@@ -36,6 +37,7 @@ pub fn list(arguments: &Inspect) -> Result<Exit> {
         );
     } else {
         text::out(&listing(inspection.records.iter(), &inspection));
+        text::out(&store_totals(inspection.records.iter().filter_map(|record| record.finding.as_ref().ok())));
     }
     Ok(Exit::Passed)
 }

@@ -7,6 +7,7 @@
 mod disk;
 mod filter;
 mod message;
+mod moment;
 mod pattern;
 mod printer;
 
@@ -54,7 +55,7 @@ pub struct Arguments {
     pub stream: Vec<StreamPattern>,
     /// Follow one message, such as 1#70, from its offer to its outcome. Any name that a listing gives it works too
     #[arg(long, value_name = "ID",
-        conflicts_with_all = ["node", "stream", "around", "within", "last", "invariant", "columns", "json", "disk", "at"])]
+        conflicts_with_all = ["node", "stream", "around", "within", "last", "invariant", "columns", "json"])]
     pub message: Option<String>,
     /// Show only events around this simulated time.
     #[arg(long, value_name = "SECONDS", value_parser = parse_simulated_us)]
@@ -82,7 +83,7 @@ pub struct Arguments {
     #[arg(long)]
     pub json: bool,
     #[command(flatten)]
-    disk_options: disk::DiskOptions,
+    look_options: moment::LookOptions,
     #[command(flatten)]
     pub polls: Polls,
     /// Memory limit of the process, in MiB [default: 4096, and at most a quarter of `ulimit -v`]
@@ -171,8 +172,8 @@ fn invariant_in_verdict(plan: &Plan, outcome: &Outcome) -> Option<String> {
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let plan = target::read_plan(&arguments.plan)?;
     let run_settings = RunSettings { max_polls: arguments.polls.max_polls, ..RunSettings::default() };
-    if let Some(folder) = &arguments.disk_options.disk {
-        return disk::main(arguments, &plan, &run_settings, folder);
+    if let Some(flag) = arguments.look_options.flag() {
+        return moment::main(arguments, &plan, &run_settings, flag);
     }
     let repeat = arguments.repeat_command(&arguments.stream);
     if let Some(name) = &arguments.message {

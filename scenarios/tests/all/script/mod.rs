@@ -5,6 +5,7 @@ mod edited_plans;
 mod excuses;
 mod guard_records;
 mod large;
+mod node_state;
 mod random;
 mod recovery;
 mod repetitions;
@@ -59,6 +60,17 @@ impl Scripted {
     fn plan(&self, options: &str) -> Plan {
         Plan::from_json(&self.assert(&format!("plan test.toml {options}"), exit::SUCCESS, "")).unwrap()
     }
+}
+
+#[test]
+fn a_message_in_chunks_becomes_mail() {
+    let crash = "do = 'process-crash', at_us = '50ms', node = 2, down_us = '2s'";
+    let send = "do = 'send', at_us = '1s', node = 0, to = 2, bytes = 3000, copies = 2";
+    Scripted::new(
+        "peers.chunk_bytes = 1024\nmail = { lifetime_ms = 60000, drain_every_ms = 1000 }",
+        &[crash, send],
+    )
+    .assert("run test.toml", exit::SUCCESS, "1 sent, 1 delivered");
 }
 
 #[test]

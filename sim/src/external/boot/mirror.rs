@@ -45,10 +45,10 @@ fn visible_files(disk: &Disk) -> Directory {
     directory
 }
 
-/// Creates `folder` with the files that a node finds on this disk.
+/// Writes the files that a node finds on this disk to `folder`, which must be new or empty.
 ///
 /// # Errors
-/// If `folder` exists or cannot be written, or a name on the disk would lead out of it.
+/// If `folder` has files or cannot be written, or a name on the disk would lead out of it.
 pub fn write_disk(disk: &Disk, folder: &Path) -> io::Result<()> {
     let files = visible_files(disk);
     // Only the names of an external program are known to be encoded real names.
@@ -56,6 +56,9 @@ pub fn write_disk(disk: &Disk, folder: &Path) -> io::Result<()> {
         |path: &str| file_name::decode(path).components().all(|part| matches!(part, Component::Normal(_)));
     match files.paths().iter().find(|path| !is_inside(path)) {
         Some(path) => Err(io::Error::other(format!("`{path}` cannot be the name of a real file"))),
+        None if folder.read_dir().is_ok_and(|mut entries| entries.next().is_none()) => {
+            files.write_into(folder)
+        }
         None => files.write_to(folder),
     }
 }

@@ -15,6 +15,10 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, FileTypeExt};
 use std::path::{Path, PathBuf};
 
+fn create_private_directory(path: &Path) -> io::Result<()> {
+    DirBuilder::new().mode(0o700).create(path)
+}
+
 /// Identifies a file apart from its names, like an inode number.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FileId(pub u64);
@@ -152,10 +156,14 @@ impl Directory {
     /// Creates `root` with these contents. Only the owner gets access, because permissions are not simulated
     /// and some programs refuse files that others can read.
     pub fn write_to(&self, root: &Path) -> io::Result<()> {
-        let create_directory = |path: &Path| DirBuilder::new().mode(0o700).create(path);
-        create_directory(root)?;
+        create_private_directory(root)?;
+        self.write_into(root)
+    }
+
+    /// Like [`Self::write_to`], for a `root` that exists and is empty.
+    pub fn write_into(&self, root: &Path) -> io::Result<()> {
         for (path, _) in self.entries.iter().filter(|(_, id)| id.is_none()) {
-            create_directory(&real_path(root, path))?;
+            create_private_directory(&real_path(root, path))?;
         }
         for Content { bytes, names } in self.files.values() {
             let first = real_path(root, &names[0]);

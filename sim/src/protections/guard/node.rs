@@ -80,6 +80,7 @@ pub(super) async fn run(peer: Peer) {
         Err(error) => return peer.exit_and_restart(exit_reason(&error)),
     };
     peer.node.on_visit(&guard, visit::run);
+    peer.node.on_snapshot(&guard, |observed, now| observed.guard.snapshot(now));
     if settings.is_probed(peer.id()) {
         peer.start("prober", probes::run(peer.clone(), settings, Arc::clone(&guard)));
     }

@@ -225,6 +225,10 @@ impl ObservedReceipts {
         self.observer.observe(Call::CountersRead(self.counters()));
     }
 
+    pub fn snapshot(&self) -> groundhog_engine::receipts::snapshot::Snapshot {
+        self.receipts.snapshot()
+    }
+
     pub fn traffic(&self) -> groundhog_engine::receipts::Traffic {
         self.receipts.traffic()
     }

@@ -187,6 +187,9 @@ impl Program for Registry {
             peer.start("answers", Arc::clone(&client).read_answers());
             let visited = Arc::new(server.visited());
             peer.node.on_visit(&visited, Visited::visit);
+            peer.node.on_snapshot(&visited, |visited, _| {
+                Vec::from_iter(visited.registries.iter().map(|registry| registry.snapshot()))
+            });
             peer.ready();
             if peer.id() == PROBER && (config.probes > 0 || config.probe_floods == 1) {
                 peer.start("prober", probes::run(peer.clone(), config));

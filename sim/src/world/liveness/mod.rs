@@ -136,7 +136,7 @@ impl World {
         self.ended = self.failure.is_some();
         let checks_rest = self.liveness.rest.is_some();
         if !checks_rest {
-            self.copy_disk_at_end();
+            self.copy_node_at_end();
             self.ledger.mute_sink();
         }
         // The fingerprint includes rest, and must not depend on the selected invariants.

@@ -51,6 +51,7 @@ pub(super) async fn run(peer: Peer) {
     peer.start("listener", device.clone().receive_control_messages(receipts.clone()));
     let visited = Arc::new((device.clone(), receipts.clone()));
     peer.node.on_visit(&visited, visit::run);
+    peer.node.on_snapshot(&receipts, |receipts, _| receipts.snapshot());
     let for_invariants = receipts.clone();
     peer.ready_with_state(move || for_invariants.counters());
     let floods_enabled = config.faults.probe_floods == 1;

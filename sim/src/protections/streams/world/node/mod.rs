@@ -197,6 +197,7 @@ pub async fn run_boot(machine: world::Node) {
     let counters = process.engine.streams().watch_counters();
     let read_counters: StateProvider = Box::new(move || Some(Box::new(counters()?)));
     machine.on_visit(&process, visit::run);
+    machine.on_snapshot(&process, |process, _| process.engine.streams().snapshot());
     machine.ready(Some(read_counters));
     // Start a reader for each lane when its first frame arrives. The world queues such lanes in the node's
     // volatile state, which a crash discards.

@@ -1,0 +1,229 @@
+//! The slots, custody and windows of a streams node or store.
+
+use super::page::{Page, number, share};
+use crate::builtin::store::introducer_name;
+use crate::runner::node_state::Look;
+use groundhog_engine::identity::Did;
+use groundhog_engine::streams::key::StreamKey;
+use groundhog_engine::streams::record::{CUSTODY_MAX_ENTRIES, CustodyEntry, Introducer, Stored};
+use groundhog_engine::streams::slots::{DEFAULT_SUCCESSORS, SlotIndex, SlotLimits};
+use groundhog_engine::streams::window::Window;
+use groundhog_engine::streams::{STREAM_CAPACITY, Snapshot};
+use groundhog_engine::units::WallMs;
+use groundhog_reports::{count, counted};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+struct Receiver<'a> {
+    key: &'a StreamKey,
+    window: &'a Window,
+    custody: &'a [CustodyEntry],
+    introducer: Introducer,
+    spent: WallMs,
+}
+
+/// The streams that are charged to one introducer.
+struct Holding {
+    introducer: Introducer,
+    streams: usize,
+    origins: BTreeSet<Did>,
+    first_spent: WallMs,
+}
+
+pub fn describe(page: &mut Page, look: &Look<'_>, snapshot: Option<&Snapshot>) {
+    let Some(snapshot) = snapshot else { return page.fact("store", "none, so every message is refused") };
+    let receivers = receivers(snapshot.streams.iter());
+    let senders = snapshot.streams.len() - receivers.len();
+    let mut tables = format!(
+        "{} receiver and {} sender streams, of {} each",
+        number(receivers.len()),
+        number(senders),
+        number(snapshot.capacity)
+    );
+    if snapshot.unrestorable > 0 {
+        tables += &format!(", less {}", counted(snapshot.unrestorable as u64, "damaged record"));
+    }
+    page.fact("tables", &tables);
+    let holder = |page: &Page, slot| holder(page, look, snapshot, slot);
+    add_slots(page, &receivers, snapshot.slots, Some(&holder));
+    add_custody(page, &receivers, snapshot.custody_limit);
+    add_windows(page, receivers);
+    if look.is_verbose {
+        add_leases(page, &snapshot.streams);
+    }
+}
+
+/// The totals of a real store, which does not record the limits of its node.
+pub fn store_totals<'a>(streams: impl Iterator<Item = &'a Stored>) -> String {
+    let receivers = receivers(streams);
+    let mut page = Page::of_store();
+    if !receivers.is_empty() {
+        page.fact(
+            "limits",
+            &format!("assumed to be the defaults, with tables of {}", number(STREAM_CAPACITY)),
+        );
+        add_slots(&mut page, &receivers, SlotLimits::for_successors(DEFAULT_SUCCESSORS), None);
+        add_custody(&mut page, &receivers, CUSTODY_MAX_ENTRIES);
+    }
+    page.finish()
+}
+
+fn receivers<'a>(streams: impl Iterator<Item = &'a Stored>) -> Vec<Receiver<'a>> {
+    let receiver = |stored: &'a Stored| match stored {
+        Stored::Receiver { key, window, custody, introducer, spent } => {
+            Some(Receiver { key, window, custody, introducer: *introducer, spent: *spent })
+        }
+        Stored::Sender { .. } => None,
+    };
+    streams.filter_map(receiver).collect()
+}
+
+fn stream_name(page: &Page, key: &StreamKey) -> String {
+    format!("{}->{}/{}", page.name(key.origin), page.name(key.destination), key.class)
+}
+
+/// The peer that is connected through a slot, or that last was.
+fn holder(page: &Page, look: &Look<'_>, snapshot: &Snapshot, slot: SlotIndex) -> String {
+    if let Some((peer, _)) = snapshot.connections.iter().find(|(_, taken)| *taken == slot) {
+        return page.name(*peer);
+    }
+    let mut holders = look.history.slot_holders.get(&(look.node, slot.get())).into_iter().flatten();
+    holders
+        .rfind(|(since, _)| *since < look.time)
+        .map_or("-".to_owned(), |(_, peer)| format!("was n{}", peer.0))
+}
+
+fn holdings(receivers: &[Receiver<'_>]) -> Vec<Holding> {
+    let mut by_introducer = BTreeMap::new();
+    for &Receiver { key, introducer, spent, .. } in receivers {
+        let empty = Holding { introducer, streams: 0, origins: BTreeSet::new(), first_spent: spent };
+        let holding = by_introducer.entry(introducer).or_insert(empty);
+        holding.streams += 1;
+        holding.origins.insert(key.origin);
+        holding.first_spent = holding.first_spent.min(spent);
+    }
+    let mut holdings: Vec<Holding> = by_introducer.into_values().collect();
+    holdings.sort_by_key(|holding| Reverse(holding.streams));
+    holdings
+}
+
+impl Holding {
+    /// The streams that it may have without the pool, and the number that it has in the pool.
+    fn floor_and_pooled(&self, limits: SlotLimits) -> (usize, usize) {
+        let with_pool = |floor: u32| (floor as usize, self.streams.saturating_sub(floor as usize));
+        match self.introducer {
+            Introducer::Slot(slot) if slot.get() < limits.slots => with_pool(limits.floor),
+            // A slot that no longer exists counts only against the table.
+            Introducer::Slot(_) => (0, 0),
+            Introducer::Slotless => with_pool(0),
+            Introducer::Inbox => (limits.inbox as usize, 0),
+            Introducer::Own => (limits.self_share as usize, 0),
+        }
+    }
+}
+
+type HolderOf<'a> = &'a dyn Fn(&Page, SlotIndex) -> String;
+
+fn add_slots(page: &mut Page, receivers: &[Receiver<'_>], limits: SlotLimits, holder: Option<HolderOf<'_>>) {
+    let holdings = holdings(receivers);
+    let in_pool = || holdings.iter().map(|holding| holding.floor_and_pooled(limits).1);
+    let used = holdings.iter().filter(|holding| matches!(holding.introducer, Introducer::Slot(_))).count();
+    let mut summary = format!(
+        "{} have streams; the pool holds {}",
+        share(used, limits.slots.into()),
+        share(in_pool().sum(), limits.pool as usize)
+    );
+    if let above_floor @ 2.. = in_pool().filter(|pooled| *pooled > 0).count() {
+        let claim = count(limits.fair_claim(above_floor as u32).into());
+        summary += &format!(", and each of its {} users may add to it up to {claim}", number(above_floor));
+    }
+    page.fact("slots", &summary);
+
+    let row = |holding: &Holding| {
+        let (floor, pooled) = holding.floor_and_pooled(limits);
+        let mut row = vec![introducer_name(holding.introducer)];
+        if let Some(holder) = holder {
+            row.push(if let Introducer::Slot(slot) = holding.introducer {
+                holder(page, slot)
+            } else {
+                "-".into()
+            });
+        }
+        let origins = match Vec::from_iter(&holding.origins)[..] {
+            [only] => page.name(*only),
+            ref several => number(several.len()),
+        };
+        row.extend([share(holding.streams - pooled, floor), number(pooled), origins]);
+        row.push(page.wall_time(holding.first_spent));
+        row
+    };
+    let rows: Vec<Vec<String>> = holdings.iter().map(row).collect();
+    let mut headings = vec!["introducer", "peer", "floor", "pool", "origins", "frees"];
+    if holder.is_none() {
+        headings.remove(1);
+    }
+    page.table(&headings, &rows);
+}
+
+fn add_custody(page: &mut Page, receivers: &[Receiver<'_>], limit: usize) {
+    let mut by_stream = Vec::new();
+    for receiver in receivers {
+        // The next admission removes spent entries before it looks for room.
+        let live = Vec::from_iter(receiver.custody.iter().filter(|entry| !page.has_passed(entry.spent)));
+        if let Some(first_spent) = live.iter().map(|entry| entry.spent).min() {
+            by_stream.push((first_spent, receiver.key, live));
+        }
+    }
+    by_stream.sort_by_key(|(first_spent, key, _)| (*first_spent, **key));
+    let held: usize = by_stream.iter().map(|(_, _, entries)| entries.len()).sum();
+    let mut summary = format!("{} mails are admitted, but not taken by the application", share(held, limit));
+    if let Some((first_spent, ..)) = by_stream.first()
+        && held >= limit
+    {
+        let until = page.wall_time(*first_spent);
+        summary += &format!(". It is full: new mail is refused until one is taken, or expires at {until}");
+    }
+    page.fact("custody", &summary);
+
+    let row = |(first_spent, key, entries): &(WallMs, &StreamKey, Vec<&CustodyEntry>)| {
+        let sequences: BTreeSet<_> = entries.iter().map(|entry| entry.sequence).collect();
+        let sequences = match Vec::from_iter(sequences)[..] {
+            [first, .., last] => format!("#{first} to #{last}"),
+            ref only => format!("#{}", only[0]),
+        };
+        vec![stream_name(page, key), number(entries.len()), sequences, page.wall_time(*first_spent)]
+    };
+    let rows: Vec<Vec<String>> = by_stream.iter().map(row).collect();
+    page.table(&["stream", "mails", "sequences", "expires"], &rows);
+}
+
+fn add_windows(page: &mut Page, mut receivers: Vec<Receiver<'_>>) {
+    let spent = receivers.iter().filter(|receiver| page.has_passed(receiver.spent)).count();
+    page.fact("windows", &format!("{}, of which {} are spent", number(receivers.len()), number(spent)));
+    // The streams of nodes come before those of a flood.
+    receivers.sort_by_key(|receiver| {
+        let origin = page.node_of(receiver.key.origin);
+        (origin.is_none(), Reverse(receiver.spent), origin, *receiver.key)
+    });
+    let row = |Receiver { key, window, introducer, spent, .. }: &Receiver<'_>| {
+        vec![
+            stream_name(page, key),
+            introducer_name(*introducer),
+            format!("#{} to #{}", window.retained_min(), window.high()),
+            number(window.slots().iter().flatten().count()),
+            page.wall_time(*spent),
+        ]
+    };
+    let rows: Vec<Vec<String>> = receivers.iter().map(row).collect();
+    page.table(&["stream", "introducer", "window", "accepted", "spent"], &rows);
+}
+
+fn add_leases(page: &mut Page, streams: &[Stored]) {
+    let row = |stored: &Stored| match stored {
+        Stored::Sender { key, leased } => Some(vec![stream_name(page, key), format!("#{leased}")]),
+        Stored::Receiver { .. } => None,
+    };
+    let rows: Vec<Vec<String>> = streams.iter().filter_map(row).collect();
+    page.fact("leases", &number(rows.len()));
+    page.table(&["stream", "reserved"], &rows);
+}
