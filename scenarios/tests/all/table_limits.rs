@@ -1,6 +1,6 @@
 //! The scenarios with tight limits reach the refusals that `streams/tables` checks.
 
-use crate::common::{groundhog, stdout_json};
+use crate::common::{groundhog, single_spaced, stdout, stdout_json};
 
 /// Asserts that ten seeds of a scenario pass and refuse messages for each of `reasons`, and that the
 /// invariant `streams/tables` checked every case that it met.
@@ -38,4 +38,13 @@ fn tight_custody_fills_custody_and_the_inbox_share() {
 #[test]
 fn rewritten_records_make_streams_unavailable_or_exhausted() {
     assert_refusals("malformed-records", &["stream-unavailable", "sequence-exhausted"]);
+}
+
+#[test]
+fn the_default_seed_fills_the_table_that_its_scenario_is_named_after() {
+    for (scenario, refusal) in [("registry-flood", "refused full"), ("wait-table-full", "refused waits-full")]
+    {
+        let text = single_spaced(&stdout(&groundhog(&["run", scenario])));
+        assert!(text.contains(refusal), "{text}");
+    }
 }

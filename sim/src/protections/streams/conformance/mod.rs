@@ -9,6 +9,7 @@ pub mod carrier;
 pub mod defaults;
 pub mod drain;
 pub mod framing;
+pub mod limits;
 pub mod namespace;
 pub mod reassembly;
 pub mod references;

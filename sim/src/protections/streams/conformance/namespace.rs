@@ -9,13 +9,15 @@ use bytes::{Buf, Bytes};
 use groundhog_engine::identity::Did;
 use groundhog_engine::streams::link_local::{Epoch, NotActed};
 
+/// The simulated namespace's name, which is also the name of its directory. It selects no behaviour.
+pub const NAME: &str = "onion";
 /// The kind of an application message, followed by the length and name of the simulated namespace.
 const PREFIX: &[u8] = b"\x0c\x05onion";
 /// The size of each origin's replay window. A payload this far or further below the highest accepted number
 /// is refused.
 const WINDOW_SIZE: u64 = 64;
 /// The maximum number of origins that a receiver tracks in one epoch.
-const MAX_ORIGINS: usize = 1_024;
+pub(super) const MAX_ORIGINS: usize = 1_024;
 
 /// The fields of a namespace payload.
 #[derive(Clone, Copy, PartialEq, Eq)]

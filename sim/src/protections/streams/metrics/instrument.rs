@@ -98,11 +98,14 @@ impl StreamsInstrument {
             Observed::Unverified { message: Some(message), reason, .. } => {
                 metrics.fail(message, Failure::refusal(LossCause::UNVERIFIED, reason))
             }
-            // An attacker's copy of the chunk has come first.
+            // Another copy of the chunk has come first.
             Observed::Link {
+                node,
                 event: LinkEvent::Chunk { message: Some(message), outcome: CHUNK_AFTER_COMPLETION, .. },
                 ..
-            } => metrics.fail(message, Failure::refusal(LossCause::VERDICT, VerdictKind::Replay.id())),
+            } => {
+                metrics.fail_at(node, message, Failure::refusal(LossCause::VERDICT, VerdictKind::Replay.id()))
+            }
             Observed::AdmissionAbandoned { message: Some(message), .. } => {
                 metrics.fail(message, Failure::of_loss(LossCause::CALLER_GONE))
             }

@@ -37,9 +37,11 @@ impl StreamsWorld<'_> {
             QueuedFrame { message: Some(message), bytes: bytes.clone(), tag }
         });
         let frames: SmallVec<_> = frames.collect();
+        // Only the sender has all chunks of a message, so it must not leave the choice of a holder to the ring.
+        let is_chunked_mail = is_chunked && route == Route::Ring && self.is_mail(message);
         match route {
-            _ if self.is_mail_probe(message) => {
-                self.handle_unroutable(Direction { from, to }, &frames[0], LossCause::NO_ROUTE)
+            _ if is_chunked_mail || self.is_mail_probe(message) => {
+                self.handle_unroutable(Direction { from, to }, &frames, LossCause::NO_ROUTE)
             }
             // A search is a lookup on the ring, whose final node is found by routing.
             Route::Ring | Route::Search => self.push_over_ring(from, frames),
@@ -82,17 +84,23 @@ impl StreamsWorld<'_> {
                 self.queue_and_send(Direction { from: node, to: next }, frames);
             }
             Err(cause) => {
-                self.handle_unroutable(Direction { from: node, to: name.destination }, &frames[0], cause)
+                self.handle_unroutable(Direction { from: node, to: name.destination }, &frames, cause)
             }
         }
     }
 
-    /// Gives a message without a route to a holder of mail, or else records it as not sent. A message that is
-    /// chunked or has used up its hops never becomes mail.
-    pub(super) fn handle_unroutable(&mut self, direction: Direction, queued: &QueuedFrame, cause: LossCause) {
+    /// Gives a message without a route to a holder of mail, or else records it as not sent. A message that has
+    /// used up its hops never becomes mail. Nor does a single chunk, because a relay cannot know where the others are.
+    pub(super) fn handle_unroutable(
+        &mut self,
+        direction: Direction,
+        frames: &[QueuedFrame],
+        cause: LossCause,
+    ) {
         let node = direction.from;
-        let QueuedFrame { message, tag: FrameTag { name, chunk_index, .. }, .. } = *queued;
-        let may_be_held = chunk_index.is_none() && cause != LossCause::HOP_BUDGET;
+        let QueuedFrame { message, tag: FrameTag { name, chunk_index, .. }, .. } = frames[0];
+        let is_whole = chunk_index.is_none() || frames.len() > 1;
+        let may_be_held = is_whole && cause != LossCause::HOP_BUDGET;
         let mail = match message {
             Some(message) if may_be_held && (self.is_mail(message) || self.is_mail_probe(message)) => message,
             _ => return self.record_not_sent(message, name.copy, direction, cause),
@@ -104,7 +112,7 @@ impl StreamsWorld<'_> {
             // `send_frame` normally records the exposure, but mail does not pass through it.
             self.mark_exposed(mail);
         }
-        if !self.give_to_holder(node, queued) {
+        if !frames.iter().all(|queued| self.give_to_holder(node, queued)) {
             self.record_not_sent(message, name.copy, direction, LossCause::HOLD_REFUSED);
         }
     }

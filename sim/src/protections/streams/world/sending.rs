@@ -142,7 +142,7 @@ impl StreamsWorld<'_> {
     fn enqueue(&mut self, direction: Direction, frames: SmallVec<[QueuedFrame; 1]>) {
         let Some(sending) = self.streams_mut().sending.get_mut(&direction) else {
             let cause = self.network().disconnection_cause(direction.from, direction.to);
-            return self.handle_unroutable(direction, &frames[0], cause);
+            return self.handle_unroutable(direction, &frames, cause);
         };
         let QueuedFrame { message, tag: FrameTag { name, .. }, .. } = frames[0];
         let frame_count = frames.len();

@@ -42,12 +42,13 @@ impl Oracle {
         auditor.compare("the witness of a fork", self.delegator(&witness.delegation), Some(self.account));
     }
 
-    /// Checks that a third party accepts the unchanged evidence, and rejects it if one bit of a signed field
-    /// is flipped.
+    /// Checks that a third party accepts the unchanged evidence, and rejects it if a signed field is
+    /// changed.
     fn check_alterations(&mut self, wire: &WireEvidence, auditor: &Auditor) {
-        let alterations: [fn(&mut WireEvidence); 5] = [
+        let alterations: [fn(&mut WireEvidence); 6] = [
             |_| {},
             |evidence| evidence.accepted[31] ^= 1,
+            |evidence| evidence.accepted = evidence.incoming_digest(),
             |evidence| evidence.witnessed ^= 1,
             |evidence| evidence.incoming.id[15] ^= 1,
             |evidence| evidence.witness.delegation.expires.0 ^= 1,

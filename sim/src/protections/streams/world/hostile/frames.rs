@@ -18,6 +18,9 @@ const TRANSACTION_ID_BYTES: usize = 16;
 /// A payload's sequence number follows its marker, destination and id.
 const SEQUENCE_OFFSET: usize = PAYLOAD_MARKER.len() + ACCOUNT_BYTES + TRANSACTION_ID_BYTES;
 
+/// It is set in every byte of a LEB128 number but its last.
+const CONTINUATION_BIT: u8 = 0x80;
+
 /// Numbers for namespace payloads. They are adjacent, or apart by about the width of the namespace's window.
 const PAYLOAD_NUMBERS: &[u64] = &[0, 1, 2, 63, 64, 65];
 
@@ -32,21 +35,16 @@ enum Damage {
     Intact,
     /// The payload is truncated, or has one byte too many.
     PayloadLength,
-    /// The sequence number is encoded with more bytes than it needs.
-    OverlongSequence,
+    /// The sequence number is encoded with more bytes than it needs, or the option after it has no valid tag.
+    Spelling,
     /// One bit of the last hop's signature is flipped.
     HopSignature,
     /// Like `PayloadLength`, but in a link frame.
     LinkFrameLength,
 }
 
-const DAMAGES: &[Damage] = &[
-    Damage::Intact,
-    Damage::PayloadLength,
-    Damage::OverlongSequence,
-    Damage::HopSignature,
-    Damage::LinkFrameLength,
-];
+const DAMAGES: &[Damage] =
+    &[Damage::Intact, Damage::PayloadLength, Damage::Spelling, Damage::HopSignature, Damage::LinkFrameLength];
 
 impl HostilePeer {
     /// Returns a frame that may be damaged, and the defect that the victim must find.
@@ -57,7 +55,11 @@ impl HostilePeer {
         match self.pick(DAMAGES) {
             Damage::Intact => (bytes.into(), Form::WellFormed),
             Damage::PayloadLength => (self.truncate_or_pad(&bytes, 0), Form::UndecodablePayload),
-            Damage::OverlongSequence => (with_overlong_sequence(bytes), Form::UndecodablePayload),
+            // With an absent option, the rest of the frame is still in its place.
+            Damage::Spelling if draft.reply_via.is_none() => {
+                (with_unknown_tag(bytes), Form::UndecodablePayload)
+            }
+            Damage::Spelling => (with_overlong_sequence(bytes), Form::UndecodablePayload),
             Damage::HopSignature => {
                 // The hop's signature is the last field.
                 let signature_offset = bytes.len() - payload.seal.signature.0.len();
@@ -101,11 +103,21 @@ impl HostilePeer {
 /// Re-encodes the sequence number, a LEB128 varint, with a redundant zero byte. Its value is unchanged, so
 /// the signatures would still match, but the digest would change.
 fn with_overlong_sequence(mut payload: Vec<u8>) -> Bytes {
-    const CONTINUATION_BIT: u8 = 0x80;
-    let last_index = (SEQUENCE_OFFSET..payload.len())
-        .find(|index| payload[*index] & CONTINUATION_BIT == 0)
-        .expect("the number ends");
+    let last_index = end_of_sequence(&payload);
     payload[last_index] |= CONTINUATION_BIT;
     payload.insert(last_index + 1, 0);
     payload.into()
+}
+
+/// Replaces the tag of the option that follows the sequence number, which must be 0 or 1.
+fn with_unknown_tag(mut payload: Vec<u8>) -> Bytes {
+    let tag_index = end_of_sequence(&payload) + 1;
+    payload[tag_index] = 2;
+    payload.into()
+}
+
+/// The index of the sequence number's last byte.
+fn end_of_sequence(payload: &[u8]) -> usize {
+    let mut indices = SEQUENCE_OFFSET..payload.len();
+    indices.find(|index| payload[*index] & CONTINUATION_BIT == 0).expect("the number ends")
 }

@@ -21,6 +21,7 @@ use super::prelude::*;
 use super::sending::QueuedFrame;
 use crate::plan::Dice;
 use crate::protections::streams::conformance::framing::Form;
+use crate::protections::streams::conformance::limits;
 use crate::protections::streams::conformance::verification::wire::WirePayload;
 use crate::protections::streams::workload::hostile::{HostileBurst, Hostility};
 use groundhog_engine::identity::signing::{Crypto, KeyPair, sha256};
@@ -162,6 +163,14 @@ impl StreamsWorld<'_> {
         let peer = hostile_peers
             .entry(action.id)
             .or_insert_with(|| HostilePeer::new(plan, action.id, burst, victim));
+        if ordinal == 0 {
+            match hostility {
+                Hostility::Batches => limits::of_lane_queues(audit.auditor(Component::Scheduler, to)),
+                Hostility::Chunks => limits::of_reassembly(now, audit.auditor(Component::Reassembly, to)),
+                Hostility::Payloads => limits::of_namespace(audit.auditor(Component::Namespace, to)),
+                _ => {}
+            }
+        }
         // An auditor reports the violations of one engine component. Some frames are built with the engine's
         // encoder; if that panics, `call` reports it and returns `None`.
         let framing = audit.auditor(Component::Framing, node);

@@ -39,7 +39,7 @@ impl StreamsWorld<'_> {
     /// Gives mail to the first carrier that `sender` knows, which admits and holds it. Returns `false` if
     /// there is none.
     pub fn give_to_holder(&mut self, sender: NodeId, queued: &QueuedFrame) -> bool {
-        let &QueuedFrame { message, ref bytes, tag: FrameTag { name, .. } } = queued;
+        let &QueuedFrame { message, ref bytes, tag: FrameTag { name, chunk_index, .. } } = queued;
         let holder = self.carriers(sender, name.destination, |node| self.is_ready(node)).next();
         let Some(holder) = holder else { return false };
         let handed_over = &mut self.streams_mut().mails_handed_over;
@@ -48,7 +48,8 @@ impl StreamsWorld<'_> {
         // Only an adversary's mail has no workload message. `REPLAYED` is the copy number that marks it.
         let copy = if message.is_some() { name.copy } else { REPLAYED };
         // The mail goes straight into the holder's receiving lane, without crossing the network.
-        let defaults = Inbound::without_connection(frame, bytes.clone(), FrameTag::new(name, self.now()));
+        let tag = FrameTag { chunk_index, ..FrameTag::new(name, self.now()) };
+        let defaults = Inbound::without_connection(frame, bytes.clone(), tag);
         let inbound = Inbound { message, copy, duplicate: false, is_mail: true, ..defaults };
         self.push_to_lane(sender, holder, Box::new(inbound));
         true

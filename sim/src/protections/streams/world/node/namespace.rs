@@ -3,7 +3,7 @@
 //! A [`NamespaceModel`] predicts each result of the namespace.
 
 use super::DATA_DIRECTORY;
-use crate::protections::streams::conformance::namespace::NamespaceModel;
+use crate::protections::streams::conformance::namespace::{NAME, NamespaceModel};
 use crate::protections::streams::world::prelude::*;
 use crate::sorted::SortedMap;
 use crate::world::Node;
@@ -13,10 +13,6 @@ use groundhog_engine::streams::link_local::{
     Delegates, Epoch, Namespace, Namespaces, ReferenceNamespace, ReferenceSender, next_incarnation,
 };
 use std::sync::Mutex;
-
-/// The namespace's name, which is also the name of its directory. It is only a label, and selects no
-/// behaviour.
-const NAME: &str = "onion";
 
 /// The declaration that the engine needs before the first frame arrives. With `message_limit`, the namespace
 /// also takes over the quota on the number of messages.

@@ -3,8 +3,11 @@
 use super::{SimLane, TrackedFrame};
 use crate::protections::streams::conformance::verification::frames::Expected;
 use crate::protections::streams::world::prelude::*;
+use futures_util::FutureExt;
 use groundhog_engine::streams::node::{ReceiveError, Step};
 use groundhog_engine::streams::record::Introducer;
+use groundhog_engine::streams::verify::Verified;
+use groundhog_engine::streams::{AdmitError, Arrival};
 use std::sync::atomic::Ordering;
 
 impl SimLane<'_> {
@@ -20,9 +23,25 @@ impl SimLane<'_> {
             process.oracle().check_step(expected, step, &process.verification_auditor);
         }
         self.check_pipeline(&frame.inbound, step);
+        if let Step::Admitting { message, introducer, .. } = *step
+            && message.transaction().destination != process.config.account
+        {
+            self.check_misaddressed_admission(message, introducer);
+        }
         if matches!(step, Step::Answered { .. } | Step::TimedOut) {
             self.check_end_of_admission(frame, step);
         }
+    }
+
+    /// A lane admits mail and lookups that are signed for another node. `Streams::admit`, which an embedder may
+    /// call instead, must refuse them at once.
+    fn check_misaddressed_admission(&self, message: &Verified, introducer: Introducer) {
+        let process = self.process;
+        let Some(witness) = process.if_alive(|world| world.signer(process.node)) else { return };
+        let arrival = Arrival { introducer, link: None, witness: &witness };
+        let result = process.engine.streams().admit(message, arrival).now_or_never();
+        let is_refused = matches!(result, Some(Err(AdmitError::NotDestination { .. })));
+        process.verification_auditor.require(is_refused, "a transaction for another node was not refused");
     }
 
     /// Checks that admissions end in the order of their frames, and time out only at their deadline.
