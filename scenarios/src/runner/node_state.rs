@@ -3,6 +3,8 @@
 use crate::runner::exit::print_answer;
 use crate::support::Result;
 use crate::support::print::text::{first_of, width, wrapped};
+use groundhog_engine::streams::key::StreamKey;
+use groundhog_engine::streams::window::Digest;
 use groundhog_reports::Exit;
 use groundhog_reports::timeline::MessageNames;
 use groundhog_sim::ledger::observer::Line;
@@ -25,6 +27,9 @@ pub struct Inspector {
     pub describe: fn(&Look<'_>, &Memory) -> String,
 }
 
+/// The values that something has taken, each with its time, oldest first.
+pub type Changes<T> = Vec<(SimTime, T)>;
+
 /// What the events of a run show that its tables do not.
 #[derive(Default)]
 #[cfg_attr(not(feature = "builtin"), expect(dead_code))]
@@ -32,8 +37,12 @@ pub struct History {
     pub names: MessageNames,
     /// How often each node has lacked room, and when it last did.
     pub shortages: BTreeMap<NodeId, (u64, SimTime)>,
-    /// For each node and slot, when each peer took it.
-    pub slot_holders: BTreeMap<(NodeId, u16), Vec<(SimTime, NodeId)>>,
+    /// The peers that have taken each slot of each node.
+    pub slot_holders: BTreeMap<(NodeId, u16), Changes<NodeId>>,
+    /// The times at which each node has begun to receive each stream.
+    pub stream_openings: BTreeMap<(NodeId, StreamKey), Changes<SimTime>>,
+    /// Whether the carriers have lost each mail for each node.
+    pub mail_losses: BTreeMap<(NodeId, Digest), Changes<bool>>,
 }
 
 impl History {

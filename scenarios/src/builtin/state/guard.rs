@@ -2,7 +2,10 @@
 
 use super::page::{Page, number, share};
 use crate::builtin::store::regime_name;
+use groundhog_engine::guard::record::peer_key;
 use groundhog_engine::guard::snapshot::{PeerSnapshot, Snapshot};
+use groundhog_engine::identity::Did;
+use groundhog_engine::store::name::record_name;
 
 pub fn describe(page: &mut Page, snapshot: &Snapshot) {
     let lease = match snapshot.lease {
@@ -24,18 +27,23 @@ pub fn describe(page: &mut Page, snapshot: &Snapshot) {
         &format!("{active} active, {} dormant, {} quarantined", number(dormant), number(quarantined)),
     );
 
-    peers.sort_by_key(|peer| {
+    peers.sort_by_cached_key(|peer| {
         let is_served = !peer.is_unsupported && peer.quarantine_left_ms.is_none();
-        let node = peer.account.and_then(|account| page.node_of(account));
+        let node = account_of(page, peer).and_then(|account| page.node_of(account));
         (is_served, peer.is_dormant, node.is_none(), node)
     });
     let rows: Vec<Vec<String>> = peers.into_iter().map(|peer| row(page, peer)).collect();
     page.table(&["peer", "counter", "floor", "highest", "state"], &rows);
 }
 
+/// A damaged record may not name its peer, but the name of a node's record is known.
+fn account_of(page: &Page, peer: &PeerSnapshot) -> Option<Did> {
+    peer.account.or_else(|| page.accounts().find(|account| record_name(&peer_key(account)) == peer.record))
+}
+
 fn row(page: &Page, peer: &PeerSnapshot) -> Vec<String> {
-    let name =
-        peer.account.map_or_else(|| format!("record {}", peer.record.short()), |account| page.name(account));
+    let name = account_of(page, peer)
+        .map_or_else(|| format!("record {}", peer.record.short()), |account| page.name(account));
     let state = match peer.quarantine_left_ms {
         _ if peer.is_unsupported => "unsupported record".to_owned(),
         Some(left_ms) => format!("quarantined until {}", page.after_ms(left_ms)),

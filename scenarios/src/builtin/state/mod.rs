@@ -9,10 +9,12 @@ mod streams;
 pub use streams::store_totals;
 
 use crate::runner::node_state::{History, Inspector, Look};
-use groundhog_engine::streams::events::{CustodyStall, EngineEvent};
+use groundhog_engine::streams::events::{CustodyStall, Decision, EngineEvent};
+use groundhog_engine::streams::window::VerdictKind;
 use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::program::NodeEvent;
 use groundhog_sim::run::Memory;
+use groundhog_sim::streams::event::transaction::{MailGone, MailStep};
 use groundhog_sim::streams::event::{Event, Observed, Report};
 use groundhog_sim::units::NodeId;
 use page::Page;
@@ -27,9 +29,27 @@ fn follow(history: &mut History, line: &Line<'_>) {
         *times += 1;
         *last = line.at;
     }
-    if let Some(Event::Seen(Observed::ConnectionAdmitted { node, peer, slot, .. })) = Event::read(line.event)
-    {
-        history.slot_holders.entry((node, slot.get())).or_default().push((line.at, peer));
+    let at = line.at;
+    match Event::read(line.event) {
+        Some(Event::Seen(Observed::ConnectionAdmitted { node, peer, slot, .. })) => {
+            history.slot_holders.entry((node, slot.get())).or_default().push((at, peer));
+        }
+        Some(Event::Seen(Observed::Mail { node, transaction, step, .. })) => {
+            let is_lost = match step {
+                MailStep::Held { .. } => false,
+                MailStep::Gone { why } => why != MailGone::Fetched,
+                _ => return,
+            };
+            history.mail_losses.entry((node, transaction.digest)).or_default().push((at, is_lost));
+        }
+        Some(Event::Engine {
+            node,
+            event: Report::Own(EngineEvent::Transition { stream, decision, .. }),
+            ..
+        }) if matches!(decision, Decision::Verdict { verdict: VerdictKind::First, .. }) => {
+            history.stream_openings.entry((node, stream)).or_default().push((at, at));
+        }
+        _ => {}
     }
 }
 

@@ -76,6 +76,11 @@ impl Page {
         self.text
     }
 
+    /// The accounts of all nodes.
+    pub fn accounts(&self) -> impl Iterator<Item = Did> {
+        self.nodes.keys().copied()
+    }
+
     pub fn node_of(&self, account: Did) -> Option<NodeId> {
         self.nodes.get(&account).copied()
     }

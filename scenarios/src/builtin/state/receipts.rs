@@ -5,6 +5,7 @@ use crate::runner::node_state::Look;
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::Attempt;
 use groundhog_engine::receipts::snapshot::{Snapshot, Wait};
+use groundhog_reports::counted;
 use std::cmp::Reverse;
 
 pub fn describe(page: &mut Page, look: &Look<'_>, snapshot: &Snapshot) {
@@ -29,11 +30,11 @@ pub fn describe(page: &mut Page, look: &Look<'_>, snapshot: &Snapshot) {
 
     let mut backlog = snapshot.backlog.clone();
     backlog.sort_by_key(|(_, messages)| Reverse(*messages));
-    let total = number(backlog.iter().map(|(_, messages)| messages).sum());
+    let total = counted(backlog.iter().map(|(_, messages)| *messages as u64).sum(), "unfinished message");
     let deferred = share(*deferred, config.deferred_capacity);
-    page.fact("backlog", &format!("{total} messages are unfinished; {deferred} deferred"));
+    page.fact("backlog", &format!("{total}; {deferred} deferred"));
     let row = |(sender, messages): &(Option<Did>, usize)| {
-        vec![sender.map_or("unproven".to_owned(), |sender| page.name(sender)), number(*messages)]
+        vec![sender.map_or("all unauthenticated".to_owned(), |sender| page.name(sender)), number(*messages)]
     };
     let rows: Vec<Vec<String>> = backlog.iter().map(row).collect();
     page.table(&["sender", "messages"], &rows);

@@ -13,7 +13,7 @@ pub fn describe(page: &mut Page, look: &Look<'_>, snapshot: &Snapshot) {
     let expired = reserved.iter().filter(|message| page.has_passed(last_valid(message))).count();
     let policy = if config.when_rejected == WhenRejected::Release { "releases" } else { "keeps" };
     let summary = format!(
-        "{} ids, of which {} have expired; {}, {}; {policy} rejected ids",
+        "{} ids, of which {} expired; {}, {}; {policy} rejected ids",
         share(reserved.len(), *capacity),
         number(expired),
         counted(*running as u64, "running handler"),

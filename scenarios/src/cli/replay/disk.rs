@@ -17,7 +17,11 @@ pub fn check(folder: &Path) -> Result<()> {
         return Err("--disk: with --no-trace, the program's files are not on the simulated disk".into());
     }
     if folder.exists() && !folder.read_dir().is_ok_and(|mut entries| entries.next().is_none()) {
-        return Err(format!("--disk: {} exists; use a new or empty folder", folder.display()).into());
+        return Err(format!(
+            "--disk: {} is not an empty folder; use a new or empty folder",
+            folder.display()
+        )
+        .into());
     }
     Ok(())
 }

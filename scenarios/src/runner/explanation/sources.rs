@@ -16,13 +16,16 @@ pub(super) fn to_read(plan: &Plan, first_violated: &str, reported: &str) -> Vec<
     if !plan.protection.can_check_rest() {
         return Vec::new();
     }
-    let mut paths = Vec::new();
-    for path in [first_violated, reported].into_iter().filter_map(|id| BY_INVARIANT.get(id)).flatten() {
+    let of_invariant = |id| BY_INVARIANT.get(id).into_iter().flatten();
+    let mut paths: Vec<String> = Vec::new();
+    // The reported invariant gets at least one path.
+    for path in of_invariant(first_violated).take(MAX_PATHS - 1).chain(of_invariant(reported)) {
         let path = format!("{ENGINE}/{}", path.replace("PROTECTION", plan.protection.id()));
-        if !paths.contains(&path) && paths.len() < MAX_PATHS {
+        if !paths.iter().any(|earlier| path.starts_with(earlier)) {
             paths.push(path);
         }
     }
+    paths.truncate(MAX_PATHS);
     paths
 }
 

@@ -25,10 +25,13 @@ fn one_command_shows_who_holds_the_slots_after_a_flood() {
     let later = "do = 'send', at_us = '3.2s', node = 1, to = 0";
     let scenario = planned("config = { slot_floor = 2, slot_pool = 5 }", &[SENDS, flood, reconnect, later]);
     let text = scenario.assert("replay plan.json --state", exit::SUCCESS, "the pool holds 5 of 5");
-    assert!(text.starts_with("node 0 just before 2.01") && text.contains(" n2 2 of 2 5 7 t=605."), "{text}");
+    assert!(
+        text.starts_with("node 0 just before 2.01") && text.contains(" n2 n2 2 of 2 5 7 t=605."),
+        "{text}"
+    );
     assert!(text.contains("n1->n0/application slot 0 #0 to #2 3") && text.contains("and 4 more"), "{text}");
     let all =
-        scenario.assert("replay plan.json --state --node 0 --at 3.5 -v", exit::SUCCESS, "was n2 2 of 2");
+        scenario.assert("replay plan.json --state --node 0 --at 3.5 -v", exit::SUCCESS, "slot 1 n2 - 2 of 2");
     assert_eq!(all.matches("->n0/e2e").count(), 7, "{all}");
 
     scenario.assert("replay plan.json --disk disk", exit::SUCCESS, "");
@@ -48,7 +51,11 @@ fn one_command_shows_why_custody_is_full_and_until_when() {
         text.contains("until one is taken, or expires at t=605407.000 s") && text.contains("2 #0 to #1"),
         "{text}"
     );
+    assert!(!text.contains("has lost"), "{text}");
     scenario.assert("replay plan.json --state --node 0 --at 2", exit::SUCCESS, "It is down");
+
+    let stall = planned("", &["do = 'custody-stall', at_us = '1s', node = 0", direct]);
+    stall.assert("replay plan.json --state", exit::SUCCESS, "Every carrier has lost 64");
 }
 
 #[test]
@@ -56,7 +63,11 @@ fn the_other_protections_show_their_peers_ids_and_waits() {
     let damage = "do = 'record-truncated', at_us = '2s', node = 0, peer = 1";
     let guard = planned("protection = 'guard'", &[SENDS, damage]);
     guard.assert("replay plan.json --state --node 0 --at 1.15", exit::SUCCESS, "n1 unproven #0 #2 active");
-    guard.assert("replay plan.json --state --node 0 --at 3", exit::SUCCESS, "quarantined until t=602.");
+    guard.assert(
+        "replay plan.json --state --node 0 --at 3",
+        exit::SUCCESS,
+        "n1 unproven #0 #0 quarantined until t=602.",
+    );
 
     let registry = planned("protection = 'registry'\nregistry.max_entries = 2", &[SENDS]);
     let text = registry.assert("replay plan.json --state", exit::SUCCESS, "2 of 2 ids");
