@@ -43,7 +43,10 @@ pub(super) async fn run(observed: Arc<ObservedGuard>) -> Visit {
     loaded.retain(|record| !live.contains(&record.name));
     let unsupported =
         loaded.iter().filter(|record| kind_of(&record.image) == RecordKind::Unsupported).count();
-    let idle_peers = guard.counters().active_peers.saturating_sub(unsupported + usize::from(verdict.is_ok()));
+    let peers = guard.snapshot(peer.host().monotonic_now()).peers;
+    let listed = peers.iter().filter(|peer| !peer.is_dormant).count();
+    let idle_peers =
+        guard.counters().active_peers.max(listed).saturating_sub(unsupported + usize::from(verdict.is_ok()));
     let answer = match verdict.map_err(|refused| refused.reason) {
         Ok(_) => Answer::Served,
         Err(reason) if is_disk_full(&reason) => {

@@ -25,6 +25,7 @@ pub(super) async fn run(visited: Arc<(Device, Arc<ObservedReceipts>)>) -> Visit 
     let verdict = receipts.receive(Sender::Claimed(SENDER), &frame);
     device.peer.node.wait_until_idle().await;
     let traffic = receipts.traffic();
+    let tables = receipts.snapshot();
     let state = device.state();
     let answer = match verdict {
         Err(dropped) => Answer::Refused(dropped.id()),
@@ -32,6 +33,9 @@ pub(super) async fn run(visited: Arc<(Device, Arc<ObservedReceipts>)>) -> Visit 
         Ok(_) if !state.visit.is_handled => Answer::Refused("unhandled"),
         Ok(_) => Answer::Served,
     };
-    let unfinished = traffic.backlog.saturating_sub(state.hanging_handlers).max(state.unhandled.len());
-    Visit { answer, expired: vec![(traffic.waiting, "expired wait"), (unfinished, "unfinished message")] }
+    // The counters and the tables behind them must both be empty.
+    let waits = traffic.waiting.max(tables.waits.len());
+    let backlog = traffic.backlog.max(tables.backlog.iter().map(|(_, messages)| messages).sum());
+    let unfinished = backlog.saturating_sub(state.hanging_handlers).max(state.unhandled.len());
+    Visit { answer, expired: vec![(waits, "expired wait"), (unfinished, "unfinished message")] }
 }

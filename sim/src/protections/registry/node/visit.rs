@@ -26,7 +26,8 @@ impl Visited {
         for registry in &self.registries {
             let authenticate = async { Ok(Some(Certificate { signer, number: 0 })) };
             let result = registry.submit::<()>(message, authenticate, async { Ok(()) }).await;
-            let ids = registry.stored_ids().max(registry.counters().ids);
+            let ids =
+                registry.stored_ids().max(registry.counters().ids).max(registry.snapshot().reserved.len());
             expired_ids += ids.saturating_sub(result.is_ok().into());
             if let Err(reason) = result {
                 answer = if has_room {

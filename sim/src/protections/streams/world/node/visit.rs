@@ -25,7 +25,11 @@ pub(super) async fn run(process: Arc<Process>) -> Visit {
     let host = process.machine.host();
     let began = host.wall_now();
     let account = visitor_keys().public().did();
-    let streams = || process.engine.streams().streams(Table::Receiver);
+    let streams = || {
+        let held = process.engine.streams().snapshot().into_iter().flat_map(|snapshot| snapshot.streams);
+        let listed = held.filter(|stream| stream.table() == Table::Receiver).count();
+        listed.max(process.engine.streams().streams(Table::Receiver))
+    };
     process.apply_connection_changes();
     // Live connections may occupy every slot.
     let connection = process.engine.connect(account).ok();
