@@ -20,7 +20,6 @@ const MAX_SHORTAGES: usize = 2;
 
 pub static INSPECTOR: OnceLock<Inspector> = OnceLock::new();
 
-#[cfg_attr(not(feature = "builtin"), expect(dead_code))]
 pub struct Inspector {
     /// Adds what an event shows to the history.
     pub follow: fn(&mut History, &Line<'_>),

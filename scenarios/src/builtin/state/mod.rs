@@ -42,12 +42,12 @@ fn follow(history: &mut History, line: &Line<'_>) {
             };
             history.mail_losses.entry((node, transaction.digest)).or_default().push((at, is_lost));
         }
-        Some(Event::Engine {
-            node,
-            event: Report::Own(EngineEvent::Transition { stream, decision, .. }),
-            ..
-        }) if matches!(decision, Decision::Verdict { verdict: VerdictKind::First, .. }) => {
-            history.stream_openings.entry((node, stream)).or_default().push((at, at));
+        Some(Event::Engine { node, event: Report::Own(event), .. }) => {
+            if let EngineEvent::Transition { stream, decision, .. } = event
+                && let Decision::Verdict { verdict: VerdictKind::First, .. } = decision
+            {
+                history.stream_openings.entry((node, stream)).or_default().push((at, at));
+            }
         }
         _ => {}
     }
