@@ -245,7 +245,7 @@ mod tests {
     fn a_message_must_fit_into_a_frame_or_into_chunks() {
         let error_with = |links, bytes| validation_error(links, Class::Application, bytes, NO_ENVELOPES);
         assert_eq!(error_with(LinksPlan::default(), SMALL_BYTES), None);
-        assert_rejected(error_with(LinksPlan::default(), LONG_BYTES), "a frame holds at most");
+        assert_rejected(error_with(LinksPlan::default(), LONG_BYTES), "`peers.chunk_bytes`, a frame holds");
         assert_eq!(error_with(with_chunks(1_024), LONG_BYTES), None);
         assert_rejected(error_with(with_chunks(1_024), 60_000_000), "a message sent in chunks holds at most");
     }

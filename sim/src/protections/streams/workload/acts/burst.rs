@@ -12,6 +12,8 @@ use serde::{Deserialize, Serialize};
 /// The most data in a message that is sent in chunks. It leaves room within the maximum message size for the
 /// signatures and delegations.
 const CHUNKED_LIMIT: DataLimit = DataLimit { container: "a message sent in chunks", max_bytes: 59_000_000 };
+/// Unlike a flood, a burst can be sent in chunks, so its error names the key.
+const WHOLE_LIMIT: DataLimit = DataLimit { container: "without `peers.chunk_bytes`, a frame", ..FRAME_LIMIT };
 
 /// A series of messages from the action's node to one destination, in one class.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -105,7 +107,7 @@ impl Burst {
     /// Validates the size of its messages, its use of the namespace, and its route.
     pub(super) fn check(&self, context: &ActionContext<'_>) -> Result<(), PlanError> {
         context.ensure(self.copies > 0, "`copies` must be at least 1")?;
-        let limit = if context.plan.config.links.chunks.is_some() { CHUNKED_LIMIT } else { FRAME_LIMIT };
+        let limit = if context.plan.config.links.chunks.is_some() { CHUNKED_LIMIT } else { WHOLE_LIMIT };
         context.check_messages(self.count, self.bytes, limit)?;
         let uses_namespace = self.envelopes > 0;
         if uses_namespace {
