@@ -2,7 +2,7 @@
 //!
 //! `HONEST` labels an arrival as the original copy, and `RETRANSMITTED` as a later one. The label does not
 //! affect the expected verdict. It only matches an answer with its arrival, and an abandoned admission with
-//! an original.
+//! an original or with mail.
 
 use super::*;
 use crate::invariants::EffectCause;
@@ -149,6 +149,21 @@ fn an_abandoned_admission_counts_unless_the_disk_had_an_error() {
         judged(&mut ledger, 7, VerdictKind::Advance);
         judged(&mut ledger, 6, second_verdict);
         assert_eq!(ledger.finish().len(), usize::from(is_violation), "{has_disk_error} {second_verdict:?}");
+    }
+}
+
+#[test]
+fn abandoned_mail_is_not_taken_for_an_earlier_copy_that_still_waits() {
+    for earlier in [HONEST, RETRANSMITTED] {
+        for (verdict, violations) in [(VerdictKind::Advance, 0), (VerdictKind::Replay, 1)] {
+            let mut ledger = ledger();
+            judged(&mut ledger, 5, VerdictKind::First);
+            ledger.arrived(RECEIVER, &sent(6), earlier);
+            ledger.arrived(RECEIVER, &sent(6), Passage::FROM_INBOX);
+            abandoned(&mut ledger, 6);
+            ledger.answered(RECEIVER, &sent(6), earlier, Answer::Verdict(verdict));
+            assert_eq!(ledger.finish().len(), violations, "{earlier:?} {verdict:?}");
+        }
     }
 }
 

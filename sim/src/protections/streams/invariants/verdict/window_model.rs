@@ -89,18 +89,29 @@ impl WindowModel {
         passage: Option<Passage>,
         answer: Answer,
     ) {
-        let awaits_answer = |arrival: &Arrival| {
-            arrival.answer.is_none() && (arrival.sequence, arrival.digest_word) == (sequence, digest_word)
-        };
+        let is_copy = |arrival: &Arrival| (arrival.sequence, arrival.digest_word) == (sequence, digest_word);
+        let awaits_answer = |arrival: &Arrival| arrival.answer.is_none() && is_copy(arrival);
         let with_same_passage = self.queue.iter().position(|arrival| {
-            // `passage` is `None` for an abandoned admission. The workload only ever abandons the original
-            // copy.
-            let is_same_passage =
-                passage.map_or(arrival.passage.copy == 0, |passage| arrival.passage == passage);
+            // `passage` is `None` for an abandoned admission. The workload abandons only the original copy
+            // and mail from the relay inbox.
+            let can_be_abandoned = arrival.passage.copy == 0 || arrival.passage.is_from_inbox();
+            let is_same_passage = passage.map_or(can_be_abandoned, |passage| arrival.passage == passage);
             awaits_answer(arrival) && is_same_passage
         });
-        if let Some(index) = with_same_passage.or_else(|| self.queue.iter().position(awaits_answer)) {
-            self.queue[index].answer = Some(answer);
+        let Some(index) = with_same_passage.or_else(|| self.queue.iter().position(awaits_answer)) else {
+            return;
+        };
+        self.queue[index].answer = Some(answer);
+        // If both of those were waiting, the wrong one may have been taken for the abandoned one.
+        let is_mistaken = |arrival: &Arrival| {
+            is_copy(arrival)
+                && Some(arrival.passage) == passage
+                && matches!(arrival.answer, Some(Answer::Unscheduled))
+        };
+        if with_same_passage.is_none()
+            && let Some(mistaken) = self.queue.iter().position(is_mistaken)
+        {
+            self.queue[index].answer = self.queue[mistaken].answer.replace(answer);
         }
     }
 
