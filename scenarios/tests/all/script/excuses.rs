@@ -95,6 +95,12 @@ fn a_lossy_link_excuses_a_quarantine_only_if_it_hides_its_end() {
 }
 
 #[test]
+fn a_few_lost_retries_excuse_no_lasting_refusal() {
+    let keys = "protection = 'receipts'\nreceipts.failed_writes_per_mille = 700";
+    assert_catches_refusals("introduction-abandoned", keys);
+}
+
+#[test]
 fn inherited_records_excuse_only_the_refusals_that_they_cause() {
     assert_catches_refusals("unproven", "protection = 'guard'\nguard.inherited_peers = 4");
 }

@@ -117,9 +117,10 @@ impl Series {
         is_brief && self.has_lost_by_chance && self.refused.is_empty() && self.reason().is_none()
     }
 
-    fn takes_part_in(&self, round: usize, has_doubled: bool) -> bool {
+    fn takes_part_in(&self, round: usize, has_doubled: bool, lifetime_ns: u64) -> bool {
         let may_be_quarantined = self.lapsed.is_some() && self.reason().is_none() && has_doubled;
-        let is_unlucky = self.reason() == Some(Reason::Lossy) && round <= LAST_ROUND;
+        let is_left_to_chance = self.reason() == Some(Reason::Lossy) || self.may_have_missed_end(lifetime_ns);
+        let is_unlucky = is_left_to_chance && round <= LAST_ROUND;
         !self.is_overdue()
             && (round < FIRST_FINAL_ROUND + DECISIVE_ROUNDS || is_unlucky || may_be_quarantined)
     }
@@ -160,13 +161,16 @@ impl Retries {
     fn begin_round(&mut self) {
         let round = self.next_round;
         let has_doubled = self.doubled_pause_ns().is_some();
+        let lifetime_ns = self.lifetimes_ns / CLOCK_MARGIN;
         self.next_round += 1;
         if round == FIRST_FINAL_ROUND {
             self.serving.clear();
             self.refusals.clear();
         }
-        for (route, series) in
-            self.unserved.iter_mut().filter(|(_, series)| series.takes_part_in(round, has_doubled))
+        for (route, series) in self
+            .unserved
+            .iter_mut()
+            .filter(|(_, series)| series.takes_part_in(round, has_doubled, lifetime_ns))
         {
             if round == FIRST_FINAL_ROUND {
                 series.failure = None;
