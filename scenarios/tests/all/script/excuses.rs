@@ -49,6 +49,22 @@ fn a_damaged_record_excuses_only_its_own_route() {
 }
 
 #[test]
+fn a_lost_lease_excuses_only_link_local_traffic() {
+    let case = include_str!("../../../corpus/link-local-after-lost-lease.json");
+    let mut case: serde_json::Value = serde_json::from_str(case).unwrap();
+    let mut served = case["actions"][0].clone();
+    served["id"] = 2.into();
+    served["at_us"] = 30_000.into();
+    served["class"] = "storage".into();
+    case["actions"].as_array_mut().unwrap().push(served);
+    let plan = Plan::from_json(&case.to_string()).unwrap();
+    let outcome = run(&plan, RunOptions::default()).unwrap();
+    assert_eq!(outcome.violations, []);
+    assert!(outcome.counted(SKIP_REASONS, "damaged-data") > 0);
+    assert_catches_saboteurs(plan, "a lost lease");
+}
+
+#[test]
 fn a_full_table_or_disk_excuses_only_what_does_not_fit() {
     let sends = ["control", "storage", "e2e", "application"].iter().zip(1..).map(|(class, turn)| {
         format!("do = 'send', at_us = '1{turn}0ms', node = 2, to = 3, class = '{class}'")

@@ -56,6 +56,8 @@ fn of_refusal(world: &World, retry: &FailedRetry, refusal: &str) -> Option<Reaso
             (needed_bytes > nodes[node.index()].volatile.budget_bytes, Reason::Full)
         }
         "stream-unavailable" | "sequence-exhausted" => (has_bad_record(world, retry), Reason::Damaged),
+        // Unlike a stored window, that of a connection does not expire.
+        "stale" | "fork" if is_enveloped => (has_lost_lease(world, retry), Reason::Damaged),
         "stream-capacity-exceeded" => (is_table_full(world, retry), Reason::Full),
         "quota-table-capacity-exhausted" => (retry.has_rival(world), Reason::Full),
         "storage-unavailable" => (plan.nodes_without_store.contains(&node), Reason::Settings),
@@ -84,21 +86,37 @@ pub(super) fn is_store_removed(world: &World, node: NodeId) -> bool {
     effects.iter().any(|effect| effect.kind == EffectKind::Removed && effect.life == life)
 }
 
-/// Whether the node could not restore the record of the retry's stream.
-fn has_bad_record(world: &World, retry: &FailedRetry) -> bool {
+/// The streams to which the retry can belong.
+fn streams_of(world: &World, retry: &FailedRetry) -> Vec<StreamKey> {
     let RunState { plan, nodes, .. } = world.protection_state();
     let Burst { class, route, .. } = *burst_of(plan, retry.message);
-    let table = if retry.node == retry.from { Table::Sender } else { Table::Receiver };
     // A lookup is signed for its first hop.
     let destinations = if route == Route::Search { &nodes[..] } else { &nodes[retry.to.index()..][..1] };
-    destinations.iter().any(|destination| {
-        let stream = StreamKey {
-            network_id: NetworkId(plan.config.network_id),
-            origin: nodes[retry.from.index()].identity.did,
-            destination: destination.identity.did,
-            class,
-        };
-        let record = world.view().loaded_record(retry.node, record_name_of(table, &stream));
+    let streams = destinations.iter().map(|destination| StreamKey {
+        network_id: NetworkId(plan.config.network_id),
+        origin: nodes[retry.from.index()].identity.did,
+        destination: destination.identity.did,
+        class,
+    });
+    streams.collect()
+}
+
+/// Whether a fault has taken back a lease of the retry's stream, so that the sender uses its sequences again.
+fn has_lost_lease(world: &World, retry: &FailedRetry) -> bool {
+    streams_of(world, retry).iter().any(|stream| {
+        let record = FileId::Record(record_name_of(Table::Sender, stream));
+        world.view().effects_on(retry.from, record, Life(0)).iter().any(|effect| {
+            let lease = lease_in(&effect.lost.record());
+            effect.destroyed(|image| lease_in(image) >= lease)
+        })
+    })
+}
+
+/// Whether the node could not restore the record of the retry's stream.
+fn has_bad_record(world: &World, retry: &FailedRetry) -> bool {
+    let table = if retry.node == retry.from { Table::Sender } else { Table::Receiver };
+    streams_of(world, retry).iter().any(|stream| {
+        let record = world.view().loaded_record(retry.node, record_name_of(table, stream));
         // Only an edit of a lease brings it near the last sequence.
         let is_used_up = lease_in(&record.image) > Some(u64::MAX / 2);
         is_used_up
