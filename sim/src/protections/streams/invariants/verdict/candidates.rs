@@ -90,6 +90,11 @@ impl Candidates {
         self.states.iter().any(|candidate| candidate.classify(arrival) == verdict)
     }
 
+    /// Whether any candidate admits the arrival.
+    pub(super) fn may_admit(&self, arrival: &Arrival) -> bool {
+        self.states.iter().any(|candidate| candidate.classify(arrival).admits())
+    }
+
     /// Models the retirement that precedes the arrival's admission. A candidate that is spent by the
     /// clock of this admission is certainly retired, and becomes empty. A candidate that is spent only by a
     /// higher, earlier clock reading may have been retired, so it stays and an empty candidate is added.

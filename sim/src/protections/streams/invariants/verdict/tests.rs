@@ -168,6 +168,24 @@ fn abandoned_mail_is_not_taken_for_an_earlier_copy_that_still_waits() {
 }
 
 #[test]
+fn one_of_identical_copies_may_be_admitted_after_an_abandoned_admission_in_doubt() {
+    use VerdictKind::{Advance, Replay};
+    for (verdicts, violations) in [([Replay, Advance], 0), ([Replay, Replay], 0), ([Advance, Advance], 1)] {
+        let mut ledger = ledger();
+        judged(&mut ledger, 5, VerdictKind::First);
+        ledger.arrived(RECEIVER, &sent(6), HONEST);
+        abandoned(&mut ledger, 6);
+        disk_error(&mut ledger);
+        ledger.arrived(RECEIVER, &sent(6), RETRANSMITTED);
+        ledger.arrived(RECEIVER, &sent(6), RETRANSMITTED);
+        for verdict in verdicts {
+            ledger.answered(RECEIVER, &sent(6), RETRANSMITTED, Answer::Verdict(verdict));
+        }
+        assert_eq!(ledger.finish().len(), violations, "{verdicts:?}");
+    }
+}
+
+#[test]
 fn an_abandoned_new_stream_may_have_found_no_room() {
     for (verdict, violations) in [(VerdictKind::Replay, 0), (VerdictKind::First, 0), (VerdictKind::Late, 1)] {
         let mut ledger = ledger();

@@ -141,8 +141,10 @@ impl WindowModel {
                 }
                 Answer::Verdict(actual) => {
                     self.candidates.retire_spent(front);
-                    if !self.candidates.allows(front, actual) {
-                        match self.swap_with_identical_copy() {
+                    let is_allowed = self.candidates.allows(front, actual);
+                    // If the candidates disagree, even a refusal that fits may belong to a later copy.
+                    if !is_allowed || (!actual.admits() && self.candidates.may_admit(front)) {
+                        match self.swap_with_identical_copy(/* must_admit */ is_allowed) {
                             // Check the front arrival again, with its new answer.
                             CopySearch::Swapped => continue,
                             CopySearch::AwaitsAnswer => return None,
@@ -175,7 +177,7 @@ impl WindowModel {
     /// either order.
     ///
     /// If a later copy of the front arrival has a verdict that fits the window, swaps the two answers.
-    fn swap_with_identical_copy(&mut self) -> CopySearch {
+    fn swap_with_identical_copy(&mut self, must_admit: bool) -> CopySearch {
         let identity = |arrival: &Arrival| (arrival.sequence, arrival.digest_word, arrival.passage);
         for later in 1..self.queue.len() {
             if identity(&self.queue[later]) != identity(&self.queue[0]) {
@@ -183,7 +185,10 @@ impl WindowModel {
             }
             match self.queue[later].answer {
                 None => return CopySearch::AwaitsAnswer,
-                Some(Answer::Verdict(verdict)) if self.candidates.allows(&self.queue[0], verdict) => {
+                Some(Answer::Verdict(verdict))
+                    if (verdict.admits() || !must_admit)
+                        && self.candidates.allows(&self.queue[0], verdict) =>
+                {
                     let front_answer = self.queue[0].answer.replace(Answer::Verdict(verdict));
                     self.queue[later].answer = front_answer;
                     return CopySearch::Swapped;
