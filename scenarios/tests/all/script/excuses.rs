@@ -65,6 +65,17 @@ fn a_lost_lease_excuses_only_link_local_traffic() {
 }
 
 #[test]
+fn a_lost_lease_does_not_excuse_a_relayed_namespace() {
+    let send = "do = 'send', at_us = '100ms', node = 1, via = 2, to = 0, envelopes = 1, count = 6, every_us = '100ms'";
+    let removal = "do = 'store-removed', at_us = '150ms', node = 1";
+    let mut plan = Scripted::new("peers.namespace_bursts = 1", &[send, removal]).plan("");
+    plan.actions.retain(|action| action.at_us == 100_000);
+    plan.quiesce_us = 590_000;
+    assert_eq!(run(&plan, RunOptions::default()).unwrap().violations, []);
+    assert_catches_saboteurs(plan, "a relayed namespace");
+}
+
+#[test]
 fn a_full_table_or_disk_excuses_only_what_does_not_fit() {
     let sends = ["control", "storage", "e2e", "application"].iter().zip(1..).map(|(class, turn)| {
         format!("do = 'send', at_us = '1{turn}0ms', node = 2, to = 3, class = '{class}'")

@@ -189,6 +189,16 @@ impl Effect {
         self.cause.is_unavoidable() && has_fact(&self.lost.record()) && !has_fact(&self.left.record())
     }
 
+    /// Whether it has removed or rolled back a record. Unlike damage, that can be invisible to the engine.
+    #[cfg(feature = "streams")]
+    pub(crate) fn is_rollback_or_removal(&self) -> bool {
+        match self.cause {
+            EffectCause::LyingFlush | EffectCause::Backup => true,
+            EffectCause::Operator => self.left.record() != RecordImage::Torn,
+            _ => false,
+        }
+    }
+
     /// A sentence about the effect that refers to the file as `file`.
     pub fn describe(&self, file: &str) -> String {
         let cause = match self.cause {

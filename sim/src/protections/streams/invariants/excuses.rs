@@ -38,13 +38,12 @@ pub(super) fn rolled_back_or_cleared(
     let loss_index = effects.iter().position(|effect| destroyed(effect, subject, &has_evidence))?;
     // Corruption may have destroyed the evidence before another fault removed or replaced the record. So look
     // for the latest such fault from the loss onwards, but not before boot `since`.
-    let since_loss = effects[loss_index..].iter().filter(|effect| effect.life >= subject.since);
-    since_loss.rev().find_map(|effect| match effect.cause {
-        EffectCause::LyingFlush => Some(ROLLED_BACK),
+    let mut since_loss = effects[loss_index..].iter().filter(|effect| effect.life >= subject.since);
+    Some(match since_loss.rfind(|effect| effect.is_rollback_or_removal())?.cause {
+        EffectCause::LyingFlush => ROLLED_BACK,
         // A restored backup has the same deviation as a second runtime: both continue from an old state.
-        EffectCause::Backup => Some(TWO_ALLOCATORS),
-        EffectCause::Operator => Some(clearing_deviation(subject, now)),
-        _ => None,
+        EffectCause::Backup => TWO_ALLOCATORS,
+        _ => clearing_deviation(subject, now),
     })
 }
 

@@ -230,6 +230,8 @@ fn a_sequence_may_be_signed_again_only_after_its_lease_was_lost_and_the_sender_r
         (LyingFlush, lease(1, 64), true, (1, vec![])),
         (PowerFailure, Image::Absent, true, (1, vec![])),
         (Operator, Image::Absent, false, (1, vec![])),
+        // The engine must notice damage, whoever has caused it.
+        (Operator, Image::Torn, true, (1, vec![])),
     ] {
         let mut ledger = Ledger::checking("streams/one-digest", Ledger::plan());
         ledger.view.set_durable(SENDER, sender_record(SENDER, RECEIVER), lease(2, 127));

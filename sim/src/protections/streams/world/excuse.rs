@@ -57,7 +57,9 @@ fn of_refusal(world: &World, retry: &FailedRetry, refusal: &str) -> Option<Reaso
         }
         "stream-unavailable" | "sequence-exhausted" => (has_bad_record(world, retry), Reason::Damaged),
         // Unlike a stored window, that of a connection does not expire.
-        "stale" | "fork" if is_enveloped => (has_lost_lease(world, retry), Reason::Damaged),
+        "stale" | "fork" if is_enveloped && burst.via.is_none() => {
+            (has_lost_lease(world, retry), Reason::Damaged)
+        }
         "stream-capacity-exceeded" => (is_table_full(world, retry), Reason::Full),
         "quota-table-capacity-exhausted" => (retry.has_rival(world), Reason::Full),
         "storage-unavailable" => (plan.nodes_without_store.contains(&node), Reason::Settings),
@@ -105,10 +107,13 @@ fn streams_of(world: &World, retry: &FailedRetry) -> Vec<StreamKey> {
 fn has_lost_lease(world: &World, retry: &FailedRetry) -> bool {
     streams_of(world, retry).iter().any(|stream| {
         let record = FileId::Record(record_name_of(Table::Sender, stream));
-        world.view().effects_on(retry.from, record, Life(0)).iter().any(|effect| {
+        let effects = world.view().effects_on(retry.from, record, Life(0));
+        let mut since_loss = effects.iter().skip_while(|effect| {
             let lease = lease_in(&effect.lost.record());
-            effect.destroyed(|image| lease_in(image) >= lease)
-        })
+            !effect.destroyed(|image| lease_in(image) >= lease)
+        });
+        // A damaged record blocks its stream until it is cleared.
+        since_loss.any(|effect| effect.is_rollback_or_removal())
     })
 }
 
