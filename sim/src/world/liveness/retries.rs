@@ -112,14 +112,16 @@ impl Series {
     }
 
     /// Whether only a lossy link may have hidden the end of a refusal that a retry has started.
-    fn may_have_missed_end(&self, lifetime_ns: u64) -> bool {
+    fn may_have_missed_end(&self, lifetimes_ns: u64) -> bool {
+        let lifetime_ns = lifetimes_ns / CLOCK_MARGIN;
         let is_brief = self.lapsed.as_ref().is_some_and(|lapsed| lapsed.end.0 - lapsed.start.0 < lifetime_ns);
         is_brief && self.has_lost_by_chance && self.refused.is_empty() && self.reason().is_none()
     }
 
-    fn takes_part_in(&self, round: usize, has_doubled: bool, lifetime_ns: u64) -> bool {
+    fn takes_part_in(&self, round: usize, has_doubled: bool, lifetimes_ns: u64) -> bool {
         let may_be_quarantined = self.lapsed.is_some() && self.reason().is_none() && has_doubled;
-        let is_left_to_chance = self.reason() == Some(Reason::Lossy) || self.may_have_missed_end(lifetime_ns);
+        let is_left_to_chance =
+            self.reason() == Some(Reason::Lossy) || self.may_have_missed_end(lifetimes_ns);
         let is_unlucky = is_left_to_chance && round <= LAST_ROUND;
         !self.is_overdue()
             && (round < FIRST_FINAL_ROUND + DECISIVE_ROUNDS || is_unlucky || may_be_quarantined)
@@ -161,7 +163,6 @@ impl Retries {
     fn begin_round(&mut self) {
         let round = self.next_round;
         let has_doubled = self.doubled_pause_ns().is_some();
-        let lifetime_ns = self.lifetimes_ns / CLOCK_MARGIN;
         self.next_round += 1;
         if round == FIRST_FINAL_ROUND {
             self.serving.clear();
@@ -170,7 +171,7 @@ impl Retries {
         for (route, series) in self
             .unserved
             .iter_mut()
-            .filter(|(_, series)| series.takes_part_in(round, has_doubled, lifetime_ns))
+            .filter(|(_, series)| series.takes_part_in(round, has_doubled, self.lifetimes_ns))
         {
             if round == FIRST_FINAL_ROUND {
                 series.failure = None;
@@ -367,7 +368,7 @@ impl World {
                 // A third-party protection need not implement `send_probe`.
                 _ if series.sent == 0 => self.liveness.count(DELIVERS, Some(Reason::Settings)),
                 Some(Failure { node, reason: Some(reason), .. }) => self.liveness.excuse_route(node, reason),
-                Some(Failure { node, .. }) if series.may_have_missed_end(lifetimes_ns / CLOCK_MARGIN) => {
+                Some(Failure { node, .. }) if series.may_have_missed_end(lifetimes_ns) => {
                     self.liveness.excuse_route(node, Reason::Lossy);
                 }
                 _ => self.report_unserved(route, &series, began_at),

@@ -176,7 +176,8 @@ impl WindowModel {
     /// cannot distinguish arrivals with the same sequence, digest and passage, and their answers can come in
     /// either order.
     ///
-    /// If a later copy of the front arrival has a verdict that fits the window, swaps the two answers.
+    /// If a later copy of the front arrival has a verdict that fits the window, swaps the two answers. With
+    /// `must_admit`, a refusal does not count.
     fn swap_with_identical_copy(&mut self, must_admit: bool) -> CopySearch {
         let identity = |arrival: &Arrival| (arrival.sequence, arrival.digest_word, arrival.passage);
         for later in 1..self.queue.len() {
