@@ -91,6 +91,24 @@ fn a_full_table_or_disk_excuses_only_what_does_not_fit() {
 }
 
 #[test]
+fn what_is_removed_under_a_running_node_still_fills_its_table_and_budget() {
+    let send = "do = 'send', at_us = '100ms', node = 2, to = [1, 3]";
+    let refused = "do = 'send', at_us = '300ms', node = 2, to = [1, 3], class = 'storage'";
+    let lease = "node = 2, of = { origin = 2, destination = [1, 3], table = 'sender' }";
+    let cleared = format!("do = 'stream-cleared', at_us = '250ms', {lease}, stopped_us = 0");
+    for keys in ["config.stream_capacity = 2", "config.store_budget_bytes = 1200"] {
+        assert_excuses_no_saboteur("full-table", keys, &[send, refused, &cleared]);
+    }
+    // The node finds the records missing when it restarts.
+    let removed = format!("do = 'record-removed', at_us = '120ms', {lease}, stopped_us = 1");
+    assert_excuses_no_saboteur(
+        "full-table",
+        "config.stream_capacity = 2",
+        &[send, refused, &removed, &cleared],
+    );
+}
+
+#[test]
 fn settings_and_links_excuse_only_the_messages_that_they_stop() {
     let large = format!("{TROUBLED}, bytes = 2000");
     let quota = "config = { quota_messages_per_s = 100, quota_byte_burst = 1000 }";

@@ -1,15 +1,13 @@
 //! The facts behind each [`Reason`] for which a streams node may stay out of service.
 
+use super::holdings::{Holdings, budgeted_bytes};
 use super::prelude::*;
 use crate::invariants::{EffectKind, FileId, RecordImage, View};
 use crate::metrics::WITHHELD;
-use crate::protections::streams::model::record_format;
 use crate::protections::streams::model::store_budget::MAX_GROWTH_BYTES;
 use crate::protections::streams::model::stored_records::{is_in_place, lease_in, record_name_of};
 use crate::world::liveness::{FailedRetry, Reason, Symptom};
 use groundhog_engine::streams::key::Table;
-use groundhog_engine::streams::record::Stored;
-use groundhog_engine::units::WallMs;
 
 /// What a payload of the namespace adds to its content: the prefix, the epoch, the incarnation and the number.
 const ENVELOPE_BYTES: u64 = 39;
@@ -52,7 +50,7 @@ fn of_refusal(world: &World, retry: &FailedRetry, refusal: &str) -> Option<Reaso
         "persistence" if retry.has_lacked_space(world) => (true, Reason::NoSpace),
         "persistence" if is_store_removed(world, node) => (true, Reason::Damaged),
         "persistence" => {
-            let needed_bytes = world.view().store_use(node).bytes + MAX_GROWTH_BYTES;
+            let needed_bytes = budgeted_bytes(world, node) + MAX_GROWTH_BYTES;
             (needed_bytes > nodes[node.index()].volatile.budget_bytes, Reason::Full)
         }
         "stream-unavailable" | "sequence-exhausted" => (has_bad_record(world, retry), Reason::Damaged),
@@ -141,39 +139,4 @@ fn is_table_full(world: &World, retry: &FailedRetry) -> bool {
     let is_signalling = burst_of(plan, retry.message).route == Route::OutOfBand;
     let least_share = if is_signalling { limits.self_share } else { limits.floor + limits.pool.min(1) };
     live + damaged >= capacity || live >= least_share as usize
-}
-
-/// The files of a store.
-#[derive(Default)]
-pub(super) struct Holdings {
-    /// The records of the node's own streams, which never expire.
-    own: usize,
-    pub live: usize,
-    pub spent: usize,
-    /// Records that stay until an operator clears them.
-    pub damaged: usize,
-    /// The markers of records that were removed.
-    pub markers: usize,
-}
-
-impl Holdings {
-    pub fn read(world: &World, node: NodeId, now: WallMs) -> Self {
-        let view = world.view();
-        let mut holdings = Self::default();
-        let records = view.visible_records(node).into_iter().map(|(name, _)| name);
-        for name in records.chain(view.visible_orphan_markers(node)) {
-            match view.visible_image(node, name) {
-                _ if view.loaded_record(node, name).is_bad() => holdings.damaged += 1,
-                RecordImage::Absent => holdings.markers += 1,
-                RecordImage::Torn => holdings.damaged += 1,
-                RecordImage::Whole { value, .. } => match record_format::parse(&value) {
-                    Ok(Stored::Sender { .. }) => holdings.own += 1,
-                    Ok(Stored::Receiver { spent, .. }) if spent < now => holdings.spent += 1,
-                    Ok(Stored::Receiver { .. }) => holdings.live += 1,
-                    Err(_) => holdings.damaged += 1,
-                },
-            }
-        }
-        holdings
-    }
 }

@@ -14,6 +14,7 @@ mod adversary;
 pub(super) mod attacks;
 mod excuse;
 mod faults;
+mod holdings;
 mod hostile;
 mod losses;
 mod mail;

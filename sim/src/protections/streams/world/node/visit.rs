@@ -2,7 +2,8 @@
 
 use super::Process;
 use crate::protections::streams::model::specified::MAX_LIFETIME_MS;
-use crate::protections::streams::world::excuse::{Holdings, is_store_removed};
+use crate::protections::streams::world::excuse::is_store_removed;
+use crate::protections::streams::world::holdings::Holdings;
 use crate::protections::streams::world::prelude::*;
 use crate::world::liveness::{Answer, Reason, Visit, visitor_keys};
 use groundhog_engine::commit::CommitError;
