@@ -8,10 +8,10 @@ mod tests;
 mod utf16;
 
 use flate2::Compression;
-use flate2::read::MultiGzDecoder;
+use flate2::bufread::GzDecoder;
 use flate2::write::GzEncoder;
 use std::fs::{self, File};
-use std::io::{self, Cursor, ErrorKind, Read, Write};
+use std::io::{self, BufRead, BufReader, Cursor, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 use utf16::{ByteOrder, Utf16Reader};
 
@@ -54,7 +54,8 @@ pub fn decode<'a>(input: impl Read + 'a) -> io::Result<(Box<dyn Read + 'a>, Text
     let mut signature = read_signature(&mut input)?;
     let is_gzip = signature.starts_with(&GZIP_SIGNATURE);
     if is_gzip {
-        input = Box::new(GzipReader(MultiGzDecoder::new(Cursor::new(signature).chain(input))));
+        input =
+            Box::new(GzipReader(Some(GzDecoder::new(BufReader::new(Cursor::new(signature).chain(input))))));
         signature = read_signature(&mut input)?;
     }
     let unsupported = |format| {
@@ -91,12 +92,42 @@ fn read_signature(input: impl Read) -> io::Result<Vec<u8>> {
     Ok(signature)
 }
 
-/// Names gzip in the decoder's errors, which are otherwise as vague as "unexpected end of file".
-struct GzipReader<R>(MultiGzDecoder<R>);
+/// Reads the members of a gzip file, and ignores the zeros with which tapes and preallocation pad them. It holds
+/// `None` after the last.
+struct GzipReader<R>(Option<GzDecoder<R>>);
 
-impl<R: Read> Read for GzipReader<R> {
+impl<R: BufRead> GzipReader<R> {
+    fn read_members(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while let Some(member) = &mut self.0 {
+            let length = member.read(buffer)?;
+            if length > 0 || buffer.is_empty() {
+                return Ok(length);
+            }
+            let has_more = skip_zeros(member.get_mut())?;
+            let finished = self.0.take();
+            if has_more {
+                self.0 = finished.map(|member| GzDecoder::new(member.into_inner()));
+            }
+        }
+        Ok(0)
+    }
+}
+
+impl<R: BufRead> Read for GzipReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.0.read(buffer).map_err(|error| io::Error::new(error.kind(), format!("gzip: {error}")))
+        // The decoder's errors are as vague as "unexpected end of file".
+        self.read_members(buffer).map_err(|error| io::Error::new(error.kind(), format!("gzip: {error}")))
+    }
+}
+
+/// Returns whether anything follows the zeros.
+fn skip_zeros(input: &mut impl BufRead) -> io::Result<bool> {
+    loop {
+        let bytes = input.fill_buf()?;
+        match bytes.iter().take_while(|byte| **byte == 0).count() {
+            0 => return Ok(!bytes.is_empty()),
+            zeros => input.consume(zeros),
+        }
     }
 }
 
@@ -128,6 +159,17 @@ fn check_size(bytes: u64, limit: u64) -> io::Result<()> {
 /// # Errors
 /// Fails if the file is unreadable, too large, or a pipe or device, which could block forever.
 pub fn open(path: &Path) -> io::Result<File> {
+    let file = open_stream(path)?;
+    check_size(file.metadata()?.len(), MAX_FILE_BYTES)?;
+    Ok(file)
+}
+
+/// Like [`open`], for a file of any size that is read piece by piece.
+///
+/// # Errors
+/// Fails if the file is unreadable, or a pipe or device.
+#[doc(hidden)]
+pub fn open_stream(path: &Path) -> io::Result<File> {
     let metadata = fs::metadata(path)?;
     if metadata.is_dir() {
         return Err(ErrorKind::IsADirectory.into());
@@ -135,7 +177,6 @@ pub fn open(path: &Path) -> io::Result<File> {
     if !metadata.is_file() {
         return Err(io::Error::other("not a regular file; save the content to a file first"));
     }
-    check_size(metadata.len(), MAX_FILE_BYTES)?;
     File::open(path)
 }
 

@@ -52,6 +52,14 @@ fn damaged_and_unsupported_files_are_rejected_with_the_cause() {
 }
 
 #[test]
+fn zeros_after_a_gzip_member_are_ignored_but_other_bytes_are_not() {
+    let member = GZIP.encode("ab");
+    let padded = [&member[..], &[0; 10_000], &member, &[0]].concat();
+    assert_eq!(decode_all(&padded[..]).unwrap().0, b"abab");
+    assert!(decode_all(&[&padded[..], b"text that would be lost"].concat()[..]).is_err());
+}
+
+#[test]
 fn reading_stops_at_the_size_limit() {
     assert_eq!(read_at_most(io::repeat(1).take(100), 100).unwrap().len(), 100);
     assert!(read_at_most(io::repeat(1), 100).is_err());

@@ -184,6 +184,16 @@ fn a_plan_with_faults_replays_without_the_file_and_names_no_sender() {
 }
 
 #[test]
+fn the_answer_says_that_rows_were_skipped() {
+    let folder = Folder::with("log.csv", "time\n0.5\n1.5\nlost\n4.5");
+    for question in ["", "--vary registry.max_entries=1..4 --require refused==0"] {
+        let result = folder.json(&format!("size {REGISTRY} --set registry.valid_for_s=1 --json {question}"));
+        let answer = result["answer"].as_str().unwrap();
+        assert!(answer.contains("1 of the log's 4 rows (25.0 %) were skipped"), "{answer}");
+    }
+}
+
+#[test]
 fn a_setting_that_a_log_cannot_honour_is_refused() {
     let folder = folder_with(&bursty());
     for (setting, expected) in [

@@ -1,6 +1,9 @@
 //! Collects the rows of a traffic log into a [`Log`], and describes what was read.
 
-use super::columns::{Columns, Field, Layout};
+use super::Reading;
+use super::columns::{Columns, Field, Layout, NamedRow, is_value};
+use super::remarks::{MAX_LISTED, MIN_RISING_COUNTS, Remarks};
+use super::servers::{NGINX_TIMES, Server};
 use super::times::{self, Form, SECOND_US};
 use crate::support::logs::{keywords, spellings};
 use groundhog_engine::streams::key::Class;
@@ -11,13 +14,12 @@ use groundhog_sim::traffic::MAX_MESSAGES;
 use groundhog_sim::traffic::log::{Log, Resolution, Row};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::sync::Arc;
 
 const HOUR_US: i64 = 3_600 * SECOND_US;
 
 /// A spreadsheet stores the dates from 2000 to 2050 as these numbers of days.
 const SPREADSHEET_DAYS: Range<i64> = 36_526..54_789;
-
-const MAX_LISTED: usize = 5;
 
 /// A row whose time is not yet relative to the start of the log.
 struct TimedRow {
@@ -26,8 +28,10 @@ struct TimedRow {
     row: Row,
 }
 
-pub struct Arrivals<'c> {
-    columns: &'c Columns,
+pub struct Arrivals {
+    pub columns: Columns,
+    pub remarks: Remarks,
+    server: Option<&'static Server>,
     /// The names of the current row's values, and what they imply.
     names: Vec<String>,
     layout: Layout,
@@ -39,15 +43,14 @@ pub struct Arrivals<'c> {
     senders: BTreeMap<String, u16>,
     rows: Vec<TimedRow>,
     messages: u64,
-    skipped_lines: Vec<usize>,
-    clamped_sizes: u64,
-    missing_counts: u64,
 }
 
-impl<'c> Arrivals<'c> {
-    pub const fn new(columns: &'c Columns) -> Self {
+impl Arrivals {
+    pub fn new(columns: Columns, server: Option<&'static Server>) -> Self {
         Self {
             columns,
+            remarks: Remarks::default(),
+            server,
             names: Vec::new(),
             layout: Layout::new(),
             unit_us: None,
@@ -57,9 +60,14 @@ impl<'c> Arrivals<'c> {
             senders: BTreeMap::new(),
             rows: Vec::new(),
             messages: 0,
-            skipped_lines: Vec::new(),
-            clamped_sizes: 0,
-            missing_counts: 0,
+        }
+    }
+
+    /// Chooses the columns from the first rows.
+    pub fn learn_columns(&mut self, rows: &[NamedRow]) {
+        match self.server {
+            Some(server) => self.columns.adopt(server, rows),
+            None => self.remarks.row_counter = self.columns.learn(rows).map(|name| quoted(&name)),
         }
     }
 
@@ -82,14 +90,14 @@ impl<'c> Arrivals<'c> {
     }
 
     pub fn skip(&mut self, line: usize) {
-        self.skipped_lines.push(line);
+        self.remarks.skipped.push(line);
     }
 
     /// Adds a row, or skips it if it has no time.
     pub fn add(&mut self, line: usize, values: &[String]) -> Result<(), String> {
         let value = |field| {
             let text = values.get(*self.layout.get(&field)?)?.as_str();
-            (!text.is_empty() && !spellings::is_null(text)).then_some(text)
+            is_value(text).then_some(text)
         };
         let [time, date, sender, size, class, amount] = Field::ALL.map(value);
         let Some(us) = self.read_time(time.unwrap_or_default(), date)? else {
@@ -100,7 +108,7 @@ impl<'c> Arrivals<'c> {
             Some(text) => whole_number(text, Field::Count, Unit::Count)?,
             // A dashboard leaves the count of an idle interval empty.
             None if self.layout.contains_key(&Field::Count) => {
-                self.missing_counts += 1;
+                self.remarks.missing_counts += 1;
                 0
             }
             None => 1,
@@ -115,9 +123,13 @@ impl<'c> Arrivals<'c> {
         let mut row = Row::default();
         row.count = messages as u32;
         if messages > 0 {
+            self.remarks.missing_senders += u64::from(sender.is_none());
             row.sender = self.sender_number(sender.unwrap_or_default())?;
             row.class = class.map(read_class).transpose()?;
             row.bytes = size.map(|text| self.read_size(text)).transpose()?;
+        }
+        if let (Some(Form::WithoutZone | Form::TimeOfDay), Some(previous)) = (self.form, self.rows.last()) {
+            self.remarks.step(line, us - previous.us);
         }
         self.rows.push(TimedRow { us, line, row });
         Ok(())
@@ -173,12 +185,11 @@ impl<'c> Arrivals<'c> {
     fn read_size(&mut self, text: &str) -> Result<u16, String> {
         let bytes = whole_number(text, Field::Size, Unit::Bytes(1))?;
         let clamped = bytes.clamp(1, TRAFFIC.bytes.range.end().unsigned_abs());
-        self.clamped_sizes += u64::from(clamped != bytes);
+        self.remarks.clamped_sizes += u64::from(clamped != bytes);
         Ok(clamped as u16)
     }
 
-    /// Returns the log, and sentences about what was read.
-    pub fn finish(mut self) -> Result<(Log, String), String> {
+    pub fn finish(mut self) -> Result<Reading, String> {
         if let Some((_, name)) =
             self.columns.named().find(|(field, _)| !self.read_columns.contains_key(field))
         {
@@ -190,7 +201,7 @@ impl<'c> Arrivals<'c> {
             ));
         }
         if self.messages == 0 {
-            return Err(match self.skipped_lines.last() {
+            return Err(match self.remarks.skipped.last() {
                 Some(line) if self.rows.is_empty() => {
                     format!("line {line}: neither this nor any other row has a time")
                 }
@@ -199,6 +210,7 @@ impl<'c> Arrivals<'c> {
         }
         self.rows.sort_by_key(|row| row.us);
         self.check_span()?;
+        self.review_columns();
         let start_us = self.rows[0].us.div_euclid(SECOND_US) * SECOND_US;
         let mut log = Log::default();
         for TimedRow { us, row, .. } in &mut self.rows {
@@ -214,7 +226,23 @@ impl<'c> Arrivals<'c> {
         }
         set_spreads_and_length(&mut log);
         let summary = self.describe(&log);
-        Ok((log, summary))
+        let doubts = self.remarks.doubts(log.rows.len());
+        Ok(Reading { log: Arc::new(log), summary, doubts })
+    }
+
+    /// Checks what only all rows together show.
+    fn review_columns(&mut self) {
+        // The rows without a sender have the empty name.
+        if self.senders.len() == 1 && self.remarks.missing_senders > 0 {
+            self.remarks.missing_senders = 0;
+            self.unread_columns.extend(self.read_columns.remove(&Field::Sender));
+        }
+        // The last count may only mark the end.
+        let rows = &self.rows[..self.rows.len() - 1];
+        let counts = || rows.iter().map(|timed| timed.row.count);
+        if rows.len() >= MIN_RISING_COUNTS && counts().is_sorted() && counts().next() < counts().next_back() {
+            self.remarks.rising_counts = self.read_columns.get(&Field::Count).cloned();
+        }
     }
 
     fn check_span(&self) -> Result<(), String> {
@@ -247,9 +275,11 @@ impl<'c> Arrivals<'c> {
 
     fn describe(&self, log: &Log) -> String {
         let mut text = counted(log.rows.len() as u64, "row");
-        text += &format!(", {} skipped", count(self.skipped_lines.len() as u64));
-        if !self.skipped_lines.is_empty() {
-            text += &format!(" (no time in line {})", first_of(&self.skipped_lines, MAX_LISTED));
+        let skipped = &self.remarks.skipped;
+        text += &format!(", {} skipped", count(skipped.len() as u64));
+        if !skipped.is_empty() {
+            let missing = if self.server.is_some() { "request" } else { "time" };
+            text += &format!(" (no {missing} in line {})", first_of(skipped, MAX_LISTED));
         }
         text += &format!(
             ". {} from {} in {}, at a mean of {}/s and a peak of {}/s.",
@@ -260,6 +290,9 @@ impl<'c> Arrivals<'c> {
             measurement(per_s(log.messages, log.length_us)),
             measurement(peak_per_s(log)),
         );
+        if let Some(server) = self.server {
+            text += &format!(" It is a log of {}.", server.name);
+        }
         let read = self.read_columns.iter().map(|(field, name)| format!("the {} from {name}", field.name()));
         text += &format!(" Took {}", Vec::from_iter(read).join(", "));
         if !self.unread_columns.is_empty() {
@@ -276,17 +309,12 @@ impl<'c> Arrivals<'c> {
             }
             Resolution::Counts => " Each count is spread at random until the next row.",
         };
-        if self.missing_counts > 0 {
-            text += &format!(" Took {} as 0.", counted(self.missing_counts, "missing count"));
+        let has_nginx_time = NGINX_TIMES.iter().any(|name| quoted(name) == self.read_columns[&Field::Time]);
+        if let Some(writer) = self.server.map_or(has_nginx_time.then_some("nginx"), |server| server.logs_end)
+        {
+            text += &format!(" {writer} logs the end of a request, which flattens a burst that was queued.");
         }
-        if self.clamped_sizes > 0 {
-            let sizes = counted(self.clamped_sizes, "size");
-            text += &format!(
-                " Changed {sizes} to fit 1 to {} bytes.",
-                count(TRAFFIC.bytes.range.end().unsigned_abs())
-            );
-        }
-        text
+        text + &self.remarks.describe()
     }
 }
 

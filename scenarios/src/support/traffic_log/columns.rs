@@ -1,8 +1,11 @@
-//! Finds the columns of a traffic log by their usual names, or by those in `traffic.columns`.
+//! Finds the columns of a traffic log by the names in `traffic.columns`, the layout of its server, or their usual
+//! names.
 
+use super::remarks::MIN_RISING_COUNTS;
+use super::servers::Server;
 use super::times;
-use crate::support::logs::keywords;
-use std::collections::BTreeMap;
+use crate::support::logs::{keywords, spellings};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What a column can hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,9 +55,20 @@ const RATE_NAMES: [&str; 5] = ["value", "rate", "rate_per_s", "rps", "qps"];
 /// The index of the column of each field that a row has.
 pub type Layout = BTreeMap<Field, usize>;
 
-/// The columns that the user has named. A field with an empty name is not read.
+/// The names of a row's values, and those values.
+pub type NamedRow = (Vec<String>, Vec<String>);
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Columns(BTreeMap<Field, String>);
+pub struct Columns {
+    /// The columns that the user or a server's layout has named. A field with an empty name is not read.
+    named: BTreeMap<Field, String>,
+    /// The columns that have a value in most rows. They are preferred to others for the same field.
+    filled: BTreeSet<String>,
+}
+
+pub fn is_value(text: &str) -> bool {
+    !text.is_empty() && !spellings::is_null(text)
+}
 
 impl Columns {
     /// Parses `FIELD=COLUMN,...`.
@@ -72,15 +86,54 @@ impl Columns {
                 return Err(format!("`{}` is named twice", field.name()));
             }
         }
-        Ok(Self(named))
+        Ok(Self { named, filled: BTreeSet::new() })
     }
 
     pub fn ignore_classes(&mut self) {
-        self.0.insert(Field::Class, String::new());
+        self.named.insert(Field::Class, String::new());
+    }
+
+    /// Names the remaining fields as `server` does, with the best columns that the first `rows` have.
+    pub(super) fn adopt(&mut self, server: &Server, rows: &[NamedRow]) {
+        let exists = |column: &&str| rows.iter().any(|(names, _)| names.iter().any(|name| name == column));
+        for field in Field::ALL {
+            let column = server.columns_of(field).iter().copied().find(exists).unwrap_or_default();
+            self.named.entry(field).or_insert_with(|| column.to_owned());
+        }
+    }
+
+    /// Corrects the guesses from names by the first `rows`. Returns the column that is no count because it
+    /// numbers the rows, if there is one.
+    pub(super) fn learn(&mut self, rows: &[NamedRow]) -> Option<String> {
+        let mut values_by_name = BTreeMap::<&str, Vec<&str>>::new();
+        for (name, value) in rows.iter().flat_map(|(names, values)| names.iter().zip(values)) {
+            values_by_name.entry(name).or_default().push(value);
+        }
+        for (name, values) in &values_by_name {
+            if 2 * values.iter().filter(|value| is_value(value)).count() > rows.len() {
+                self.filled.insert((*name).to_owned());
+            }
+        }
+        if self.named.contains_key(&Field::Count) {
+            return None;
+        }
+        // A rare field of that name belongs to another kind of line. It would turn all rows into counts.
+        let count = values_by_name.iter().find(|(name, values)| {
+            let may_count =
+                self.field_of(name) == Some(Field::Count) || keywords::find(name, &RATE_NAMES).is_some();
+            may_count && 20 * values.len() >= rows.len()
+        });
+        // With only a time and a count, 1, 2, 3 is a ramp.
+        let has_details = values_by_name.len() > 2;
+        let row_counter = count.filter(|(_, values)| has_details && numbers_rows(values));
+        if count.is_none() || row_counter.is_some() {
+            self.named.insert(Field::Count, String::new());
+        }
+        row_counter.map(|(name, _)| (*name).to_owned())
     }
 
     pub(super) fn named(&self) -> impl Iterator<Item = (Field, &str)> {
-        self.0.iter().map(|(field, name)| (*field, name.as_str())).filter(|(_, name)| !name.is_empty())
+        self.named.iter().map(|(field, name)| (*field, name.as_str())).filter(|(_, name)| !name.is_empty())
     }
 
     pub(super) fn field_of(&self, column: &str) -> Option<Field> {
@@ -91,7 +144,7 @@ impl Columns {
             return Some(field);
         }
         let (without_remark, _) = column.split_once(['(', '[']).unwrap_or((column, ""));
-        Field::ALL.into_iter().filter(|field| !self.0.contains_key(field)).find(|field| {
+        Field::ALL.into_iter().filter(|field| !self.named.contains_key(field)).find(|field| {
             field.usual_names().any(|usual| match field {
                 Field::Time => {
                     keywords::is_same(without_remark, usual) || times::is_name_with_unit(column, usual)
@@ -101,17 +154,22 @@ impl Columns {
         })
     }
 
-    pub(super) fn has_time(&self, names: &[String]) -> bool {
-        names.iter().any(|name| matches!(self.field_of(name), Some(Field::Time | Field::Date)))
+    pub(super) fn is_time(&self, column: &str) -> bool {
+        matches!(self.field_of(column), Some(Field::Time | Field::Date))
     }
 
     pub(super) fn layout(&self, names: &[String]) -> Result<Layout, String> {
         let fields = Vec::from_iter(names.iter().map(|name| self.field_of(name)));
         let mut layout = Layout::new();
         for field in Field::ALL {
-            let mut candidates = (0..names.len()).filter(|index| fields[*index] == Some(field));
-            let Some(first) = candidates.next() else { continue };
-            if let Some(second) = candidates.next() {
+            let mut candidates =
+                Vec::from_iter((0..names.len()).filter(|index| fields[*index] == Some(field)));
+            let is_filled = |index: &usize| self.filled.contains(&names[*index]);
+            if candidates.iter().any(is_filled) {
+                candidates.retain(is_filled);
+            }
+            let Some(&first) = candidates.first() else { continue };
+            if let Some(&second) = candidates.get(1) {
                 let [first, second] = [first, second].map(|index| names[index].escape_debug());
                 let field = field.name();
                 return Err(format!(
@@ -125,7 +183,7 @@ impl Columns {
         {
             layout.insert(Field::Time, date);
         }
-        let knows_count = layout.contains_key(&Field::Count) || self.0.contains_key(&Field::Count);
+        let knows_count = layout.contains_key(&Field::Count) || self.named.contains_key(&Field::Count);
         let mut unread = names.iter().zip(&fields).filter(|(_, field)| field.is_none());
         if !knows_count && let Some(name) = unread.find_map(|(name, _)| keywords::find(name, &RATE_NAMES)) {
             return Err(format!(
@@ -135,4 +193,13 @@ impl Columns {
         }
         Ok(layout)
     }
+}
+
+/// Whether the values are different and nearly consecutive numbers. Concurrent requests end out of order.
+fn numbers_rows(values: &[&str]) -> bool {
+    let numbers = BTreeSet::<u64>::from_iter(values.iter().filter_map(|value| value.parse().ok()));
+    let span = numbers.last().zip(numbers.first()).map_or(0, |(last, first)| last - first);
+    numbers.len() == values.len()
+        && values.len() >= MIN_RISING_COUNTS
+        && span <= values.len() as u64 * 11 / 10
 }

@@ -1,191 +1,149 @@
-//! Splits a traffic log into rows of named values. Its first row or header decides the [`Format`] of all others.
+//! The formats of a traffic log, and the choice among them. The format that finds a time in the most lines wins,
+//! so that neither a title nor one client's request decides.
 
-use super::arrivals::Arrivals;
-use super::columns::{Columns, Field};
+use super::columns::{Columns, Field, NamedRow};
+use super::lines::Line;
+use super::servers::{LINE_FORMATS, LineFormat, RECORD_SERVERS, Server, W3C};
+use super::table::Table;
 use super::times;
+use crate::support::logs::mapping::{self, Pairs};
 use crate::support::logs::record::Record;
-use crate::support::logs::splitter::Splitter;
-use crate::support::logs::{logfmt, mapping, spellings};
-use serde::de::IgnoredAny;
+use crate::support::logs::{keywords, logfmt};
 use serde_json::Value;
 
-/// A log must show its format within this many lines.
-const MAX_TITLE_LINES: usize = 1_000;
+/// A header is at most this many lines below the first line that could be a header or a row.
+const MAX_DOUBTFUL_LINES: usize = 10;
 
-/// A quote that is still open after this many lines is a stray one.
-const MAX_ROW_LINES: usize = 100;
-
-/// The values of an access log, as nginx names them. The size in such a log is that of the response.
-const ACCESS_LOG_NAMES: [&str; 3] = ["remote_addr", "remote_user", "time_local"];
-
-enum Format {
-    Table {
-        splitter: Box<Splitter>,
-        header: Vec<String>,
-    },
-    /// The common or combined format of nginx and Apache.
-    AccessLog,
-    /// JSON or logfmt.
-    Records,
+pub enum Format {
+    Server(&'static LineFormat),
+    /// JSON, or logfmt in the lines without it.
+    Json,
+    /// Logfmt, whose last value may look like JSON.
+    Logfmt,
     /// Only a time in each line.
     Times,
+    Table(Table),
 }
 
-/// Adds each row of `text` to `arrivals`.
-pub fn read(text: &str, columns: &Columns, arrivals: &mut Arrivals<'_>) -> Result<(), String> {
-    let mut reader = Reader { columns, arrivals };
-    let start = text.trim_start();
-    let is_array = start.strip_prefix('[').is_some_and(|rest| rest.trim_start().starts_with('{'));
-    let is_indented = start.lines().next().is_some_and(|line| line.trim_end() == "{");
-    if is_array || is_indented { reader.read_objects(text) } else { reader.read_lines(text) }
-}
-
-fn at_line(number: usize) -> impl Fn(String) -> String {
-    move |cause| format!("line {number}: {cause}")
-}
-
-struct Reader<'r, 'c> {
-    columns: &'r Columns,
-    arrivals: &'r mut Arrivals<'c>,
-}
-
-impl Reader<'_, '_> {
-    /// Reads JSON objects that may span lines, alone or in an array.
-    fn read_objects(&mut self, text: &str) -> Result<(), String> {
-        let mut number = 1;
-        let mut rest = text;
-        while let Some(start) = rest.find(|next: char| !next.is_whitespace() && !"[,]".contains(next)) {
-            number += rest[..start].matches('\n').count();
-            let mut values = serde_json::Deserializer::from_str(&rest[start..]).into_iter::<IgnoredAny>();
-            values.next().transpose().map_err(|error| format!("line {number}: {error} of this object"))?;
-            let (object, after) = rest[start..].split_at(values.byte_offset());
-            self.add_row(&mut Format::Records, number, object).map_err(at_line(number))?;
-            number += object.matches('\n').count();
-            rest = after;
+/// Chooses the format of the first lines of a log. Also returns the number of lines above its header.
+pub fn choose(sample: &[Line], columns: &Columns) -> Option<(Format, usize)> {
+    // A tie goes to the first.
+    let servers = LINE_FORMATS.iter().map(Format::Server);
+    let mut best = None;
+    let mut most_rows = 0;
+    let mut first_candidate = sample.len();
+    for mut format in servers.chain([Format::Json, Format::Logfmt, Format::Times]) {
+        let rows = (0..sample.len()).filter(|index| format.is_row(&sample[*index].text, columns));
+        let rows = Vec::from_iter(rows);
+        first_candidate = first_candidate.min(*rows.first().unwrap_or(&sample.len()));
+        if rows.len() > most_rows {
+            most_rows = rows.len();
+            best = Some((format, 0));
         }
-        Ok(())
     }
-
-    fn read_lines(&mut self, text: &str) -> Result<(), String> {
-        let ending = if text.contains('\n') { '\n' } else { '\r' };
-        // Concatenated and rotated files can have these at the start of any line.
-        let lines = text.split(ending).map(|line| line.trim_matches(['\r', '\0', '\u{feff}']));
-        let mut lines = (1..).zip(lines).filter(|(_, line)| !line.trim().is_empty()).peekable();
-        let &(first_number, first_line) = lines.peek().ok_or("the file is empty")?;
-        let mut format = loop {
-            let Some(&(number, line)) = lines.peek().filter(|(number, _)| *number <= MAX_TITLE_LINES) else {
-                return Err(format!(
-                    "line {first_number}: found no time in `{:.80}` or below it; a table needs a header, and a column \
-                     with an unusual name needs --set traffic.columns=time=NAME,sender=NAME,size=NAME",
-                    first_line.escape_debug().to_string()
-                ));
-            };
-            if let Some(format) = self.detect(line).map_err(at_line(number))? {
-                break format;
+    for (index, line) in sample.iter().enumerate() {
+        if most_rows == sample.len() || index > first_candidate + MAX_DOUBTFUL_LINES {
+            break;
+        }
+        for mut table in Table::candidates(&line.text, columns) {
+            if table.is_w3c {
+                return Some((Format::Table(table), index));
             }
-            self.arrivals.skip(number);
-            lines.next();
+            first_candidate = first_candidate.min(index);
+            let below = &sample[index + 1..];
+            table.uses_quotes = sample[index..].iter().any(|line| table.has_quoted_cell(&line.text));
+            let mut format = Format::Table(table);
+            // The header counts too, so that invalid times below it are reported as such.
+            let rows = 1 + below.iter().filter(|line| format.is_row(&line.text, columns)).count();
+            // A title such as `Requests by time` explains the same rows as the header below it.
+            let follows_title = matches!(best, Some((Format::Table(_), title)) if title < index);
+            if rows > most_rows || (rows == most_rows && follows_title) {
+                most_rows = rows;
+                best = Some((format, index));
+            }
+        }
+    }
+    best
+}
+
+impl Format {
+    fn is_row(&mut self, line: &str, columns: &Columns) -> bool {
+        let is_time = |text: &str| times::parse(text, None).is_ok();
+        let has_time = |pairs: Pairs| {
+            let by_path =
+                columns.named().any(|(field, path)| field == Field::Time && mapping::exists(path, &pairs));
+            by_path || server_of(&pairs).is_some() || pairs.iter().any(|(name, _)| columns.is_time(name))
         };
-        while let Some((number, line)) = lines.next() {
-            let mut row = line.to_owned();
-            if let Format::Table { splitter, .. } = &mut format {
-                // A quoted cell can contain line breaks.
-                let mut following = lines.by_ref().take(MAX_ROW_LINES);
-                while row.contains('"') && splitter.cells(&row).is_none() {
-                    let (_, next) =
-                        following.next().ok_or(format!("line {number}: a quoted cell has no end"))?;
-                    row = format!("{row}\n{next}");
-                }
+        match self {
+            Self::Server(LineFormat { server, split }) => {
+                // Docker and others wrap such lines in JSON, with a more exact time.
+                let values = split(line).filter(|_| !line.starts_with('{')).unwrap_or_default();
+                let times = server.columns_of(Field::Time);
+                server.marks.iter().zip(values).any(|(name, value)| times.contains(name) && is_time(value))
             }
-            self.add_row(&mut format, number, &row).map_err(at_line(number))?;
+            // A line that is meant as JSON counts, so that its error is reported.
+            Self::Json => json(line).map_or(line.starts_with("{\""), has_time),
+            Self::Logfmt => has_time(logfmt::parse(line, |_| false).0.pairs),
+            // In `0,5`, the comma may separate two columns. The parser ignores whatever follows a zone.
+            Self::Times => !line.contains([',', '\t', '=', '"']) && is_time(line.trim()),
+            Self::Table(table) => {
+                let cells = table.cells(line);
+                table.is_timed_row(&cells)
+            }
         }
-        Ok(())
     }
 
-    /// The format that `line` starts, if it is a row or a header.
-    fn detect(&mut self, line: &str) -> Result<Option<Format>, String> {
-        match self.record(line) {
-            Ok((names, _)) if self.columns.has_time(&names) => return Ok(Some(Format::Records)),
-            Err(cause) if line.starts_with('{') => return Err(cause),
-            _ => {}
+    /// The server that has written these lines, if it is known.
+    pub fn server(&self, sample: &[Line], columns: &Columns) -> Option<&'static Server> {
+        match self {
+            Self::Server(format) => Some(&format.server),
+            Self::Table(table) => table.is_w3c.then_some(&W3C),
+            Self::Json | Self::Logfmt => {
+                let servers =
+                    sample.iter().filter_map(|line| server_of(&self.pairs(&line.text, columns).ok()?));
+                let servers = Vec::from_iter(servers);
+                // It may log other events to the same file.
+                servers.first().copied().filter(|_| servers.len() * 10 >= sample.len())
+            }
+            Self::Times => None,
         }
-        if access_log_values(line).is_some_and(|[.., time]| spellings::time(&time).is_some()) {
-            self.arrivals.set_names(&ACCESS_LOG_NAMES.map(str::to_owned))?;
-            return Ok(Some(Format::AccessLog));
-        }
-        // In `0,5`, the comma may separate two columns.
-        if !line.contains(',') && times::parse(line.trim(), None).is_ok() {
-            self.arrivals.set_names(&[Field::Time.name().to_owned()])?;
-            return Ok(Some(Format::Times));
-        }
-        // A single column may have decimal commas, so it is split at tabs.
-        let splitters = Splitter::candidates(line).chain([Splitter::new('\t')]);
-        let tables = splitters.filter_map(|mut splitter| Some((splitter.cells(line)?, splitter)));
-        let with_time = tables.filter(|(header, _)| self.columns.has_time(header));
-        let Some((header, splitter)) = with_time.max_by_key(|(header, _)| header.len()) else {
-            return Ok(None);
-        };
-        self.arrivals.set_names(&header)?;
-        Ok(Some(Format::Table { splitter: Box::new(splitter), header }))
     }
 
-    fn add_row(&mut self, format: &mut Format, number: usize, row: &str) -> Result<(), String> {
-        let values = match format {
-            Format::Table { splitter, header } => {
-                let cells = splitter.cells(row).unwrap_or_default();
-                if cells == *header {
-                    return Ok(());
-                }
-                if cells.iter().skip(header.len()).any(|surplus| !surplus.is_empty()) && !row.starts_with('#')
-                {
-                    return Err(format!(
-                        "the header has {} columns, but this row has {}",
-                        header.len(),
-                        cells.len()
-                    ));
-                }
-                cells
-            }
-            Format::AccessLog => access_log_values(row).map(Vec::from).unwrap_or_default(),
-            Format::Records => {
-                let (names, values) = self.record(row)?;
-                self.arrivals.set_names(&names)?;
-                values
-            }
-            Format::Times => vec![row.trim().to_owned()],
-        };
-        self.arrivals.add(number, &values)
-    }
-
-    /// The names and values of JSON or logfmt. Other text has none.
-    fn record(&self, line: &str) -> Result<(Vec<String>, Vec<String>), String> {
-        let json = line.find('{').map(|start| serde_json::from_str::<Record>(&line[start..]));
-        let Record { mut pairs, .. } = match json {
-            Some(Ok(record)) => record,
-            Some(Err(_)) if line.starts_with('{') => return Err("it is not one valid JSON object".to_owned()),
-            _ => match logfmt::parse(line, |name| self.columns.field_of(name).is_some()) {
-                (record, None) => record,
-                (_, Some(cause)) => return Err(cause),
-            },
-        };
-        for (_, path) in self.columns.named().filter(|(_, path)| path.contains('.')) {
-            if let Some(value) = mapping::value_at(path, &pairs).cloned() {
-                pairs.retain(|(name, _)| name != path);
-                pairs.push((path.to_owned(), value));
-            }
+    /// The fields of JSON or logfmt. Other text has none.
+    pub fn pairs(&self, line: &str, columns: &Columns) -> Result<Pairs, String> {
+        let may_be_json = matches!(self, Self::Json) || line.starts_with('{');
+        if may_be_json && let Some(pairs) = json(line) {
+            return Ok(pairs);
         }
-        // An object such as the `source` of a log statement is no sender.
-        pairs.retain(|(_, value)| !value.is_object());
-        let as_text = |value| if let Value::String(text) = value { text } else { value.to_string() };
-        Ok(pairs.into_iter().map(|(name, value)| (name, as_text(value))).unzip())
+        if line.starts_with('{') {
+            return Err("it is not one valid JSON object".to_owned());
+        }
+        match logfmt::parse(line, |name| columns.field_of(name).is_some()) {
+            (record, None) => Ok(record.pairs),
+            (_, Some(cause)) => Err(cause),
+        }
     }
 }
 
-/// Reads `ADDRESS IDENTITY USER [TIME] "REQUEST" ...`. Apache can put the virtual host before the address.
-fn access_log_values(line: &str) -> Option<[String; 3]> {
-    let (before, rest) = line.split_once(" [")?;
-    let (time, _) = rest.split_once(']')?;
-    // The identity is nearly always absent, and a user's name can have spaces.
-    let (hosts, user) = before.split_once(" - ").or_else(|| before.split_once(' '))?;
-    Some([hosts.rsplit(' ').next()?, user, time].map(str::to_owned))
+/// The object that ends a line.
+fn json(line: &str) -> Option<Pairs> {
+    Some(serde_json::from_str::<Record>(&line[line.find('{')?..]).ok()?.pairs)
+}
+
+fn server_of(pairs: &Pairs) -> Option<&'static Server> {
+    RECORD_SERVERS.iter().find(|server| server.has_logged(pairs))
+}
+
+/// The names and values of a record, with the nested values at `paths`.
+pub fn flatten<'p>(mut pairs: Pairs, paths: impl Iterator<Item = &'p str>) -> NamedRow {
+    for path in paths.filter(|path| path.contains('.')) {
+        if let Some(value) = mapping::value_at(path, &pairs).cloned() {
+            pairs.retain(|(name, _)| !keywords::is_same(name, path));
+            pairs.push((path.to_owned(), value));
+        }
+    }
+    // An object such as the `source` of a log statement is no sender.
+    pairs.retain(|(_, value)| !value.is_object());
+    let as_text = |value| if let Value::String(text) = value { text } else { value.to_string() };
+    pairs.into_iter().map(|(name, value)| (name, as_text(value))).unzip()
 }

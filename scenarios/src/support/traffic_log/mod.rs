@@ -1,11 +1,16 @@
 //! Reads the file of `traffic.log`.
 //!
-//! [`formats`] splits it into rows of named values, [`columns`] finds the values that matter, and [`arrivals`]
+//! [`reader`] splits it into rows of named values, [`columns`] finds the values that matter, and [`arrivals`]
 //! turns them into a [`Log`].
 
 mod arrivals;
 mod columns;
 mod formats;
+mod lines;
+mod reader;
+mod remarks;
+mod servers;
+mod table;
 #[cfg(test)]
 mod tests;
 mod times;
@@ -13,42 +18,58 @@ mod times;
 pub use columns::Columns;
 
 use crate::support::print::text;
-use arrivals::Arrivals;
-use groundhog_reports::{count, input, one_line};
-use groundhog_sim::traffic::MAX_MESSAGES;
+use groundhog_reports::{input, one_line};
+use groundhog_sim::plan::Scenario;
 use groundhog_sim::traffic::log::Log;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Reads a log and prints what it holds. Each trial of `size` loads its scenario again, so a file is read only
-/// once. All trials then have the same load, even if a server is still appending to it.
-pub fn load(path: &Path, columns: &Columns) -> Result<Arc<Log>, String> {
-    type Source = (PathBuf, Columns);
-    static LOADED: Mutex<Vec<(Source, Arc<Log>)>> = Mutex::new(Vec::new());
+/// A log, and sentences about it.
+#[derive(Debug)]
+struct Reading {
+    log: Arc<Log>,
+    summary: String,
+    doubts: String,
+}
 
+type Source = (PathBuf, Columns);
+
+/// Each trial of `size` loads its scenario again, so a file is read only once. All trials then have the same
+/// load, even if a server is still appending to it.
+static LOADED: Mutex<Vec<(Source, Reading)>> = Mutex::new(Vec::new());
+
+/// Reads a log and prints what it holds.
+pub fn load(path: &Path, columns: &Columns) -> Result<Arc<Log>, String> {
     let mut loaded = LOADED.lock().unwrap_or_else(PoisonError::into_inner);
     let source = (path.to_owned(), columns.clone());
-    if let Some((_, log)) = loaded.iter().find(|(known, _)| *known == source) {
-        return Ok(Arc::clone(log));
+    if let Some((_, reading)) = loaded.iter().find(|(known, _)| *known == source) {
+        return Ok(Arc::clone(&reading.log));
     }
     let name = one_line(&path.to_string_lossy());
-    let (bytes, _) = input::open(path)
-        .and_then(input::decode_all)
+    let (input, _) = input::open_stream(path)
+        .and_then(input::decode)
         .map_err(|error| format!("cannot read {name}: {error}"))?;
-    let (log, summary) =
-        parse(&String::from_utf8_lossy(&bytes), columns).map_err(|cause| format!("{name}: {cause}"))?;
-    text::err(text::wrapped(&format!("Read {name}: {summary}"), text::width(), 0) + "\n");
-    let log = Arc::new(log);
-    loaded.push((source, Arc::clone(&log)));
+    let reading = parse(input, columns).map_err(|cause| format!("{name}: {cause}"))?;
+    let mut paragraphs = vec![format!("Read {name}: {}", reading.summary)];
+    if !reading.doubts.is_empty() {
+        paragraphs.push(format!("warning:{}", reading.doubts));
+    }
+    for paragraph in paragraphs {
+        text::err(text::wrapped(&paragraph, text::width(), 0) + "\n");
+    }
+    let log = Arc::clone(&reading.log);
+    loaded.push((source, reading));
     Ok(log)
 }
 
-/// Returns the log, and sentences about what was read.
-fn parse(text: &str, columns: &Columns) -> Result<(Log, String), String> {
-    if text.lines().nth(MAX_MESSAGES as usize).is_some() {
-        return Err(format!("a log may have {} lines; use only its busiest part", count(MAX_MESSAGES)));
-    }
-    let mut arrivals = Arrivals::new(columns);
-    formats::read(text, columns, &mut arrivals)?;
-    arrivals.finish()
+/// Why the scenario's log may differ from the real load, in sentences to append to an answer. Each follows a space.
+pub fn doubts(scenario: &Scenario) -> String {
+    let Some(log) = Log::of(scenario) else { return String::new() };
+    let loaded = LOADED.lock().unwrap_or_else(PoisonError::into_inner);
+    let found = loaded.iter().find(|(_, reading)| Arc::ptr_eq(&reading.log, &log));
+    found.map(|(_, reading)| reading.doubts.clone()).unwrap_or_default()
+}
+
+fn parse(input: impl std::io::Read, columns: &Columns) -> Result<Reading, String> {
+    reader::read(input, columns)?.finish()
 }

@@ -40,6 +40,31 @@ const DATE_FORMATS: [&str; 9] = [
     "%B %d, %Y",
 ];
 
+/// Abbreviations of zones, as databases write them, and their hours east of UTC. Only differences matter, so
+/// it does no harm that China also uses `CST`.
+const ZONES: [(&str, i64); 20] = [
+    ("UTC", 0),
+    ("GMT", 0),
+    ("BST", 1),
+    ("WET", 0),
+    ("WEST", 1),
+    ("CET", 1),
+    ("CEST", 2),
+    ("EET", 2),
+    ("EEST", 3),
+    ("JST", 9),
+    ("AEST", 10),
+    ("AEDT", 11),
+    ("EST", -5),
+    ("EDT", -4),
+    ("CST", -6),
+    ("CDT", -5),
+    ("MST", -7),
+    ("MDT", -6),
+    ("PST", -8),
+    ("PDT", -7),
+];
+
 /// The form of a time. Times of different forms cannot be compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
@@ -87,6 +112,8 @@ pub fn unit_of(column: &str) -> Option<f64> {
 /// A time in microseconds, with its form. `unit_us` is that of its column.
 pub fn parse(text: &str, unit_us: Option<f64>) -> Result<(i64, Form), &'static str> {
     let text = text.trim_matches(['[', ']']);
+    // Java and JavaScript append the name of the zone to its offset, as in `+01:00[Europe/Paris]`.
+    let text = text.split_once('[').filter(|(time, _)| !time.ends_with(' ')).map_or(text, |(time, _)| time);
     let is_compact_date = text.len() == "YYYYMMDDhhmmss".len() && text.starts_with("20") && unit_us.is_none();
     if is_compact_date && let Ok(time) = DateTime::strptime("%Y%m%d%H%M%S", text) {
         return without_zone(time);
@@ -111,6 +138,12 @@ pub fn parse(text: &str, unit_us: Option<f64>) -> Result<(i64, Form), &'static s
     }
     if let Some(time) = time_of_day(text) {
         return Ok((time.duration_since(Time::midnight()).as_micros() as i64, Form::TimeOfDay));
+    }
+    if let Some((local, zone)) = text.rsplit_once(' ')
+        && let Some((_, hours)) = ZONES.iter().find(|(name, _)| *name == zone)
+    {
+        let (us, _) = local_date(local)?;
+        return Ok((us - hours * 3_600 * SECOND_US, Form::Absolute));
     }
     local_date(text)
 }

@@ -96,6 +96,7 @@ impl Report {
             } else {
                 report.answer = format!("These values are not confirmed. {}", report.answer);
             }
+            report.answer += &crate::support::traffic_log::doubts(&measured.scenario);
             report.memory_bytes = memory_bytes(metrics);
             [report.disk_busy_percent, report.cpu_busy_percent, _] =
                 UTILISATION.map(|gauge| peak(metrics, gauge));

@@ -120,6 +120,9 @@ impl Answer {
         } else {
             sentence = format!("With {}, {sentence}", assignments(&search.by_settings));
         }
+        if let Some(trial) = search.trials.first() {
+            sentence += &crate::support::traffic_log::doubts(&trial.scenario);
+        }
         let clearly_bad =
             if boundary.is_some() { finding.and_then(|finding| finding.clearly_bad) } else { None };
         let mut answer = Self {

@@ -1,0 +1,179 @@
+//! Splits a traffic log into rows of named values, after its first lines have decided the format and the columns.
+
+use super::arrivals::Arrivals;
+use super::columns::{Columns, Field, NamedRow};
+use super::formats::{self, Format};
+use super::lines::{self, Line, Lines};
+use super::servers::{self, Server};
+use super::table::{MAX_ROW_LINES, Table};
+use serde::de::IgnoredAny;
+use std::io::{BufRead, BufReader, Cursor, Read};
+
+/// The number of lines that decide the format and the columns.
+const SAMPLE_LINES: usize = 2_000;
+
+/// The number of bytes that decide how the text is divided into lines.
+const START_BYTES: u64 = 1 << 20;
+
+pub fn read(mut input: impl Read, columns: &Columns) -> Result<Arrivals, String> {
+    let mut start = Vec::new();
+    input.by_ref().take(START_BYTES).read_to_end(&mut start).map_err(|error| error.to_string())?;
+    let text = start.trim_ascii_start();
+    let is_array = text.strip_prefix(b"[").is_some_and(|rest| rest.trim_ascii_start().starts_with(b"{"));
+    let is_indented = text.split(|byte| *byte == b'\n').next().is_some_and(|line| line.trim_ascii() == b"{");
+    let ending = if start.contains(&b'\r') && !start.contains(&b'\n') { b'\r' } else { b'\n' };
+    let input = Cursor::new(start).chain(input);
+    if is_array || is_indented {
+        read_objects(&lines::read_all(input)?, columns)
+    } else {
+        read_lines(Lines::new(BufReader::new(input), ending), columns)
+    }
+}
+
+/// Reads JSON objects that may span lines, alone or in an array.
+fn read_objects(text: &str, columns: &Columns) -> Result<Arrivals, String> {
+    let mut number = 1;
+    let mut rest = text;
+    let mut objects = Vec::new();
+    while let Some(start) = rest.find(|next: char| !next.is_whitespace() && !"[,]".contains(next)) {
+        number += rest[..start].matches('\n').count();
+        let mut values = serde_json::Deserializer::from_str(&rest[start..]).into_iter::<IgnoredAny>();
+        values.next().transpose().map_err(|error| format!("line {number}: {error} of this object"))?;
+        let (object, after) = rest[start..].split_at(values.byte_offset());
+        objects.push(Line { number, text: object.to_owned() });
+        number += object.matches('\n').count();
+        rest = after;
+    }
+    let mut reader = Reader::new(Format::Json, &objects[..objects.len().min(SAMPLE_LINES)], columns);
+    for object in &objects {
+        reader.add_row(object)?;
+    }
+    Ok(reader.arrivals)
+}
+
+fn read_lines(mut lines: Lines<impl BufRead>, columns: &Columns) -> Result<Arrivals, String> {
+    let sample = lines.peek(SAMPLE_LINES)?;
+    let first = sample.first().ok_or("the file is empty")?;
+    let (format, titles) = formats::choose(sample, columns).ok_or_else(|| {
+        format!(
+            "line {}: found no time in `{:.80}` or below it. If it is a row, add a header such as `sender time` above \
+             it. If it is a header, name its columns with --set traffic.columns=time=NAME,sender=NAME,size=NAME",
+            first.number,
+            first.text.escape_debug().to_string()
+        )
+    })?;
+    let mut reader = Reader::new(format, &sample[titles..], columns);
+    for _ in 0..titles {
+        let title = lines.next()?.expect("it is in the sample");
+        if !reader.is_directive(&title.text) {
+            reader.arrivals.skip(title.number);
+        }
+    }
+    while let Some(mut line) = lines.next()? {
+        if let Format::Table(table) = &mut reader.format
+            && table.is_open(&line.text)
+        {
+            match table.continued(&line.text, lines.peek(MAX_ROW_LINES)?) {
+                Some((row, joined)) => {
+                    line.text = row;
+                    reader.arrivals.remarks.joined_rows.push(line.number);
+                    for _ in 0..joined {
+                        lines.next()?;
+                    }
+                }
+                None => reader.arrivals.remarks.stray_quotes.push(line.number),
+            }
+        }
+        reader.add_row(&line)?;
+    }
+    Ok(reader.arrivals)
+}
+
+struct Reader {
+    format: Format,
+    server: Option<&'static Server>,
+    arrivals: Arrivals,
+}
+
+impl Reader {
+    fn new(format: Format, sample: &[Line], columns: &Columns) -> Self {
+        let server = format.server(sample, columns);
+        let mut reader = Self { format, server, arrivals: Arrivals::new(columns.clone(), server) };
+        let rows = Vec::from_iter(sample.iter().filter_map(|line| reader.split(&line.text).ok()?));
+        reader.arrivals.learn_columns(&rows);
+        reader
+    }
+
+    fn is_directive(&self, line: &str) -> bool {
+        matches!(&self.format, Format::Table(table) if table.is_w3c) && line.starts_with('#')
+    }
+
+    fn add_row(&mut self, line: &Line) -> Result<(), String> {
+        self.try_add_row(line).map_err(|cause| format!("line {}: {cause}", line.number))
+    }
+
+    fn try_add_row(&mut self, Line { number, text }: &Line) -> Result<(), String> {
+        if self.is_directive(text)
+            && let Some(table) = Table::w3c(text, &self.arrivals.columns)
+        {
+            self.format = Format::Table(table);
+        }
+        if let Format::Table(table) = &self.format {
+            self.arrivals.set_names(&table.header)?;
+        }
+        match self.split(text)? {
+            Some((names, values)) => {
+                self.arrivals.set_names(&names)?;
+                self.arrivals.add(*number, &values)
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// The names and values of a row. Both are empty for other text. `None` for a header.
+    fn split(&mut self, row: &str) -> Result<Option<NamedRow>, String> {
+        if self.is_directive(row) {
+            return Ok(None);
+        }
+        let columns = &self.arrivals.columns;
+        let owned = |words: &[&str]| Vec::from_iter(words.iter().map(|word| (*word).to_owned()));
+        Ok(Some(match &mut self.format {
+            Format::Table(table) => {
+                let cells = table.cells(row);
+                let is_comment = row.starts_with(['#', '%']);
+                if cells == table.header || (is_comment && table.cells(&row[1..]) == table.header) {
+                    return Ok(None);
+                }
+                let width = table.header.len();
+                if cells.iter().skip(width).any(|surplus| !surplus.is_empty()) && !is_comment {
+                    return Err(format!("the header has {width} columns, but this row has {}", cells.len()));
+                }
+                (table.header.clone(), cells)
+            }
+            Format::Server(format) => {
+                (owned(format.server.marks), owned(&(format.split)(row).unwrap_or_default()))
+            }
+            Format::Times => (owned(&[Field::Time.name()]), owned(&[row.trim()])),
+            Format::Json | Format::Logfmt => {
+                let pairs = self.format.pairs(row, columns)?;
+                let named = columns.named().map(|(_, path)| path);
+                match self.server {
+                    Some(server) if !server.has_logged(&pairs) => NamedRow::default(),
+                    Some(server) => without_ports(formats::flatten(pairs, named.chain(server.columns()))),
+                    None => formats::flatten(pairs, named),
+                }
+            }
+        }))
+    }
+}
+
+fn without_ports((names, mut values): NamedRow) -> NamedRow {
+    for (name, value) in names.iter().zip(&mut values) {
+        if servers::WITH_PORT.contains(&name.as_str())
+            && let Some(host) = servers::without_port(value)
+        {
+            value.truncate(host.len());
+        }
+    }
+    (names, values)
+}

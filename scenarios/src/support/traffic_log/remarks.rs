@@ -1,0 +1,116 @@
+//! What the reader of a traffic log has left out, changed or found doubtful.
+
+use super::times::SECOND_US;
+use groundhog_reports::{count, counted, first_of};
+use groundhog_sim::plan::keys::TRAFFIC;
+use std::ops::RangeInclusive;
+
+pub const MAX_LISTED: usize = 5;
+
+/// The end of summer time moves a clock back by an hour, less the gap between two rows. A server writes its
+/// rows slightly out of order, which can add to it.
+const CLOCK_CHANGE_US: RangeInclusive<i64> = 1_800 * SECOND_US..=3_720 * SECOND_US;
+
+/// Fewer counts can rise by chance.
+pub const MIN_RISING_COUNTS: usize = 20;
+
+/// Each list holds line numbers.
+#[derive(Default)]
+pub struct Remarks {
+    pub skipped: Vec<usize>,
+    pub stray_quotes: Vec<usize>,
+    pub joined_rows: Vec<usize>,
+    pub clamped_sizes: u64,
+    pub missing_counts: u64,
+    pub missing_senders: u64,
+    /// The column that would be the count, but numbers the rows.
+    pub row_counter: Option<String>,
+    /// The column of the counts, if they only rise.
+    pub rising_counts: Option<String>,
+    forward: Steps,
+    backward: Steps,
+}
+
+/// The steps in one direction between the times of consecutive rows.
+#[derive(Default)]
+struct Steps {
+    all: usize,
+    long: usize,
+    /// The line of the first step that could be a change of the clock.
+    clock_change: Option<usize>,
+}
+
+impl Remarks {
+    /// Records the step from one time without a zone to the next.
+    pub fn step(&mut self, line: usize, step_us: i64) {
+        let steps = if step_us < 0 { &mut self.backward } else { &mut self.forward };
+        steps.all += usize::from(step_us != 0);
+        steps.long += usize::from(step_us.abs() >= *CLOCK_CHANGE_US.start());
+        if CLOCK_CHANGE_US.contains(&step_us.abs()) {
+            steps.clock_change.get_or_insert(line);
+        }
+    }
+
+    /// The line at which summer time seems to end. An unsorted log has too many long steps to tell.
+    fn end_of_summer_time(&self) -> Option<usize> {
+        let is_newest_first = self.backward.all > self.forward.all;
+        let (with_order, against_order) =
+            if is_newest_first { (&self.backward, &self.forward) } else { (&self.forward, &self.backward) };
+        against_order.clock_change.filter(|_| against_order.long <= 1 + with_order.all / 20)
+    }
+
+    /// Sentences about what was changed, each after a space.
+    pub fn describe(&self) -> String {
+        let mut text = String::new();
+        if !self.stray_quotes.is_empty() {
+            text +=
+                &format!(" Took an open quote as text in line {}.", first_of(&self.stray_quotes, MAX_LISTED));
+        }
+        if !self.joined_rows.is_empty() {
+            text +=
+                &format!(" A quoted cell spans lines from line {}.", first_of(&self.joined_rows, MAX_LISTED));
+        }
+        if let Some(column) = &self.row_counter {
+            text += &format!(" {column} numbers the rows, so each is one message.");
+        }
+        if self.missing_senders > 0 {
+            text += &format!(" Took {} without a sender as from one.", counted(self.missing_senders, "row"));
+        }
+        if self.missing_counts > 0 {
+            text += &format!(" Took {} as 0.", counted(self.missing_counts, "missing count"));
+        }
+        if self.clamped_sizes > 0 {
+            let sizes = counted(self.clamped_sizes, "size");
+            let max_bytes = count(TRAFFIC.bytes.range.end().unsigned_abs());
+            text += &format!(" Changed {sizes} to fit 1 to {max_bytes} bytes.");
+        }
+        text
+    }
+
+    /// Sentences about what may make a result wrong, each after a space. `rows` were read.
+    pub fn doubts(&self, rows: usize) -> String {
+        let mut text = String::new();
+        let skipped = self.skipped.len();
+        let all = rows + skipped;
+        if skipped * 100 > all {
+            let percent = 100.0 * skipped as f64 / all as f64;
+            let [skipped, all] = [skipped, all].map(|rows| count(rows as u64));
+            text += &format!(
+                " {skipped} of the log's {all} rows ({percent:.1} %) were skipped, so the real load may be higher."
+            );
+        }
+        if let Some(line) = self.end_of_summer_time() {
+            text += &format!(
+                " The log's times have no zone and step back by about an hour in line {line}, as at the end of summer \
+                 time. That hour then has twice its load; export the times in UTC."
+            );
+        }
+        if let Some(column) = &self.rising_counts {
+            text += &format!(
+                " The counts in {column} never fall. If they are a running total, the real load is lower; export their \
+                 differences."
+            );
+        }
+        text
+    }
+}
