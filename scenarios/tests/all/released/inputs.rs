@@ -2,8 +2,9 @@
 //! regression and minimal cases, `exec` programs and request files.
 
 use super::{
-    EIGHTH_RELEASE, FIFTH_RELEASE, Fixtures, LATER_RELEASES, NINTH_RELEASE, RELEASES_WITH_CASES,
-    SECOND_RELEASE, SEVENTH_RELEASE, SIXTH_RELEASE, TENTH_RELEASE, THIRD_RELEASE, assert_keeps,
+    EIGHTH_RELEASE, ELEVENTH_RELEASE, FIFTH_RELEASE, Fixtures, LATER_RELEASES, NINTH_RELEASE,
+    RELEASES_WITH_CASES, SECOND_RELEASE, SEVENTH_RELEASE, SIXTH_RELEASE, TENTH_RELEASE, THIRD_RELEASE,
+    assert_keeps,
 };
 use crate::common::{exit, groundhog_in, stderr, stdout, stdout_json};
 use groundhog_sim::plan::Plan;
@@ -17,6 +18,7 @@ fn plans_of_every_protection_keep_their_values_and_pass() {
         EIGHTH_RELEASE,
         NINTH_RELEASE,
         TENTH_RELEASE,
+        ELEVENTH_RELEASE,
     ]);
     for fixtures in releases.map(Fixtures::copy_of) {
         let mut files = fixtures.files("plans");

@@ -25,6 +25,7 @@ const SEVENTH_RELEASE: &str = "d4ef1e9b";
 const EIGHTH_RELEASE: &str = "ce059610";
 const NINTH_RELEASE: &str = "e0f857b6";
 const TENTH_RELEASE: &str = "6074d20a";
+const ELEVENTH_RELEASE: &str = "8a16388c";
 
 /// The releases that introduced or changed baselines, histories, shard folders or stores of files.
 const LATER_RELEASES: [&str; 3] = [SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE];

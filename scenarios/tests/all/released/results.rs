@@ -4,7 +4,9 @@
 //! Among each release's files, `run/` is the output of one run, `shard-1/` and `shard-2/` are the shards of a
 //! nightly run, `merged/` is their merge, and `baselines/` was made from that.
 
-use super::{FOURTH_RELEASE, Fixtures, LATER_RELEASES, NINTH_RELEASE, TENTH_RELEASE, assert_keeps};
+use super::{
+    ELEVENTH_RELEASE, FOURTH_RELEASE, Fixtures, LATER_RELEASES, NINTH_RELEASE, TENTH_RELEASE, assert_keeps,
+};
 use crate::common::{exit, stdout, stdout_json};
 use groundhog_reports::measured;
 use serde_json::{Value, json};
@@ -56,6 +58,30 @@ fn repeated_entries_give_the_same_messages_in_the_same_columns() {
     let offers =
         |text: &str| Vec::from_iter(text.lines().map(|row| Vec::from_iter(row.split(',').take(5)).join(",")));
     assert_eq!(offers(&current), offers(&released));
+}
+
+#[test]
+fn the_table_of_limits_keeps_its_fields_and_its_peaks() {
+    let fixtures = Fixtures::copy_of(ELEVENTH_RELEASE);
+    let released = fixtures.json("size-limits.json");
+    let current = stdout_json(&fixtures.run("size scenarios/log.toml --json --jobs 1", exit::SUCCESS));
+    // The other fields are advice, which may improve.
+    let assert_keeps_fields = |current: &Value, released: &Value, pinned: &[&str]| {
+        for (name, value) in released.as_object().expect("an object") {
+            let field = current.get(name).unwrap_or_else(|| panic!("no `{name}` in {current}"));
+            assert!(field == value || !pinned.contains(&name.as_str()), "{name} was {value}: {current}");
+        }
+    };
+    assert_keeps_fields(&current, &released, &["format", "kind", "verdict", "exit_code", "question"]);
+    let limits = current["limits"].as_array().expect("a list");
+    for released in released["limits"].as_array().expect("a list") {
+        let limit = limits.iter().find(|limit| limit["key"] == released["key"]);
+        assert_keeps_fields(
+            limit.unwrap_or_else(|| panic!("{released} is missing")),
+            released,
+            &["present", "peak"],
+        );
+    }
 }
 
 #[test]
