@@ -67,16 +67,21 @@ impl VariedKey {
         Setting { key: self.path().to_owned(), value: self.format(value) }
     }
 
-    /// The key and its value in a scenario, if that is a single number.
-    pub(super) fn read(scenario: &Scenario, path: &str) -> Option<(Self, i64)> {
+    /// The key with this path, if the scenario has it and it is numeric.
+    pub(super) fn find(scenario: &Scenario, path: &str) -> Option<Self> {
         if path == NODES {
-            return Some((Self::Nodes, scenario.nodes.into()));
+            return Some(Self::Nodes);
         }
         let key = key_of(scenario, path)?;
-        match (key.notation(), scenario.distribution(key)) {
-            (Notation::Integer | Notation::Decimal, Draw::Fixed(value)) => Some((Self::Section(key), value)),
-            _ => None,
-        }
+        matches!(key.notation(), Notation::Integer | Notation::Decimal).then_some(Self::Section(key))
+    }
+
+    /// The key and its value in a scenario, if that is a single number.
+    pub(super) fn read(scenario: &Scenario, path: &str) -> Option<(Self, i64)> {
+        let varied = Self::find(scenario, path)?;
+        let Self::Section(key) = varied else { return Some((varied, scenario.nodes.into())) };
+        let Draw::Fixed(value) = scenario.distribution(key) else { return None };
+        Some((varied, value))
     }
 }
 

@@ -5,9 +5,11 @@
 
 mod keys;
 mod question;
+mod range;
 
 pub use keys::{VariedKey, exact_time, key_of, keyword_value, max_value};
 pub use question::combined_question;
+pub use range::{NarrowedRange, furthest};
 
 use super::Arguments;
 use super::sampling::Sampling;
@@ -40,6 +42,8 @@ pub struct Experiment<'a> {
     pub name: &'a str,
     pub varied: VariedKey,
     pub values: Values,
+    /// Set if `values` is only the part of the requested range that the simulator can run.
+    pub narrowed: Option<NarrowedRange>,
     /// The `--by` keys. Each combination of their values gets its own search.
     pub by: Vec<Axis>,
     pub requirements: Vec<Requirement>,
@@ -60,7 +64,7 @@ impl<'a> Experiment<'a> {
     /// Rejects a question that cannot be run.
     pub fn new(name: &'a str, arguments: &'a Arguments, question: Question) -> Result<Self> {
         let plan_options = &arguments.plan_options;
-        let vary = question.vary.into_iter().next().expect("a search has a key to vary");
+        let mut vary = question.vary.into_iter().next().expect("a search has a key to vary");
         // Only the command line's own options are checked, not the scenario's defaults.
         let has_range_options =
             arguments.question.precision.is_some() || arguments.question.confirm_seeds.is_some();
@@ -74,7 +78,17 @@ impl<'a> Experiment<'a> {
         };
         check_seed_range(arguments.from, sampling.max_seeds())?;
 
-        let (varied, values) = read_values(name, arguments, &vary, &question.by)?;
+        let mut narrowed = None;
+        let (varied, values) = match read_values(name, arguments, &vary, &question.by) {
+            Err(error) if vary.is_range => {
+                let part = range::runnable_part(name, arguments, &vary, &by_combinations(&question.by));
+                let (varied, part) = part.ok_or(error)?;
+                let [low, high] = narrowed.insert(part).ends;
+                vary.values = vec![varied.format(low), varied.format(high)];
+                (varied, Values::Range { low, high })
+            }
+            result => result?,
+        };
         let refusal_bound = refusal_bound(name, arguments, &vary, &question.by)?;
         let lifts_refusal_bound = refusal_bound.is_some();
         let mut requirements = question.require;
@@ -101,6 +115,7 @@ impl<'a> Experiment<'a> {
             name,
             varied,
             values,
+            narrowed,
             by: question.by,
             requirements,
             lifts_refusal_bound,
@@ -254,11 +269,22 @@ pub fn target_with(
     settings: &[Setting],
     seed: u64,
 ) -> Result<Target> {
+    load_with(plan_options, settings, |options| options.target(name, seed))
+}
+
+/// Like [`target_with`], without generating a plan to check it.
+pub fn unchecked_target_with(name: &str, plan_options: &PlanOptions, settings: &[Setting]) -> Result<Target> {
+    load_with(plan_options, settings, |options| options.unchecked_target(name))
+}
+
+fn load_with(
+    plan_options: &PlanOptions,
+    settings: &[Setting],
+    load: impl FnOnce(&PlanOptions) -> Result<Target>,
+) -> Result<Target> {
     let mut plan_options = plan_options.clone();
     plan_options.set.extend_from_slice(settings);
-    plan_options
-        .target(name, seed)
-        .map_err(|error| format!("trial with {}: {error}", assignments(settings)).into())
+    load(&plan_options).map_err(|error| format!("trial with {}: {error}", assignments(settings)).into())
 }
 
 /// The scenario of a trial. Every trial sets the varied key, and a fixed plan fails to load with any setting,

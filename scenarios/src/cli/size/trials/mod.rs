@@ -11,7 +11,7 @@ mod simulation;
 pub use estimate::Estimate;
 pub use simulation::{ran_to_end, run_experiment};
 
-use super::experiment::Experiment;
+use super::experiment::{Experiment, NarrowedRange};
 use super::sampling::Randomness;
 use crate::support::Result;
 use crate::support::scenario_file::Setting;
@@ -27,7 +27,6 @@ use groundhog_sim::metrics::{EFFECT_PREFIX, UTILISATION};
 use groundhog_sim::plan::cycles::Load;
 use groundhog_sim::plan::series::Series;
 use groundhog_sim::plan::{Adjustment, Scenario};
-use refusals::NarrowedRange;
 use serde::Serialize;
 
 /// The metrics that are reported unless the question names others.

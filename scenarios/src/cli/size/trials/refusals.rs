@@ -1,18 +1,11 @@
 //! Narrows or refuses a range before its search, if its plans show that the trials would not test the question.
 
 use super::simulation::{Simulation, Stop};
-use crate::cli::size::experiment::Values;
+use crate::cli::size::experiment::{NarrowedRange, Values, furthest};
 use crate::cli::size::objections;
 use crate::support::sizing::search::Phase;
 use groundhog_reports::adjustment_lines;
 use groundhog_sim::plan::Adjustment;
-
-/// The part of a range whose values the plans apply as requested.
-pub struct NarrowedRange {
-    pub ends: [i64; 2],
-    /// Why the rest is left out, as a clause with a remedy.
-    pub reason: String,
-}
 
 impl Simulation<'_> {
     /// Returns the part of a range that the plans apply. If there is none, ends the search before its first run.
@@ -29,7 +22,7 @@ impl Simulation<'_> {
         let replacements = clamps.iter().flatten().filter_map(|clamp| clamp.applied);
         let mut candidates = requested.into_iter().chain(replacements.map(|value| value.clamp(low, high)));
         if let Some(applied) = candidates.find(|value| self.clamps(*value).is_empty()) {
-            let ends = requested.map(|end| self.furthest_applied(applied, end));
+            let ends = requested.map(|end| furthest(applied, end, |value| self.clamps(value).is_empty()));
             if ends[0] < ends[1] {
                 self.search.narrowed = Some(NarrowedRange { ends, reason });
                 return Ok(ends);
@@ -37,23 +30,6 @@ impl Simulation<'_> {
         }
         self.search.refusal = Some(reason);
         Err(Stop::Refused)
-    }
-
-    /// Bisects for the value nearest to `end` that the plans apply.
-    fn furthest_applied(&self, mut applied: i64, end: i64) -> i64 {
-        if self.clamps(end).is_empty() {
-            return end;
-        }
-        let mut clamped = end;
-        while applied.abs_diff(clamped) > 1 {
-            let middle = applied.midpoint(clamped);
-            if self.clamps(middle).is_empty() {
-                applied = middle;
-            } else {
-                clamped = middle;
-            }
-        }
-        applied
     }
 
     /// The adjustments with which a plan replaces `value` by an easier one.

@@ -41,7 +41,11 @@ pub fn run_experiment(runner: &Runner<'_>, experiment: &Experiment<'_>) -> Resul
             runner,
             experiment,
             measurements: &mut measurements,
-            search: SearchTrials { by_settings, ..SearchTrials::default() },
+            search: SearchTrials {
+                by_settings,
+                narrowed: experiment.narrowed.clone(),
+                ..SearchTrials::default()
+            },
             scales: Scales::default(),
             resumable: Vec::new(),
             hurry_from: runner.allot_time(searches_left),
