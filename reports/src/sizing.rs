@@ -88,9 +88,39 @@ pub struct TableReport {
     pub headings: &'static [&'static str],
     pub rows: Vec<Vec<String>>,
     /// Labels and texts below the table.
+    pub warnings: Vec<(&'static str, String)>,
+    /// The same for the end of the report.
     pub details: Vec<(&'static str, String)>,
     /// The same for texts that are shown as code.
     pub commands: Vec<(&'static str, String)>,
+    /// A summary of the load.
+    pub load: Option<String>,
+    /// Rows of a key, the time at which its limit is exceeded, and the time of its peak.
+    pub times: Vec<Vec<String>>,
+    /// The resolution of those times and of the charts.
+    pub slice_ns: u64,
+    pub charts: Vec<TimeChart>,
+}
+
+/// A quantity over time. Each point is a time in seconds and a value.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct TimeChart {
+    pub title: String,
+    pub levels: Vec<(f64, f64)>,
+    /// How the levels would continue.
+    pub estimate: Vec<(f64, f64)>,
+    /// The name and the value of a horizontal line.
+    pub limit: Option<(String, u64)>,
+    /// The end of the first play of a log that is repeated.
+    pub repeated_from_s: Option<f64>,
+}
+
+impl TimeChart {
+    pub fn new(title: &str, levels: Vec<(f64, f64)>) -> Self {
+        Self { title: title.to_owned(), levels, ..Self::default() }
+    }
 }
 
 /// A quantity that trials measure.

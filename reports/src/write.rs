@@ -114,9 +114,9 @@ impl SearchReport {
 }
 
 impl TableReport {
-    /// Writes `report.html`, and returns its path.
+    /// Writes `report.html` with its charts, and returns its path.
     pub fn write(&self, folder: &Path) -> Result<PathBuf, ReportError> {
-        write_page(folder, HTML_REPORT, |_| table_page(self))
+        write_page(folder, HTML_REPORT, |charts| table_page(self, charts))
     }
 }
 

@@ -5,6 +5,7 @@
 
 use super::elements::{facts, page, table};
 use crate::failure::Exit;
+use crate::format::round_duration;
 use crate::plot::{self, Charts};
 use crate::sections::style::{StyledCell, Tone};
 use crate::sizing::{FLAT_PERCENT, Metric, Search, SearchReport, TableReport, Trial};
@@ -57,19 +58,32 @@ pub(crate) fn search_page(report: &SearchReport, charts: &mut Charts) -> String 
     page(&report.title, &body)
 }
 
-pub(crate) fn table_page(report: &TableReport) -> String {
-    let rows =
-        Vec::from_iter(report.rows.iter().map(|row| row.iter().cloned().map(StyledCell::from).collect()));
-    let mut entries = Vec::from_iter(report.details.iter().map(|(label, text)| (*label, html! { (text) })));
-    entries.extend(report.commands.iter().map(|(label, text)| (*label, html! { code { (text) } })));
+pub(crate) fn table_page(report: &TableReport, charts: &mut Charts) -> String {
+    let styled = |rows: &[Vec<String>]| {
+        Vec::from_iter(rows.iter().map(|row| row.iter().cloned().map(StyledCell::from).collect()))
+    };
+    let plain = |(label, text): &(&'static str, String)| (*label, html! { (text) });
+    let mut advice = Vec::from_iter(report.warnings.iter().map(plain));
+    advice.extend(report.commands.iter().map(|(label, text)| (*label, html! { code { (text) } })));
     let body = html! {
         header {
             h1 { (report.title) }
             p.verdict { (report.answer) }
         }
         main {
-            (table(report.headings, &rows))
-            (facts(&entries))
+            (table(report.headings, &styled(&report.rows)))
+            (facts(&advice))
+            @if !report.charts.is_empty() {
+                h2 { "Load and limits over time" }
+                @if let Some(load) = &report.load { p { (load) } }
+                (table(&["key", "exceeded after", "peak after"], &styled(&report.times)))
+                p.note {
+                    "Times count from the start of the traffic, and can be off by " (round_duration(report.slice_ns)) "."
+                }
+                @for chart in &report.charts { (charts.add(&plot::sizing_chart(chart))) }
+            }
+            h2 { "Details" }
+            (facts(&Vec::from_iter(report.details.iter().map(plain))))
         }
     };
     page(&report.title, &body)

@@ -20,7 +20,7 @@ pub(crate) use heat_map::heat_map;
 pub(crate) use latency::{LatencySeries, latency};
 pub(crate) use search::metric_charts;
 pub(crate) use theme::style_sheet;
-pub(crate) use time::{TimeCharts, messages_over_time, metrics_over_time};
+pub(crate) use time::{TimeCharts, messages_over_time, metrics_over_time, sizing_chart};
 
 use crate::format::{file_stem, reserve_unique_name};
 use crate::requirement::RequirementResult;

@@ -134,7 +134,15 @@ fn no_report_has_clipped_text_or_a_script_error() {
     run_failing(&[&nightly[..], &["--bug", "no-registry"]].concat());
     let search: Vec<&str> = SMALL_SEARCH.split(' ').chain(["--out", "size"]).collect();
     assert!(groundhog_in(folder.path(), &search).status.success());
-    for page in ["size/report.html", "one/report.html", "night/report.html", "night/nightly.html"] {
+    let limits = ["size", "steady-streams", "--long-run", "0", "--out", "limits"];
+    assert!(groundhog_in(folder.path(), &limits).status.success());
+    for page in [
+        "size/report.html",
+        "limits/report.html",
+        "one/report.html",
+        "night/report.html",
+        "night/nightly.html",
+    ] {
         assert_no_findings(&folder.path().join(page), CHECK_LAYOUT);
     }
 }

@@ -12,7 +12,7 @@ pub fn limit<'r>(result: &'r Value, key: &str) -> &'r Value {
 }
 
 /// A folder with the scenario `s.toml`, whose only load is that of `keys`.
-fn scenario(protection: &str, keys: &str) -> Folder {
+pub fn scenario(protection: &str, keys: &str) -> Folder {
     let replays = if protection == "streams" { "" } else { ", replays = 0" };
     let text = format!(
         "format = 1\nname = 's'\nprotection = '{protection}'\nnodes = 3\ncrypto = 'keyed-hash'\n\
@@ -54,10 +54,16 @@ fn short_limits_are_raised_together_and_no_defence_is_lowered() {
     assert_eq!(result["limits"][0]["key"], "config.quota_messages_per_s");
     assert_eq!(
         result["settings"],
-        json!(["config.stream_capacity=4", "config.quota_messages_per_s=10", "config.quota_records=4"])
+        json!([
+            "config.stream_capacity=15616",
+            "config.quota_messages_per_s=10",
+            "config.quota_records=4",
+            "machines.disk_capacity_bytes=68000000"
+        ])
     );
     assert_eq!(limit(&result, "config.slot_floor")["recommended"], 32);
-    assert_eq!(limit(&result, "machines.disk_capacity_bytes")["recommended"], 1 << 20);
+    // The table must also hold the floors and shares, and the disk the table.
+    assert_eq!(limit(&result, "config.stream_capacity")["needed"], 4);
 }
 
 #[test]
@@ -73,7 +79,7 @@ fn a_numbered_attacker_is_never_the_receiver_and_its_flood_is_given_no_room() {
         assert!(matches!(plan["actions"][0]["to"].as_u64(), Some(0 | 2)));
     }
     let result = folder.json("size s.toml --long-run 0 --seeds 1 --json");
-    assert_eq!(result["settings"], json!(["config.slot_floor=4"]));
+    assert_eq!(result["settings"], json!(["config.slot_floor=4", "machines.disk_capacity_bytes=72000000"]));
     // The honest streams, and the attacker's floor and pool.
     assert_eq!(limit(&result, "config.stream_capacity")["peak"], 3 + 4 + 5);
 }

@@ -6,7 +6,10 @@
 mod latency;
 mod limits;
 mod rates;
+mod sizing;
 mod steps;
+
+pub(crate) use sizing::sizing_chart;
 
 use super::faults::{self, Faults};
 use super::theme::{Colour, LABEL, SERIES};

@@ -5,11 +5,11 @@ use super::trials::{SearchTrials, Trial, Verdict};
 use crate::support::sizing::requirement::Check;
 use groundhog_sim::plan::keys::streams::MAIL;
 
-/// The reasons for a refusal that a limit causes, and the keys of that limit in any protection.
-const LIMIT_KEYS: [(&str, &[&str]); 15] = [
+/// The reasons for a refusal or a loss that a limit causes, and the keys of that limit in any protection.
+const LIMIT_KEYS: [(&str, &[&str]); 23] = [
     ("full", &["registry.max_entries", "guard.max_peers"]),
     ("old-certificate", &["registry.certificate_messages"]),
-    ("expired", &["registry.valid_for_s"]),
+    ("expired", &["registry.valid_for_s", "config.transaction_lifetime_ms"]),
     ("too-far", &["registry.max_lifetime_s"]),
     ("stale", &["guard.max_age_ms"]),
     ("future", &["guard.max_skew_ms"]),
@@ -22,7 +22,20 @@ const LIMIT_KEYS: [(&str, &[&str]); 15] = [
     ("byte-rate-exhausted", &["config.quota_bytes_per_s", "config.quota_byte_burst"]),
     ("quota-table-capacity-exhausted", &["config.quota_records"]),
     ("stream-capacity-exceeded", &["config.stream_capacity", "config.slot_floor", "config.slot_pool"]),
+    ("over-budget", &["config.store_budget_bytes"]),
+    ("relay-custody-full", &["config.custody_entries"]),
+    ("no-room", &["mail.carrier_bytes"]),
+    ("mail-expired", &["mail.lifetime_ms"]),
+    ("reference-miss", &["peers.references_received"]),
+    ("too-many-messages", &["peers.pending_messages"]),
+    ("peer-full", &["peers.peer_reassembly_bytes"]),
+    ("reassembly-full", &["peers.reassembly_bytes"]),
 ];
+
+/// The reasons for which the limit of this key can refuse or lose a message.
+pub fn reasons_of(path: &str) -> impl Iterator<Item = &'static str> {
+    LIMIT_KEYS.into_iter().filter(move |(_, keys)| keys.contains(&path)).map(|(reason, _)| reason)
+}
 
 /// The cause of loss of mail that a full inbox evicts.
 pub const EVICTED: &str = "pushed-out";

@@ -9,17 +9,21 @@ use crate::runner::campaign::{Campaign, needs_check_without_madsim};
 use crate::runner::results::{causes, failures};
 use crate::support::external::with_program;
 use crate::support::invocation::{command, current_command_line, passed_options, quote};
-use crate::support::print::progress::Progress;
+use crate::support::print::progress::{Playback, Progress};
 use crate::support::scenario_file::Setting;
 use crate::support::simulate::RunSettings;
 use crate::support::sizing::batches::{self, BATCHES, Batch};
-use crate::support::sizing::levels::Levels;
+use crate::support::sizing::levels::{Levels, Series};
 use crate::support::sizing::metrics::Metrics;
+use crate::support::sizing::steady_state::Lengths;
 use crate::support::target::Target;
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::metrics::Tolerance;
+use groundhog_sim::plan::Scenario;
+use groundhog_sim::plan::cycles::Load;
+use groundhog_sim::plan::keys::TRAFFIC;
 use std::cell::Cell;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
@@ -35,6 +39,15 @@ pub struct Runner<'a> {
     end: Option<Instant>,
     /// When the current search's share of that time ends.
     deadline: Cell<Option<Instant>>,
+    /// The traffic of the latest scenario. A fixed plan is a variant of that scenario.
+    traffic: Cell<TrafficTimes>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct TrafficTimes {
+    start_us: u64,
+    /// The length of all plays, if the traffic is a log.
+    log_us: Option<u64>,
 }
 
 /// What the time series of one run show. Totals do not keep them.
@@ -43,13 +56,22 @@ pub struct OverTime {
     /// `None` if the run is too small.
     pub batches: Option<[Batch; BATCHES]>,
     pub levels: Levels,
+    pub series: Series,
 }
 
 impl<'a> Runner<'a> {
     pub fn new(arguments: &'a Arguments, monitor: &'a Monitor) -> Self {
         let end = arguments.for_time.and_then(|time| Instant::now().checked_add(time));
         let progress = Progress::new(/* total */ None, "runs");
-        Self { arguments, monitor, progress, end, deadline: Cell::new(end) }
+        Self { arguments, monitor, progress, end, deadline: Cell::new(end), traffic: Cell::default() }
+    }
+
+    /// Takes the times of the traffic in the following runs from `scenario`.
+    pub fn expect_traffic_of(&self, scenario: &Scenario) {
+        let load = Load::of(scenario);
+        let start_us = if load.rate_per_s > 0.0 { load.lowest(&TRAFFIC.start_ms) as u64 * 1_000 } else { 0 };
+        let log_us = load.is_log().then(|| Lengths::of(&load).whole_ms() as u64 * 1_000);
+        self.traffic.set(TrafficTimes { start_us, log_us });
     }
 
     /// Gives the next of `searches_left` an equal share of the remaining time. Returns the middle of that share.
@@ -92,6 +114,14 @@ impl<'a> Runner<'a> {
     ) -> Vec<(TargetResults, OverTime)> {
         let Arguments { plan_options, polls, from, .. } = self.arguments;
         let (targets, seed_offsets): (Vec<Target>, Vec<u64>) = runs.into_iter().unzip();
+        if let Some(scenario) = targets.first().and_then(Target::as_scenario) {
+            self.expect_traffic_of(scenario);
+        }
+        let TrafficTimes { start_us, log_us } = self.traffic.get();
+        let reached_us = Arc::<AtomicU64>::default();
+        self.progress.follow(log_us.map(|length_us| {
+            Playback::new(Arc::clone(&reached_us), start_us..start_us + length_us, targets.len(), self.jobs())
+        }));
         let tally = Mutex::new(Tally::new(
             targets.iter().map(Target::scenario_name),
             /* keep_single_run */ true,
@@ -110,6 +140,7 @@ impl<'a> Runner<'a> {
                 max_polls: polls.max_polls,
                 unhashed: !is_checked,
                 tolerance: if is_checked { None } else { tolerance },
+                reached_us: Arc::clone(&reached_us),
                 ..RunSettings::stopped_by(&stop)
             },
             check_every: None,
@@ -119,10 +150,15 @@ impl<'a> Runner<'a> {
         // This is called after each run in their order, when the tally holds that run's outcome.
         let on_result = || {
             let run = tally.lock().expect("no worker panics while it holds the tally").single_run.take();
-            let over_time = run.map(|(plan, outcome)| OverTime {
-                batches: batches::split(&outcome),
-                levels: Levels::of(&plan, &outcome),
+            let over_time = run.map(|(plan, outcome)| {
+                let series = Series::of(&outcome, start_us as f64 / 1e6);
+                OverTime {
+                    batches: batches::split(&outcome),
+                    levels: Levels::of(&plan, &outcome, &series),
+                    series,
+                }
             });
+            reached_us.store(0, Ordering::Relaxed);
             series_by_run.lock().expect("pushing does not panic").push(over_time.unwrap_or_default());
             progress.step(/* failed */ || 0);
         };

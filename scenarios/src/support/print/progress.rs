@@ -3,6 +3,7 @@
 use groundhog_reports::{count, duration};
 use indicatif::{ProgressBar, ProgressState, ProgressStyle};
 use std::io::Write;
+use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex};
@@ -17,6 +18,9 @@ const QUIET_TIME: Duration = Duration::from_secs(5);
 /// How often the bar is redrawn while no step completes.
 const TICK_INTERVAL: Duration = Duration::from_millis(200);
 
+/// With less of the work done, the time for setting it up would distort a prediction.
+const MIN_SHARE_TO_PREDICT: f64 = 0.01;
+
 /// The progress of a series of steps, on standard error.
 pub struct Progress {
     bar: ProgressBar,
@@ -27,6 +31,46 @@ pub struct Progress {
     next_log: Mutex<Instant>,
     /// The latest message of [`Self::describe`], which log lines repeat.
     activity: Mutex<Option<String>>,
+    /// While runs play a log, it is shown instead of the number of steps.
+    playback: Arc<Mutex<Option<Playback>>>,
+}
+
+/// How far some runs have played a traffic log. One run can take minutes, so their number says little.
+pub struct Playback {
+    reached_us: Arc<AtomicU64>,
+    log_us: Range<u64>,
+    runs: usize,
+    jobs: usize,
+    finished_runs: usize,
+    began: Instant,
+}
+
+impl Playback {
+    /// The runs update `reached_us`. `log_us` is the simulated time in which they play the log.
+    pub fn new(reached_us: Arc<AtomicU64>, log_us: Range<u64>, runs: usize, jobs: usize) -> Self {
+        Self { reached_us, log_us, runs, jobs, finished_runs: 0, began: Instant::now() }
+    }
+
+    fn describe(&self, elapsed: Duration) -> String {
+        let Range { start, end } = self.log_us;
+        let played = (self.reached_us.load(Ordering::Relaxed).clamp(start, end) - start) as f64;
+        let share = played / (end - start) as f64;
+        let mut text = format!("{:.0}% of the log", (100.0 * share).floor());
+        // Parallel runs advance together.
+        let rounds = self.runs.div_ceil(self.jobs);
+        let finished_rounds = self.finished_runs / self.jobs;
+        if rounds > 1 {
+            text += &format!(" in round {} of {rounds}", rounds.min(finished_rounds + 1));
+        }
+        let done = (finished_rounds as f64 + share) / rounds as f64;
+        if done >= MIN_SHARE_TO_PREDICT {
+            let left_s = (elapsed.as_secs_f64() * (1.0 - done) / done).ceil() as u64;
+            let left =
+                if left_s < 100 { format!("{left_s} s") } else { format!("{} min", left_s.div_ceil(60)) };
+            text += &format!(", about {left} left");
+        }
+        text
+    }
 }
 
 impl Progress {
@@ -36,12 +80,24 @@ impl Progress {
         let template = if length.is_some() {
             format!("{{elapsed_precise}} {{wide_bar}} {{pos}}/{{len}} {unit}, {{per_sec}} {{msg}}")
         } else {
-            format!("{{elapsed_precise}} {{pos}} {unit}, {{per_sec}} {{msg}}")
+            "{elapsed_precise} {done} {msg}".to_owned()
         };
-        let style = ProgressStyle::with_template(&template);
-        let bar = bar.with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
+        let playback = Arc::<Mutex<Option<Playback>>>::default();
+        let shown_playback = Arc::clone(&playback);
+        let done = move |state: &ProgressState, text: &mut dyn std::fmt::Write| {
+            let steps = || format!("{} {unit}, {:.1}/s", state.pos(), state.per_sec());
+            let _ = text.write_str(&describe_playback(&shown_playback).unwrap_or_else(steps));
+        };
+        let style = ProgressStyle::with_template(&template).unwrap_or_else(|_| ProgressStyle::default_bar());
+        let bar = bar.with_style(style.with_key("done", done));
         let began = Instant::now();
-        Self { bar, unit, began, next_log: Mutex::new(began + LOG_INTERVAL), activity: Mutex::default() }
+        let next_log = Mutex::new(began + LOG_INTERVAL);
+        Self { bar, unit, began, next_log, activity: Mutex::default(), playback }
+    }
+
+    /// Shows how far the next runs have played a log, or with `None` the number of steps again.
+    pub fn follow(&self, playback: Option<Playback>) {
+        *self.playback.lock().expect("the lock's holders do not panic") = playback;
     }
 
     /// Shows how much simulated time a single run has covered, out of `end_us`. The run updates `reached_us`.
@@ -63,6 +119,9 @@ impl Progress {
     /// Counts one completed step. `failed` returns the number of failures so far, and is called only when a
     /// log line is printed.
     pub fn step(&self, failed: impl FnOnce() -> u64) {
+        if let Some(playback) = &mut *self.playback.lock().expect("the lock's holders do not panic") {
+            playback.finished_runs += 1;
+        }
         self.bar.inc(1);
         self.log_if_due(failed);
     }
@@ -85,8 +144,11 @@ impl Progress {
     fn log_if_due(&self, failed: impl FnOnce() -> u64) {
         // The bar is hidden if standard error is not a terminal.
         if self.bar.is_hidden() && self.is_log_due() {
-            let mut line =
-                log_line(self.began.elapsed(), self.bar.position(), self.bar.length(), self.unit, failed());
+            let elapsed = self.began.elapsed();
+            let mut line = match describe_playback(&self.playback) {
+                Some(playback) => format!("{}, {playback}", log_prefix(elapsed)),
+                None => log_line(elapsed, self.bar.position(), self.bar.length(), self.unit, failed()),
+            };
             if let Some(activity) = &*self.activity.lock().expect("the lock's holders do not panic") {
                 line += &format!(", {activity}");
             }
@@ -134,14 +196,22 @@ impl Progress {
     }
 }
 
+fn describe_playback(playback: &Mutex<Option<Playback>>) -> Option<String> {
+    let playback = playback.lock().expect("the lock's holders do not panic");
+    playback.as_ref().map(|playback| playback.describe(playback.began.elapsed()))
+}
+
+fn log_prefix(elapsed: Duration) -> String {
+    format!("progress     {} min", elapsed.as_secs() / 60)
+}
+
 fn log_line(elapsed: Duration, done: u64, total: Option<u64>, unit: &str, failed: u64) -> String {
-    let minutes = elapsed.as_secs() / 60;
     let of_total = total.map_or_else(String::new, |total| format!(" of {}", count(total)));
     let failed = match failed {
         0 => String::new(),
         failed => format!(", {} failed", count(failed)),
     };
-    format!("progress     {minutes} min, {}{of_total} {unit}{failed}", count(done))
+    format!("{}, {}{of_total} {unit}{failed}", log_prefix(elapsed), count(done))
 }
 
 #[cfg(test)]
@@ -156,6 +226,17 @@ mod tests {
             "progress     60 min, 4,512 of 22,100 runs"
         );
         assert_eq!(log_line(LOG_INTERVAL, 12, None, "runs", 1), "progress     1 min, 12 runs, 1 failed");
+    }
+
+    #[test]
+    fn a_playback_shows_the_share_of_the_log_and_the_time_left() {
+        let reached_us = Arc::new(AtomicU64::new(0));
+        let playback = |runs| Playback::new(Arc::clone(&reached_us), 100..500, runs, /* jobs */ 2);
+        assert_eq!(playback(1).describe(LOG_INTERVAL), "0% of the log");
+        reached_us.store(200, Ordering::Relaxed);
+        assert_eq!(playback(2).describe(LOG_INTERVAL), "25% of the log, about 3 min left");
+        let second_round = Playback { finished_runs: 2, ..playback(3) };
+        assert_eq!(second_round.describe(LOG_INTERVAL), "25% of the log in round 2 of 2, about 36 s left");
     }
 
     #[test]

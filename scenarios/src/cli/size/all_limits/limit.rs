@@ -1,17 +1,36 @@
-//! The limits of the built-in protections: the key of each, how its use is measured, and whether it may be lowered.
+//! The limits of the built-in protections: the key of each, how its use is measured, and what that depends on.
 
 use crate::cli::size::experiment::{key_of, max_value};
+use crate::cli::size::other_limit::reasons_of;
 use crate::support::scenario_file::Setting;
+use crate::support::sizing::levels::{History, Series};
 use crate::support::sizing::metrics::{Metric, Metrics};
-use groundhog_engine::registry::DEFAULT_MAX_ENTRIES;
-use groundhog_sim::plan::keys::MACHINES;
-use groundhog_sim::plan::{Key, Scenario};
+use groundhog_engine::registry::{DEFAULT_MAX_ENTRIES, DEFAULT_MAX_LIFETIME_S};
+use groundhog_sim::plan::Scenario;
 
 /// A needed value is at least this far above the peak.
 pub const HEADROOM_PERCENT: u64 = 25;
 
+/// A small table that fills at random needs more: this many standard deviations, up to the maximum below.
+const HEADROOM_DEVIATIONS: f64 = 4.0;
+const MAX_HEADROOM_PERCENT: u64 = 75;
+
 /// A disk without a capacity has no gauge, so it is lifted to this.
 const MAX_LIFTED: u64 = 1 << 40;
+
+pub const DISK: &str = "machines.disk_capacity_bytes";
+pub const IDS: &str = "registry.max_entries";
+pub const PEERS: &str = "guard.max_peers";
+pub const DORMANT_PEERS: &str = "guard.max_dormant_peers";
+pub const PEER_AGE: &str = "guard.max_peer_age_ms";
+pub const STREAMS: &str = "config.stream_capacity";
+pub const STORE_BUDGET: &str = "config.store_budget_bytes";
+pub const SLOTS: &str = "config.slots";
+pub const FLOOR: &str = "config.slot_floor";
+pub const POOL: &str = "config.slot_pool";
+pub const INBOX_SHARE: &str = "config.inbox_share";
+pub const SELF_SHARE: &str = "config.self_share";
+pub const SEEN_TABLE: &str = "receipts.seen_capacity";
 
 /// How the use of a limit is found.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -20,10 +39,18 @@ pub enum Usage {
     Lifted(&'static str),
     /// The peak of a gauge that the limit does not cut off. Lifting it would change the links or another gauge.
     Unlifted(&'static str),
-    /// It has no gauge of its own. If it causes `refusal`, it is lifted, and `gauge` is an upper bound.
-    AtMost { gauge: &'static str, refusal: &'static str },
+    /// It has no gauge of its own. If it refuses messages, it is lifted, and this gauge is an upper bound.
+    AtMost(&'static str),
     /// The mean rate that a bucket must refill. Below it, no burst allowance is enough.
     Refill(Tokens),
+    /// It has no gauge. If it loses messages, runs search for a value that loses none.
+    Searched,
+    /// No key sets it, so it is listed only if it loses messages for this reason.
+    Fixed(&'static str),
+    /// Only other limits require a value of it.
+    Derived,
+    /// A full table evicts an entry and refuses nothing, so it is only listed.
+    Evicts,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -33,67 +60,123 @@ pub enum Tokens {
     Introductions,
 }
 
-/// What a limit has room for.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Purpose {
-    /// Only the load, so it may be lowered.
-    Load,
-    /// Also faults, such as a backlog after an outage.
-    Reserve,
-    /// It confines a flood, which would take any room. So it is sized for the honest senders.
-    FloodDefence,
+/// The most detailed property of the load that decides the use of a limit.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Driver {
+    Messages,
+    /// Who sends each message.
+    Senders,
+    /// Which connection carries each sender.
+    Relays,
 }
 
-const LIMITS: [(&str, Usage, Purpose); 26] = {
-    use {Purpose::*, Tokens::*, Usage::*};
+const LIMITS: [(&str, Usage, Driver); 38] = {
+    use {Driver::*, Tokens::*, Usage::*};
     [
-        ("registry.max_entries", Lifted("held-ids"), Load),
-        ("guard.max_peers", Lifted("peers"), Load),
-        ("receipts.waits", Lifted("waits"), Reserve),
-        ("receipts.handlers", Lifted("running-handlers"), Reserve),
-        ("receipts.deferred_capacity", Lifted("deferred"), Reserve),
-        ("receipts.introductions_per_s", Refill(Introductions), Reserve),
-        ("receipts.introduction_burst", Lifted("introduction-burst"), Reserve),
-        ("config.stream_capacity", Lifted("fullest-table"), Reserve),
-        ("config.store_budget_bytes", Lifted("largest-store"), Reserve),
-        ("config.slots", Unlifted("connection-slots"), Reserve),
-        ("config.slot_floor", Unlifted("busiest-connection"), FloodDefence),
-        ("config.slot_pool", Lifted("shared-pool"), FloodDefence),
-        ("config.inbox_share", Lifted("relay-inbox"), FloodDefence),
-        ("config.self_share", Lifted("own-signalling"), FloodDefence),
-        ("config.quota_messages_per_s", Refill(MessagesOfStream), Reserve),
-        ("config.quota_message_burst", Lifted("quota-messages"), FloodDefence),
-        ("config.quota_bytes_per_s", Refill(BytesOfStream), Reserve),
-        ("config.quota_byte_burst", Lifted("quota-bytes"), FloodDefence),
-        (
-            "config.quota_records",
-            AtMost { gauge: "fullest-table", refusal: "quota-table-capacity-exhausted" },
-            Reserve,
-        ),
-        ("config.custody_entries", Lifted("mail-in-custody"), Reserve),
-        ("mail.carrier_bytes", Lifted("carrier-bytes"), Reserve),
-        ("peers.mailbox_messages", Lifted("mailbox"), Reserve),
-        ("peers.pending_messages", Lifted("pending-messages"), Reserve),
-        ("peers.reassembly_bytes", Lifted("reassembly-bytes"), Reserve),
-        ("peers.peer_reassembly_bytes", Lifted("peer-reassembly-bytes"), Reserve),
-        ("machines.disk_capacity_bytes", Lifted("disk-space"), Load),
+        (IDS, Lifted("held-ids"), Messages),
+        ("registry.max_lifetime_s", Searched, Messages),
+        ("registry.valid_for_s", Searched, Messages),
+        (PEERS, Lifted("peers"), Senders),
+        (DORMANT_PEERS, Evicts, Senders),
+        ("guard.max_age_ms", Searched, Messages),
+        ("guard.max_skew_ms", Searched, Messages),
+        (PEER_AGE, Derived, Messages),
+        ("receipts.waits", Lifted("waits"), Senders),
+        ("receipts.handlers", Lifted("running-handlers"), Messages),
+        ("receipts.deferred_capacity", Lifted("deferred"), Messages),
+        ("receipts.deferred_ceiling_ms", Searched, Messages),
+        ("receipts.introductions_per_s", Refill(Introductions), Messages),
+        ("receipts.introduction_burst", Lifted("introduction-burst"), Messages),
+        (SEEN_TABLE, Evicts, Messages),
+        (STREAMS, Lifted("fullest-table"), Senders),
+        (STORE_BUDGET, Lifted("largest-store"), Senders),
+        (SLOTS, Unlifted("connection-slots"), Relays),
+        (FLOOR, Unlifted("busiest-connection"), Relays),
+        (POOL, Lifted("shared-pool"), Relays),
+        (INBOX_SHARE, Lifted("relay-inbox"), Senders),
+        (SELF_SHARE, Lifted("own-signalling"), Senders),
+        ("config.quota_messages_per_s", Refill(MessagesOfStream), Senders),
+        ("config.quota_message_burst", Lifted("quota-messages"), Senders),
+        ("config.quota_bytes_per_s", Refill(BytesOfStream), Senders),
+        ("config.quota_byte_burst", Lifted("quota-bytes"), Senders),
+        ("config.quota_records", AtMost("fullest-table"), Senders),
+        ("config.transaction_lifetime_ms", Searched, Messages),
+        ("config.delegation_lifetime_ms", Searched, Messages),
+        ("config.custody_entries", Lifted("mail-in-custody"), Messages),
+        ("mail.carrier_bytes", Lifted("carrier-bytes"), Messages),
+        ("mail.lifetime_ms", Searched, Messages),
+        ("peers.mailbox_messages", Lifted("mailbox"), Messages),
+        ("peers.references_received", Searched, Messages),
+        ("peers.pending_messages", Lifted("pending-messages"), Messages),
+        ("peers.reassembly_bytes", Lifted("reassembly-bytes"), Messages),
+        ("peers.peer_reassembly_bytes", Lifted("peer-reassembly-bytes"), Messages),
+        (DISK, Lifted("disk-space"), Senders),
     ]
 };
 
+/// The limits of streams that no key sets: a name, the value, and the reason of the losses.
+const FIXED_LIMITS: [(&str, u64, &str); 3] = [
+    ("relay-inbox-mails", 64, "pushed-out"),
+    ("clock-tolerance-ms", 3_000, "from-the-future"),
+    ("calls-in-a-batch", 65_536, "overloaded"),
+];
+
+/// These confine a flood, which would take any room. So they are sized for the honest senders.
+const FLOOD_DEFENCES: [&str; 6] =
+    [FLOOR, POOL, INBOX_SHARE, SELF_SHARE, "config.quota_message_burst", "config.quota_byte_burst"];
+
 /// With 0, these keys turn their limit off.
-const OPTIONAL: [&str; 2] = ["receipts.handlers", "peers.mailbox_messages"];
+const OPTIONAL: [&str; 3] = ["receipts.handlers", "peers.mailbox_messages", "mail.lifetime_ms"];
+
+/// A level that keeps rising after the end of a log. The times are seconds from the log's start.
+#[derive(Clone, Copy)]
+pub struct Rise {
+    pub from_s: f64,
+    pub until_s: f64,
+    /// The level at `from_s`. It is negative if another limit must fill first.
+    pub level: f64,
+    pub per_s: f64,
+    /// The number of new entries from which `per_s` was computed.
+    pub samples: u64,
+}
+
+impl Rise {
+    pub fn level_at(self, time_s: f64) -> u64 {
+        (self.level + self.per_s * (time_s - self.from_s)).round() as u64
+    }
+
+    /// When it would have this level, if it never ended.
+    pub fn time_of(self, level: u64) -> f64 {
+        self.from_s + (level as f64 - self.level) / self.per_s
+    }
+}
 
 /// A limit of one scenario.
 #[derive(Clone)]
 pub struct Limit {
-    pub key: &'static Key,
+    pub path: &'static str,
     pub usage: Usage,
-    pub purpose: Purpose,
+    pub driver: Driver,
     /// `None` if it is unlimited.
     pub present: Option<u64>,
-    pub peak: u64,
+    /// `None` if it should stay unlimited.
+    pub recommended: Option<u64>,
+    pub highest: u64,
+    /// The highest use in any run.
+    pub measured: u64,
+    /// The use over time, in the run with that peak.
+    pub history: Option<History>,
+    pub rise: Option<Rise>,
+    /// Whether its entries come and go at random, so that a log shows only one sample of its peak.
+    pub has_turnover: bool,
     /// The peak of a refill rate before it was rounded up.
     pub mean_rate: Option<f64>,
+    /// The share of the messages that a limit without a gauge loses at its present value.
+    pub lost_share: f64,
+    /// When a limit without a gauge first lost a message, in seconds from the start of the traffic.
+    pub first_loss_s: Option<f64>,
+    /// If its use depends on senders or relays that the simulator has invented: the key that supplies them.
+    pub missing_key: Option<&'static str>,
     /// Whether the runs that measure the peaks lift it.
     pub is_lifted: bool,
     /// Whether its peak is known, so that those runs use its recommended value.
@@ -104,52 +187,75 @@ impl Limit {
     pub fn all(scenario: &Scenario) -> Vec<Self> {
         let is_off = |path: &str| max_value(scenario, path) == 0;
         let mut limits = Vec::new();
-        for (path, usage, mut purpose) in LIMITS {
+        for (path, usage, driver) in LIMITS {
             let Some(key) = key_of(scenario, path) else { continue };
-            let is_disk = path == MACHINES.disk_capacity_bytes.path;
             if (OPTIONAL.contains(&path) && is_off(path))
                 || (path.starts_with("config.quota_") && is_off("config.quota_messages_per_s"))
-                || (is_disk && scenario.protection.is_external())
+                || (path == DISK && scenario.protection.is_external())
             {
                 continue;
             }
-            if is_disk && key_of(scenario, "config.slot_pool").is_some() {
-                // The streams of a flood need disk space too.
-                purpose = Purpose::Reserve;
-            }
-            let present = match scenario.distribution(key).bounds().0 {
-                0 if is_disk => None,
-                0 if path == "registry.max_entries" => Some(DEFAULT_MAX_ENTRIES as u64),
-                lowest => Some(lowest.max(0).unsigned_abs()),
+            let present = match (scenario.distribution(key).bounds().0, path) {
+                (0, DISK) => None,
+                (0, IDS) => Some(DEFAULT_MAX_ENTRIES as u64),
+                (0, "registry.max_lifetime_s") => Some(DEFAULT_MAX_LIFETIME_S.into()),
+                (lowest, _) => Some(lowest.max(0).unsigned_abs()),
             };
-            let is_lifted = matches!(usage, Usage::Lifted(_));
-            limits.push(Self {
-                key,
-                usage,
-                purpose,
-                present,
-                peak: 0,
-                mean_rate: None,
-                is_lifted,
-                is_settled: false,
-            });
+            let highest = key.range.end().unsigned_abs().min(MAX_LIFTED);
+            limits.push(Self::new(path, usage, driver, present, highest));
+        }
+        if key_of(scenario, POOL).is_some() {
+            let fixed = |(name, value, reason)| {
+                Self::new(name, Usage::Fixed(reason), Driver::Messages, Some(value), value)
+            };
+            limits.extend(FIXED_LIMITS.map(fixed));
         }
         limits
+    }
+
+    fn new(path: &'static str, usage: Usage, driver: Driver, present: Option<u64>, highest: u64) -> Self {
+        Self {
+            path,
+            usage,
+            driver,
+            present,
+            recommended: present,
+            highest,
+            measured: 0,
+            history: None,
+            rise: None,
+            has_turnover: false,
+            mean_rate: None,
+            lost_share: 0.0,
+            first_loss_s: None,
+            missing_key: None,
+            is_lifted: matches!(usage, Usage::Lifted(_)),
+            is_settled: matches!(usage, Usage::Refill(_) | Usage::Searched | Usage::Derived),
+        }
     }
 
     pub const fn gauge(&self) -> Option<&'static str> {
         match self.usage {
             Usage::Lifted(gauge) | Usage::Unlifted(gauge) => Some(gauge),
-            Usage::AtMost { gauge, .. } if self.is_lifted => Some(gauge),
-            Usage::AtMost { .. } | Usage::Refill(_) => None,
+            Usage::AtMost(gauge) if self.is_lifted => Some(gauge),
+            _ => None,
         }
     }
 
+    pub fn is_flood_defence(&self) -> bool {
+        FLOOD_DEFENCES.contains(&self.path)
+    }
+
     /// Raises the peak to that of some runs.
-    pub fn observe(&mut self, metrics: &Metrics) {
-        let Some(Metric::Gauge(used)) = self.gauge().and_then(|gauge| metrics.get(gauge)) else { return };
-        self.peak = self.peak.max(used.most);
-        if self.key.path == "config.slots" {
+    pub fn observe(&mut self, metrics: &Metrics, series_of_runs: &[Series]) {
+        let Some(gauge) = self.gauge() else { return };
+        let Some(Metric::Gauge(used)) = metrics.get(gauge) else { return };
+        if used.most > self.measured {
+            self.measured = used.most;
+            let mut histories = series_of_runs.iter().filter_map(|series| series.gauges.get(gauge));
+            self.history = histories.find(|history| history.values.contains(&used.most)).cloned();
+        }
+        if self.path == SLOTS && self.present == Some(0) {
             // Other keys determine its default.
             self.present = Some(used.limit);
         }
@@ -160,53 +266,99 @@ impl Limit {
         let Some(Metric::Gauge(used)) = self.gauge().and_then(|gauge| metrics.get(gauge)) else {
             return false;
         };
-        self.recommended().is_some_and(|value| used.most >= value.max(1))
+        self.recommended.is_some_and(|value| used.most >= value.max(1))
     }
 
-    pub fn highest(&self) -> u64 {
-        self.key.range.end().unsigned_abs().min(MAX_LIFTED)
-    }
-
-    /// The peak and its headroom, rounded up to two digits.
-    pub fn needed(&self) -> u64 {
-        let exact = (self.peak * (100 + HEADROOM_PERCENT)).div_ceil(100);
-        exact.next_multiple_of(10_u64.pow(exact.max(10).ilog10() - 1))
-    }
-
-    /// `None` if it should stay unlimited.
-    pub fn recommended(&self) -> Option<u64> {
-        let needed = self.needed().min(self.highest());
-        if self.purpose == Purpose::Load && self.peak > 0 {
-            return Some(needed);
+    /// The share of the messages that runs have lost for a reason that this limit can be behind.
+    pub fn losses(&self, metrics: &Metrics) -> f64 {
+        let share = |reason| {
+            metrics.share(&format!("refused-messages.{reason}")) + metrics.share(&format!("losses.{reason}"))
+        };
+        match self.usage {
+            Usage::Fixed(reason) => share(reason),
+            _ => reasons_of(self.path).map(share).sum(),
         }
-        self.present.map(|present| present.max(needed))
+    }
+
+    /// The measured peak, or the end of a rise that continues it.
+    pub fn peak(&self) -> u64 {
+        self.rise.map_or(self.measured, |rise| rounded_up(rise.level_at(rise.until_s), 3))
+    }
+
+    pub fn needed(&self) -> u64 {
+        let peak = self.peak();
+        if !self.has_turnover {
+            return with_headroom(peak);
+        }
+        // The variance of a count of independent arrivals is that count.
+        let added = peak.saturating_sub(self.measured) as f64;
+        let variance = peak as f64 + self.rise.map_or(0.0, |rise| added * added / rise.samples as f64);
+        let margin = ((HEADROOM_DEVIATIONS * variance.sqrt()) as u64).min(peak * MAX_HEADROOM_PERCENT / 100);
+        with_headroom(peak).max(rounded_up(peak + margin, 2))
+    }
+
+    /// Whether the runs show only that the load would use more than the present value.
+    pub fn is_lower_bound(&self) -> bool {
+        self.usage == Usage::Evicts || (self.lost_share > 0.0 && Some(self.measured) <= self.present)
+    }
+
+    /// Whether the recommended value lacks some of the headroom.
+    pub fn is_held_back(&self) -> bool {
+        self.recommended.is_some_and(|value| value < self.needed())
+    }
+
+    pub fn is_raised(&self) -> bool {
+        self.present.is_some() && self.recommended > self.present
     }
 
     /// The setting for the recommended value, unless that is the present one.
     pub fn change(&self) -> Option<Setting> {
-        self.recommended().filter(|value| Some(*value) != self.present).map(|value| self.setting(value))
+        self.recommended.filter(|value| Some(*value) != self.present).map(|value| self.setting(value))
     }
 
     /// The setting for the runs that measure the peaks.
     pub fn while_measuring(&self) -> Option<Setting> {
-        if self.is_settled { self.change() } else { self.is_lifted.then(|| self.setting(self.highest())) }
+        if self.is_settled { self.change() } else { self.is_lifted.then(|| self.setting(self.highest)) }
     }
 
     fn setting(&self, value: u64) -> Setting {
-        Setting { key: self.key.path.to_owned(), value: value.to_string() }
+        Setting { key: self.path.to_owned(), value: value.to_string() }
     }
+}
+
+pub fn find<'l>(limits: &'l [Limit], path: &str) -> Option<&'l Limit> {
+    limits.iter().find(|limit| limit.path == path)
+}
+
+pub fn find_mut<'l>(limits: &'l mut [Limit], path: &str) -> Option<&'l mut Limit> {
+    limits.iter_mut().find(|limit| limit.path == path)
+}
+
+pub fn with_headroom(peak: u64) -> u64 {
+    rounded_up((peak * (100 + HEADROOM_PERCENT)).div_ceil(100), 2)
+}
+
+pub fn rounded_up(value: u64, significant_digits: u32) -> u64 {
+    let digits = value.max(1).ilog10() + 1;
+    value.next_multiple_of(10_u64.pow(digits.saturating_sub(significant_digits)))
 }
 
 #[cfg(all(test, feature = "builtin"))]
 mod tests {
     use super::*;
-    use crate::support::keys;
+    use crate::support::{keys, names};
 
     #[test]
-    fn every_key_exists() {
+    fn every_key_and_reason_exists() {
         let keys = keys::all();
-        for (path, ..) in LIMITS {
+        for (path, usage, _) in LIMITS {
             assert!(keys.iter().any(|shared| shared.key.path == path), "{path}");
+            let has_gauge = !matches!(usage, Usage::Searched | Usage::AtMost(_));
+            assert!(has_gauge || reasons_of(path).next().is_some(), "{path}");
+        }
+        let terms = names::all_terms();
+        for (_, _, reason) in FIXED_LIMITS {
+            assert!(terms.iter().any(|term| term.name == reason), "{reason}");
         }
     }
 }

@@ -1,13 +1,20 @@
 //! `size` without `--vary`: sizes every limit of a scenario at once.
 //!
-//! [`study`] measures the peak of each [`limit`] in runs that lift them all, and then confirms the recommended
-//! values together on other seeds. [`report`] presents the result.
+//! [`study`] measures the peak of each [`limit`] in runs that lift them all, and [`rise`] continues the peaks that a
+//! log cuts off. [`advice`] derives the recommended values, which other seeds confirm. [`report`] presents the result.
 
+mod advice;
+mod headline;
 mod limit;
+mod page;
 mod refill;
 mod remarks;
 mod report;
+mod rise;
+mod row;
 mod study;
+mod ungauged;
+mod variant;
 
 use super::Arguments;
 use super::runs::{Runner, stopped_failure};

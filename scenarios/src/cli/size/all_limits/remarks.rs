@@ -1,35 +1,55 @@
 //! What a reader must know to act on the table of all limits.
 
-use super::limit::{HEADROOM_PERCENT, Limit, Usage};
+use super::advice::{RECOMMENDED, fillable_bytes, sum_of_shares};
+use super::limit::{DISK, FLOOR, HEADROOM_PERCENT, Limit, STREAMS, Usage, find, with_headroom};
 use super::study::{Runs, Study};
 use crate::cli::size::bottleneck::most_frequent;
 use crate::cli::size::objections::fault_name;
 use crate::support::sizing::steady_state::{cycle_after_script, has_script};
-use groundhog_reports::{adjustment_lines, count, counted, measurement};
+use groundhog_reports::{adjustment_lines, count, counted, measurement, simulated};
+use groundhog_sim::plan::keys::TRAFFIC;
+use groundhog_sim::plan::keys::streams::RELAYS;
 
 impl Study<'_> {
-    fn limit(&self, path: &str) -> Option<&Limit> {
-        self.limits.iter().find(|limit| limit.key.path == path)
+    /// The limits that are in the table with a number.
+    fn sized(&self) -> impl Iterator<Item = &Limit> {
+        self.limits.iter().filter(|limit| limit.peak() > 0 && limit.missing_key.is_none())
+    }
+
+    /// The runs that show what happens at the recommended values.
+    pub fn runs_at_recommended(&self) -> Option<&Runs> {
+        self.confirmed.as_ref().or(self.measured.as_ref().filter(|_| self.is_self_evident))
     }
 
     pub fn describe_headroom(&self) -> String {
-        let mut text = format!("A needed value is the peak plus {HEADROOM_PERCENT}%, rounded up.");
-        let is_kept =
-            |limit: &Limit| limit.peak > 0 && limit.recommended().is_none_or(|value| value > limit.needed());
-        if self.limits.iter().any(is_kept) {
-            text += " A limit that also protects against floods or outages is never lowered.";
+        let mut text = format!(
+            "A needed value is the peak plus {HEADROOM_PERCENT}%, rounded up. No limit is ever lowered."
+        );
+        if self.sized().any(|limit| limit.needed() > with_headroom(limit.peak())) {
+            text += " A table with few entries gets more headroom, because its peak varies more.";
+        }
+        if find(&self.limits, DISK).is_some_and(|disk| disk.present.is_none() && disk.recommended.is_some()) {
+            text += " The disk gets the space that full tables take at the recommended limits.";
         }
         text
     }
 
     pub fn describe_confirmation(&self) -> Option<String> {
-        let Runs { seeds, metrics, .. } = self.confirmed.as_ref()?;
+        let Runs { seeds, metrics, .. } = self.runs_at_recommended().filter(|_| self.failures.is_empty())?;
+        let faults = if self.has_faults { ", both with and without the faults" } else { "" };
         let mut text = format!(
-            "The peaks are from {} with the limits lifted. The recommended values held together in {} of {}.",
-            counted(self.measured_seeds, "seed"),
-            counted(*seeds, "other seed"),
-            counted(metrics.messages as u64, "message"),
+            "The peaks are from {} with the limits lifted{faults}. ",
+            counted(self.measured_seeds, "seed")
         );
+        if self.confirmed.is_some() {
+            let messages = counted(metrics.messages as u64, "message");
+            text += &format!(
+                "At the recommended values, no limit lost a message in {} of {messages}.",
+                counted(*seeds, "other seed")
+            );
+        } else {
+            text += "No run exceeded a recommended value, so none was repeated.";
+        }
         for check in &self.checks {
             text += &format!(" {} is met: {}.", check.requirement.text, check.describe_observed(metrics));
         }
@@ -38,31 +58,57 @@ impl Study<'_> {
 
     pub fn notes(&self) -> Vec<String> {
         let mut notes = Vec::new();
-        if let Some(relays) = &self.relays {
-            let relays = &relays.value;
-            notes.push(format!(
-                "The receiver has too few slots for all senders, so they share {relays} relays, which fill their floors. \
+        if self
+            .limits
+            .iter()
+            .any(|limit| limit.measured > 0 && limit.missing_key == Some(TRAFFIC.senders.path))
+        {
+            notes.push(
+                "The log names no senders, so the use of some limits is unknown. Name their column with \
+                 traffic.columns=sender=NAME, or set traffic.senders if they all send about equally."
+                    .to_owned(),
+            );
+        }
+        if self.limits.iter().any(|limit| limit.missing_key == Some(RELAYS.relays.path)) {
+            notes.push(
+                "The receiver has too few slots for all senders, so the use of slots, floors and the pool is unknown. \
                  Set traffic.relays or config.slots to describe your network."
+                    .to_owned(),
+            );
+        }
+        if let Some(rise) = self.sized().find_map(|limit| limit.rise) {
+            notes.push(format!(
+                "~ marks an estimate. The use was still rising at the end of the log, so that rise was continued for \
+                 the lifetime of an entry, until {} after the log's start. A longer log gives a better figure.",
+                simulated((rise.until_s * 1e3) as u64)
             ));
         }
         if self.has_flood {
             notes.push("A flood takes any room, so the peaks of the limits that confine it are those of honest senders.".to_owned());
         }
-        if self.limit("config.slot_floor").is_some_and(|floor| Some(floor.peak) > floor.present) {
+        if self.sized().any(|limit| limit.path == FLOOR && Some(limit.measured) > limit.recommended) {
             notes.push(
                 "Streams above config.slot_floor come from the pool, and are refused once that is taken."
                     .to_owned(),
             );
         }
-        let used = || self.limits.iter().filter(|limit| limit.peak > 0);
-        if used().any(|limit| matches!(limit.usage, Usage::Refill(_))) {
+        if self.sized().any(|limit| matches!(limit.usage, Usage::Refill(_))) {
             notes.push("For a rate limit, the peak is the highest mean rate, rounded up. Its burst is sized at the recommended rate.".to_owned());
         }
-        for limit in used().filter(|limit| matches!(limit.usage, Usage::AtMost { .. })) {
-            notes.push(format!(
-                "{} refuses messages. It has no gauge, so its peak is an upper bound.",
-                limit.key.path
-            ));
+        for limit in self.sized() {
+            let note = match limit.usage {
+                Usage::AtMost(_) => "refuses messages. It has no gauge, so its peak is an upper bound.",
+                Usage::Searched if limit.is_raised() => {
+                    "has no gauge, so its peak is the lowest tested value that lost nothing. If wrong clocks or \
+                     delays cause the losses, it is better to fix those."
+                }
+                Usage::Derived => "must exceed guard.max_age_ms + guard.max_skew_ms.",
+                Usage::Evicts => {
+                    "is full, and evicts old entries instead of refusing messages. Size it with --vary."
+                }
+                _ => continue,
+            };
+            notes.push(format!("{} {note}", limit.path));
         }
         notes
     }
@@ -73,7 +119,7 @@ impl Study<'_> {
         else {
             return warnings;
         };
-        if self.confirmed.is_none() && self.failures.is_empty() {
+        if self.runs_at_recommended().is_none() && self.failures.is_empty() {
             warnings
                 .push("The recommended values are not confirmed, because --confirm-seeds is 0.".to_owned());
         }
@@ -89,17 +135,12 @@ impl Study<'_> {
                 measurement(100.0 * undelivered)
             ));
         }
-        for limit in self.limits.iter().filter(|limit| limit.needed() > limit.highest()) {
-            warnings.push(format!(
-                "{} cannot exceed {}, which leaves less headroom.",
-                limit.key.path,
-                count(limit.highest())
-            ));
-        }
+        warnings.extend(self.held_back_limits());
         warnings.extend(self.overbooked_table());
+        warnings.extend(self.small_disk());
         let mut adjustments = adjustments.clone();
         adjustments.retain(|adjusted| {
-            !adjusted.harmless && self.limits.iter().all(|limit| limit.key.path != adjusted.key)
+            !adjusted.harmless && self.limits.iter().all(|limit| limit.path != adjusted.key)
         });
         if !adjustments.is_empty() {
             warnings.push(format!(
@@ -121,17 +162,42 @@ impl Study<'_> {
         warnings
     }
 
-    /// A floor is a guarantee only if the table has room for all shares at once.
+    /// Explains each recommended value that is below the needed one.
+    fn held_back_limits(&self) -> Vec<String> {
+        let held_back = self.sized().filter(|limit| limit.is_held_back() && !limit.is_lower_bound());
+        let (at_highest, shares): (Vec<_>, Vec<_>) =
+            held_back.partition(|limit| limit.recommended >= Some(limit.highest));
+        let mut warnings = Vec::from_iter(at_highest.iter().map(|limit| {
+            format!("{} cannot exceed {}, which is less than is needed.", limit.path, count(limit.highest))
+        }));
+        if !shares.is_empty() {
+            warnings.push(format!(
+                "The needed {} would not fit into the largest {STREAMS} beside the other floors and shares, so a flood \
+                 could lock out honest senders. Spread the senders over more relays or receivers, or lower config.slots.",
+                Vec::from_iter(shares.iter().map(|limit| limit.path)).join(" and ")
+            ));
+        }
+        warnings
+    }
+
+    /// The present floors and shares may already be too many for the largest table.
     fn overbooked_table(&self) -> Option<String> {
-        let value = |key| self.limit(key)?.recommended();
-        let floors = value("config.slots")? * value("config.slot_floor")?;
-        let shares =
-            floors + value("config.slot_pool")? + value("config.inbox_share")? + value("config.self_share")?;
-        (shares > value("config.stream_capacity")?).then(|| {
+        let shares = sum_of_shares(&self.limits, RECOMMENDED)?;
+        (shares > find(&self.limits, STREAMS)?.recommended?).then(|| {
             format!(
-                "The floors and shares add up to {} streams, so a flood through many slots can fill config.stream_capacity. \
-                 Lower config.slots, or spread the senders over more relays.",
+                "The present floors and shares add up to {} streams, so a flood through many slots can fill {STREAMS}. \
+                 Lower config.slots or {FLOOR}.",
                 count(shares)
+            )
+        })
+    }
+
+    fn small_disk(&self) -> Option<String> {
+        let fillable = fillable_bytes(&self.limits, RECOMMENDED, &self.scenario)?;
+        (fillable > find(&self.limits, DISK)?.recommended?).then(|| {
+            format!(
+                "Full tables take up to {} bytes, so a flood or new senders can fill the disk.",
+                count(fillable)
             )
         })
     }

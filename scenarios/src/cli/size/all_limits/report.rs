@@ -1,7 +1,9 @@
 //! Presents all limits on the terminal, and as JSON, CSV and HTML.
 
-use super::limit::{HEADROOM_PERCENT, Limit};
+use super::limit::{HEADROOM_PERCENT, IDS, Limit, PEERS, STREAMS};
+use super::row::{self, Row};
 use super::study::Study;
+use super::{headline, page};
 use crate::cli::size::assumptions;
 use crate::cli::size::experiment::assignment;
 use crate::cli::size::output::LABEL_WIDTH;
@@ -11,48 +13,17 @@ use crate::support::print::text;
 use crate::support::sizing::metrics::{Metric, Metrics};
 use crate::support::sizing::requirement::can_bind;
 use groundhog_reports::sizing::TableReport;
-use groundhog_reports::{Failure, ReportError, count, csv, labelled, measurement, table, write_files};
+use groundhog_reports::{Failure, ReportError, count, csv, labelled, table, write_files};
 use groundhog_sim::metrics::UTILISATION;
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::path::Path;
 
-const HEADINGS: [&str; 5] = ["key", "present", "peak", "needed", "recommended"];
+const WARNING: &str = "warning";
 
 /// Other limits bound these gauges, or they refuse nothing when they are full.
 const IMPLIED_GAUGES: [&str; 6] =
     ["busiest-lane", "fullest-store", "sender-table", "references-sent", "references-received", "tombstones"];
-
-#[derive(Serialize)]
-struct Row {
-    key: &'static str,
-    present: Option<u64>,
-    peak: u64,
-    needed: u64,
-    recommended: Option<u64>,
-    #[serde(skip)]
-    share_used: f64,
-}
-
-impl Row {
-    fn new(limit: &Limit) -> Self {
-        let &Limit { key, present, peak, mean_rate, .. } = limit;
-        let share_used = present.map_or(0.0, |present| mean_rate.unwrap_or(peak as f64) / present as f64);
-        Self {
-            key: key.path,
-            present,
-            peak,
-            needed: limit.needed(),
-            recommended: limit.recommended(),
-            share_used,
-        }
-    }
-
-    fn cells(&self, format: fn(Option<u64>) -> String) -> Vec<String> {
-        let values = [self.present, Some(self.peak), Some(self.needed), self.recommended];
-        std::iter::once(self.key.to_owned()).chain(values.map(format)).collect()
-    }
-}
 
 /// The fields are those of docs/summary.schema.json.
 #[derive(Default, Serialize)]
@@ -63,6 +34,8 @@ pub struct Report {
     limits: Vec<Row>,
     /// `None` after a failure.
     settings: Option<Vec<String>>,
+    #[serde(flatten)]
+    service: headline::Service,
     memory_bytes: Option<u64>,
     disk_busy_percent: Option<u64>,
     cpu_busy_percent: Option<u64>,
@@ -73,6 +46,9 @@ pub struct Report {
     repeat: String,
     #[serde(skip)]
     headroom: Option<String>,
+    /// The parts of the HTML report that the terminal lacks.
+    #[serde(skip)]
+    page: TableReport,
     #[serde(skip)]
     pub failures: Vec<Failure>,
 }
@@ -88,16 +64,20 @@ impl Report {
         };
         if let Some(measured) = &study.measured {
             let metrics = &measured.metrics;
-            report.limits = study.limits.iter().filter(|limit| limit.peak > 0).map(Row::new).collect();
-            report.limits.sort_by(|left, right| right.share_used.total_cmp(&left.share_used));
-            report.answer = describe_tightest(&report.limits);
+            report.limits = row::all(&study.limits);
+            report.answer = headline::describe_limits(&report.limits, &study.scenario);
+            if let Some(runs) = study.runs_at_recommended() {
+                report.service = headline::Service::of(&runs.metrics);
+                report.answer += &report.service.describe();
+            }
             if study.failures.is_empty() {
                 report.settings = Some(study.changes().iter().map(assignment).collect());
             } else {
                 report.answer = format!("These values are not confirmed. {}", report.answer);
             }
             report.answer += &crate::support::traffic_log::doubts(&measured.scenario);
-            report.memory_bytes = memory_bytes(metrics);
+            report.page = page::new(&report.limits, &study.limits, measured);
+            report.memory_bytes = memory_bytes(&study.limits, metrics);
             [report.disk_busy_percent, report.cpu_busy_percent, _] =
                 UTILISATION.map(|gauge| peak(metrics, gauge));
             report.headroom = Some(study.describe_headroom());
@@ -128,7 +108,7 @@ impl Report {
         let mut details =
             Vec::from_iter(optional.into_iter().filter_map(|(label, text)| Some((label, text?))));
         details.extend(self.notes.iter().map(|note| ("note", note.clone())));
-        details.extend(self.warnings.iter().map(|warning| ("warning", warning.clone())));
+        details.extend(self.warnings.iter().map(|warning| (WARNING, warning.clone())));
         details
     }
 
@@ -148,13 +128,6 @@ impl Report {
             .collect()
     }
 
-    fn readable_rows(&self) -> Vec<Vec<String>> {
-        self.limits
-            .iter()
-            .map(|row| row.cells(|value| value.map_or_else(|| "unlimited".to_owned(), count)))
-            .collect()
-    }
-
     pub fn details_text(&self) -> String {
         let mut out = String::new();
         for (label, text) in self.details() {
@@ -169,15 +142,14 @@ impl Report {
     pub fn terminal_text(&self) -> String {
         let mut out = text::wrapped(&self.answer, text::width(), 0) + "\n\n";
         if !self.limits.is_empty() {
-            out += &table(&HEADINGS, &self.readable_rows(), text::width());
+            out += &table(&row::HEADINGS, &Vec::from_iter(self.limits.iter().map(Row::cells)), text::width());
             out.push('\n');
         }
         out + &self.details_text()
     }
 
     pub fn csv(&self) -> String {
-        let cells = |row: &Row| row.cells(|value| value.map(|value| value.to_string()).unwrap_or_default());
-        csv(&HEADINGS, &Vec::from_iter(self.limits.iter().map(cells)))
+        csv(&row::CSV_HEADINGS, &Vec::from_iter(self.limits.iter().map(Row::csv_cells)))
     }
 
     pub fn to_json(&self) -> Value {
@@ -188,32 +160,16 @@ impl Report {
     pub fn write(&self, folder: &Path) -> Result<(), ReportError> {
         let summary = text::as_json(&self.to_json());
         write_files(folder, &[("summary.json".to_owned(), summary), ("limits.csv".to_owned(), self.csv())])?;
-        let mut page = TableReport::default();
+        let mut page = self.page.clone();
         page.title = format!("Limits of {}", self.question);
         page.answer.clone_from(&self.answer);
-        page.headings = &HEADINGS;
-        page.rows = self.readable_rows();
-        page.details = self.details();
         let describe =
             |failure: &Failure| (failure.exit.verdict(), format!("{}: {}", failure.what, failure.saw));
-        page.details.extend(self.failures.iter().map(describe));
+        (page.warnings, page.details) = self.details().into_iter().partition(|(label, _)| *label == WARNING);
+        page.warnings.extend(self.failures.iter().map(describe));
         page.commands = self.commands();
         page.write(folder).map(drop)
     }
-}
-
-fn describe_tightest(rows: &[Row]) -> String {
-    let Some(row @ Row { key, present: Some(present), .. }) = rows.first() else {
-        return "The load uses no limit whose key is known.".to_owned();
-    };
-    if row.peak > *present {
-        return format!(
-            "The load exceeds {key}: its peak is {}, but the limit is {}.",
-            count(row.peak),
-            count(*present)
-        );
-    }
-    format!("The tightest limit is {key}: the load uses {}% of it.", measurement(100.0 * row.share_used))
 }
 
 /// The gauges of a third-party protection have no key that `size` knows.
@@ -245,10 +201,14 @@ fn peak(metrics: &Metrics, name: &str) -> Option<u64> {
     }
 }
 
-fn memory_bytes(metrics: &Metrics) -> Option<u64> {
+fn memory_bytes(limits: &[Limit], metrics: &Metrics) -> Option<u64> {
+    let table = limits.iter().find(|limit| [PEERS, STREAMS, IDS].contains(&limit.path));
+    if table.is_some_and(|table| table.missing_key.is_some()) {
+        return None;
+    }
+    let entries = table.map_or(0, |table| table.peak().min(table.highest));
     // The footprint of a store is that at the end of a run, when senders may have been forgotten.
     let records = peak(metrics, "footprint.records")?;
-    let most_records =
-        ["peers", "fullest-store"].iter().filter_map(|gauge| peak(metrics, gauge)).fold(records, u64::max);
+    let most_records = records.max(entries).max(peak(metrics, "fullest-store").unwrap_or(0));
     (peak(metrics, "footprint.memory")? * most_records).checked_div(records)
 }

@@ -1,10 +1,11 @@
 //! Runs the seeds that measure and confirm all limits of a scenario.
 
-use super::limit::{Limit, Purpose, Usage};
-use super::refill;
+use super::limit::{Driver, Limit, Usage};
+use super::variant::{self, Variant};
+use super::{advice, refill, rise, ungauged};
 use crate::cli::size::Arguments;
 use crate::cli::size::confirmation::has_traffic;
-use crate::cli::size::experiment::{scenario_of, target_with};
+use crate::cli::size::experiment::{scenario_of, unchecked_target_with};
 use crate::cli::size::long_run::{self, Length, Stretch};
 use crate::cli::size::runs::{Runner, out_of_time_failure, run_command};
 use crate::cli::size::sampling::Randomness;
@@ -12,16 +13,19 @@ use crate::cli::size::trials::ran_to_end;
 use crate::runner::options::check_seed_range;
 use crate::support::scenario_file::Setting;
 use crate::support::scenario_file::question::Question;
+use crate::support::sizing::levels::Series;
 use crate::support::sizing::metrics::{Metric, Metrics};
 use crate::support::sizing::requirement::{Check, Requirement};
+use crate::support::sizing::sequential::LARGE_RUN_MESSAGES;
 use crate::support::sizing::steady_state::{self, cannot_be_diluted, has_script};
-use crate::support::target::{Source, Target};
+use crate::support::target::{self, Source, Target};
 use crate::support::{CallError, Result};
-use groundhog_reports::{Exit, Failure};
+use groundhog_reports::{Exit, Failure, measurement};
 use groundhog_sim::plan::cycles::Load;
 use groundhog_sim::plan::keys::TRAFFIC;
 use groundhog_sim::plan::keys::streams::RELAYS;
-use groundhog_sim::plan::{Action, Adjustment, Scenario};
+use groundhog_sim::plan::{Adjustment, Plan, Scenario};
+use groundhog_sim::traffic::log::{Log, scaled};
 use std::ops::Range;
 
 /// The seeds of a measurement or a confirmation of random traffic. Each is a long run.
@@ -38,18 +42,14 @@ pub struct Runs {
     pub scenario: Scenario,
     pub seeds: u64,
     pub metrics: Metrics,
+    /// The time series of each seed.
+    pub series: Vec<Series>,
     pub adjustments: Vec<Adjustment>,
     /// The `run` command that repeats them.
     pub repeat: String,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Floods {
-    Kept,
-    Removed,
-}
-
-enum Stop {
+pub enum Stop {
     Invalid(CallError),
     Failed(Vec<Failure>),
 }
@@ -68,14 +68,16 @@ pub struct Study<'a> {
     pub scenario: Scenario,
     randomness: Randomness,
     pub limits: Vec<Limit>,
-    /// The number of relays, if the simulator has added them. It would otherwise change with the limits.
-    pub relays: Option<Setting>,
     /// The settings that make each run a long run.
     lengths: Vec<Setting>,
     pub has_flood: bool,
+    pub has_faults: bool,
     pub measured_seeds: u64,
     pub measured: Option<Runs>,
+    /// Other seeds at the recommended values.
     pub confirmed: Option<Runs>,
+    /// Whether the measurement stayed below every recommended value, so that it stands for a run at those.
+    pub is_self_evident: bool,
     /// The user's requirements, once a run has shown their metrics.
     pub checks: Vec<Check>,
     pub failures: Vec<Failure>,
@@ -83,29 +85,65 @@ pub struct Study<'a> {
 
 impl<'a> Study<'a> {
     pub fn new(name: &'a str, arguments: &'a Arguments, question: &'a Question) -> Result<Self> {
-        let target = arguments.plan_options.target(name, arguments.from)?;
+        let target = arguments.plan_options.unchecked_target(name)?;
+        let first_plan = arguments.plan_options.checked_plan(&target, arguments.from)?;
         let scenario = scenario_of(&target).clone();
-        let adjustments = target.plan(arguments.from, &[]).adjustments();
-        let added_relays =
-            adjustments.iter().find(|adjusted| adjusted.key == RELAYS.relays.path && adjusted.requested == 0);
-        let relays = added_relays
-            .and_then(|added| Some(Setting { key: added.key.clone(), value: added.applied?.to_string() }));
-        Ok(Self {
+        let mut study = Self {
             name,
             arguments,
             question,
             randomness: Randomness::of(&scenario, target.swarm),
             limits: Limit::all(&scenario),
             scenario,
-            relays,
             lengths: Vec::new(),
             has_flood: false,
+            has_faults: false,
             measured_seeds: 0,
             measured: None,
             confirmed: None,
+            is_self_evident: false,
             checks: Vec::new(),
             failures: Vec::new(),
-        })
+        };
+        if study.invents_senders() {
+            study.mark_invented(Driver::Senders, TRAFFIC.senders.path);
+        }
+        study.inspect(&first_plan);
+        Ok(study)
+    }
+
+    fn is_set(&self, path: &str) -> bool {
+        self.arguments.plan_options.set.iter().any(|setting| setting.key == path)
+    }
+
+    /// Whether neither the log nor the user has chosen its senders. Those of a file describe the file's own load.
+    fn invents_senders(&self) -> bool {
+        if Log::of(&self.scenario).is_none_or(|log| log.senders.is_some())
+            || self.is_set(TRAFFIC.senders.path)
+        {
+            return false;
+        }
+        // A log overwrites the key, so only the scenario without it shows whether the file sets it.
+        let no_log = [Setting { key: TRAFFIC.log.path.to_owned(), value: String::new() }];
+        let sets_senders = |target: &Target| scenario_of(target).draws.contains_key(TRAFFIC.senders.path);
+        self.is_set(TRAFFIC.log.path)
+            || !target::find(self.name, &no_log).is_ok_and(|targets| targets.iter().all(sets_senders))
+    }
+
+    fn mark_invented(&mut self, invented: Driver, key: &'static str) {
+        for limit in self.limits.iter_mut().filter(|limit| limit.driver >= invented) {
+            limit.missing_key.get_or_insert(key);
+        }
+    }
+
+    fn inspect(&mut self, plan: &Plan) {
+        self.has_flood |= variant::has_floods(plan);
+        self.has_faults |= variant::has_faults(plan);
+        let adds_relays =
+            |adjusted: &Adjustment| adjusted.key == RELAYS.relays.path && adjusted.requested == 0;
+        if plan.adjustments().iter().any(adds_relays) {
+            self.mark_invented(Driver::Relays, RELAYS.relays.path);
+        }
     }
 
     /// Fails only for invalid input. Anything else that goes wrong is added to `failures`.
@@ -120,7 +158,7 @@ impl<'a> Study<'a> {
 
     /// The settings that apply the recommended values.
     pub fn changes(&self) -> Vec<Setting> {
-        self.limits.iter().filter_map(Limit::change).chain(self.relays.clone()).collect()
+        self.limits.iter().filter_map(Limit::change).collect()
     }
 
     /// A stand-in requirement for each gauge, by which the cycles that matter are found.
@@ -128,41 +166,62 @@ impl<'a> Study<'a> {
         self.limits.iter().filter_map(Limit::gauge).map(Check::on_peak).collect()
     }
 
-    fn lifted(&self) -> Vec<Setting> {
-        self.limits.iter().filter_map(Limit::while_measuring).chain(self.relays.clone()).collect()
+    pub fn lifted(&self) -> Vec<Setting> {
+        self.limits.iter().filter_map(Limit::while_measuring).collect()
+    }
+
+    /// Whether the load is a log with so many messages that its peaks hardly differ between seeds.
+    fn has_large_log(&self) -> bool {
+        Log::of(&self.scenario)
+            .is_some_and(|log| scaled(&self.scenario, log.messages) as f64 >= LARGE_RUN_MESSAGES)
     }
 
     fn measure_and_confirm(&mut self, runner: &Runner<'_>) -> Result<(), Stop> {
         let default_seeds = match (has_traffic(&self.scenario), self.randomness.is_random()) {
-            (true, true) => SEEDS_WITH_TRAFFIC,
-            (true, false) => 1,
+            (true, true) if !self.has_large_log() => SEEDS_WITH_TRAFFIC,
+            (true, _) => 1,
             (false, _) => SEEDS_WITHOUT_TRAFFIC,
         };
         let mut seeds = 0..self.question.seeds.map_or(default_seeds, u64::from);
         let confirm_seeds = self.question.confirm_seeds.map_or(seeds.end, u64::from);
         check_seed_range(self.arguments.from, seeds.end + MAX_CONFIRMATIONS * confirm_seeds)?;
         self.prepare(runner)?;
+        self.measure(runner, seeds.clone())?;
+        if Load::of(&self.scenario).is_log() {
+            self.time_exceeded_rates(runner)?;
+        }
+        self.is_self_evident = !self.limits.iter().any(is_short);
+        if confirm_seeds == 0 || (self.question.confirm_seeds.is_none() && !self.needs_confirmation()) {
+            return self.check_losses(self.measured.as_ref().expect("the peaks were measured"));
+        }
         let mut confirmations = 0;
         loop {
-            self.measure(runner, seeds.clone())?;
-            if confirm_seeds == 0 {
-                return Ok(());
-            }
             seeds = seeds.end..seeds.end + confirm_seeds;
             runner.progress.describe("confirming the recommended values".to_owned());
-            let runs = self.run_seeds(runner, &self.changes(), seeds.clone(), Floods::Kept)?;
+            let runs = self.run_seeds(runner, &self.changes(), seeds.clone(), Variant::AsPlanned)?;
             confirmations += 1;
-            let Some(shortage) = self.shortage(&runs.metrics) else {
-                self.check_service(&runs)?;
-                self.confirmed = Some(runs);
-                return Ok(());
+            let result = match self.shortage(&runs.metrics) {
+                None => self.check_losses(&runs).and_then(|()| self.check_service(&runs)),
+                Some(shortage) if confirmations == MAX_CONFIRMATIONS => {
+                    let cause =
+                        format!("{shortage} at the recommended values; raise --seeds, or search with --vary");
+                    Err(failure(Exit::Slow, &cause, &runs))
+                }
+                Some(_) => {
+                    self.is_self_evident = false;
+                    self.measure(runner, seeds.clone())?;
+                    continue;
+                }
             };
-            if confirmations == MAX_CONFIRMATIONS {
-                let cause =
-                    format!("{shortage} at the recommended values; raise --seeds, or search with --vary");
-                return Err(failure(Exit::Slow, &cause, &runs));
-            }
+            self.confirmed = Some(runs);
+            return result;
         }
+    }
+
+    /// Whether a run at the recommended values could show something new.
+    fn needs_confirmation(&self) -> bool {
+        let seeds_differ = !self.has_large_log() || self.has_faults;
+        !self.is_self_evident || (seeds_differ && self.limits.iter().any(Limit::is_raised))
     }
 
     /// Sizes the refill rates, on which the use of burst allowances depends, and chooses the length of the runs.
@@ -170,7 +229,7 @@ impl<'a> Study<'a> {
         let mut load = Load::of(&self.scenario);
         if has_traffic(&self.scenario) && load.rate_per_s <= 0.0 {
             // Only a run shows the rate of a closed loop.
-            let pilot = self.run_seeds(runner, &self.lifted(), 0..1, Floods::Kept)?;
+            let pilot = self.run_seeds(runner, &self.lifted(), 0..1, Variant::AsPlanned)?;
             if let Some(Metric::Rate(offered)) = pilot.metrics.get("offered") {
                 load.rate_per_s = offered;
             }
@@ -179,18 +238,18 @@ impl<'a> Study<'a> {
             if let Usage::Refill(tokens) = limit.usage {
                 let mean_rate = refill::mean_rate(tokens, &load);
                 limit.mean_rate = Some(mean_rate);
-                limit.peak = mean_rate.ceil() as u64;
-                limit.is_settled = true;
+                limit.measured = mean_rate.ceil() as u64;
             }
         }
+        advice::recommend(&mut self.limits, &self.scenario);
         let checks = self.gauge_checks();
         let target = self.target(&self.lifted())?;
         let trial = scenario_of(&target);
         let messages = long_run::messages(trial, self.question.long_run.map(u64::from));
-        let is_set = |key: &str| self.arguments.plan_options.set.iter().any(|setting| setting.key == key);
+        let is_set = |key: &str| self.is_set(key);
         self.lengths =
             steady_state::lengthen(trial, &checks, /* has random messages */ false, is_set).settings;
-        if messages > 0 && !is_set(TRAFFIC.warmup_ms.path) {
+        if messages > 0 && !self.is_set(TRAFFIC.warmup_ms.path) {
             self.lengths.extend(steady_state::log_warmup_for_gauges(trial, &checks));
         }
         let stretch = Stretch { trial, checks: &checks, messages, offered_per_s: load.rate_per_s };
@@ -212,19 +271,22 @@ impl<'a> Study<'a> {
 
     /// Raises the peak of each limit to its use in these seeds.
     fn measure(&mut self, runner: &Runner<'_>, seeds: Range<u64>) -> Result<(), Stop> {
-        runner.progress.describe("measuring the peaks".to_owned());
-        self.settle_flood_defences(runner, seeds.clone())?;
-        let mut runs = self.run_seeds(runner, &self.lifted(), seeds.clone(), Floods::Kept)?;
-        while let Some(index) =
-            self.limits.iter().position(|limit| !limit.is_lifted && refuses(limit, &runs.metrics))
-        {
-            self.limits[index].is_lifted = true;
-            runs = self.run_seeds(runner, &self.lifted(), seeds.clone(), Floods::Kept)?;
+        let target = self.target(&[])?;
+        // The plan of the first seed has been inspected already.
+        for offset in seeds.clone().filter(|offset| *offset > 0) {
+            self.inspect(&target.plan(self.arguments.from + offset, &[]));
         }
-        self.limits
-            .iter_mut()
-            .filter(|limit| !limit.is_settled)
-            .for_each(|limit| limit.observe(&runs.metrics));
+        if self.has_flood {
+            self.settle_flood_defences(runner, &seeds)?;
+        }
+        let runs = self.run_raising_ungauged(runner, seeds.clone())?;
+        self.observe(&runs);
+        if self.has_faults && !self.has_flood {
+            self.observe_variant(runner, &seeds, Variant::Calm)?;
+        }
+        self.note_evictions(&runs.metrics);
+        rise::estimate(&mut self.limits, &runs.scenario);
+        advice::recommend(&mut self.limits, &self.scenario);
         self.measured_seeds += runs.seeds;
         self.checks = self.resolve_requirements(&runs.metrics)?;
         let result = self.check_service(&runs).and_then(|()| self.check_peaks(&runs));
@@ -232,22 +294,36 @@ impl<'a> Study<'a> {
         result
     }
 
-    /// If these seeds have a flood, sizes the limits that confine it in runs without it.
-    fn settle_flood_defences(&mut self, runner: &Runner<'_>, seeds: Range<u64>) -> Result<(), Stop> {
-        let is_defence = |limit: &&mut Limit| limit.purpose == Purpose::FloodDefence;
-        let target = self.target(&[])?;
-        let has_flood = |offset| target.plan(self.arguments.from + offset, &[]).actions.iter().any(is_flood);
-        self.has_flood |= seeds.clone().any(has_flood);
-        if !self.has_flood {
-            return Ok(());
-        }
+    /// Sizes the limits that confine a flood in runs without it.
+    fn settle_flood_defences(&mut self, runner: &Runner<'_>, seeds: &Range<u64>) -> Result<(), Stop> {
+        let is_defence = |limit: &&mut Limit| limit.is_flood_defence();
         self.limits.iter_mut().filter(is_defence).for_each(|limit| limit.is_settled = false);
-        let honest = self.run_seeds(runner, &self.lifted(), seeds, Floods::Removed)?;
-        for limit in self.limits.iter_mut().filter(is_defence) {
-            limit.observe(&honest.metrics);
-            limit.is_settled = true;
+        self.observe_variant(runner, seeds, Variant::WithoutFloods)?;
+        if self.has_faults {
+            self.observe_variant(runner, seeds, Variant::Calm)?;
         }
+        self.limits.iter_mut().filter(is_defence).for_each(|limit| limit.is_settled = true);
+        advice::recommend(&mut self.limits, &self.scenario);
         Ok(())
+    }
+
+    fn observe_variant(
+        &mut self,
+        runner: &Runner<'_>,
+        seeds: &Range<u64>,
+        variant: Variant,
+    ) -> Result<(), Stop> {
+        let removed = if variant == Variant::Calm { "faults" } else { "floods" };
+        runner.progress.describe(format!("measuring the peaks without {removed}"));
+        let runs = self.run_seeds(runner, &self.lifted(), seeds.clone(), variant)?;
+        self.observe(&runs);
+        Ok(())
+    }
+
+    fn observe(&mut self, runs: &Runs) {
+        for limit in self.limits.iter_mut().filter(|limit| !limit.is_settled) {
+            limit.observe(&runs.metrics, &runs.series);
+        }
     }
 
     fn resolve_requirements(&self, metrics: &Metrics) -> Result<Vec<Check>> {
@@ -282,10 +358,26 @@ impl<'a> Study<'a> {
         Err(failure(Exit::Slow, &cause, runs))
     }
 
+    /// Fails if a limit has lost messages.
+    fn check_losses(&self, runs: &Runs) -> Result<(), Stop> {
+        let losing = self.limits.iter().filter(|limit| limit.losses(&runs.metrics) > 0.0);
+        // Several limits can refuse for the same reason. A floor refuses only once the pool has.
+        let Some(limit) = losing.max_by_key(|limit| is_short(limit)) else { return Ok(()) };
+        let remedy = match (limit.missing_key, limit.usage) {
+            (Some(key), _) => format!("set {key} to size it"),
+            (None, Usage::Fixed(_)) => "no key changes it, so lower the load or the faults".to_owned(),
+            (None, _) => "no safe value prevents that, so lower the load or the faults".to_owned(),
+        };
+        let percent = measurement(100.0 * limit.losses(&runs.metrics));
+        let cause = format!("{} still loses {percent}% of the messages; {remedy}", limit.path);
+        Err(failure(Exit::Slow, &cause, runs))
+    }
+
     /// Fails if the real peaks may be higher than those of these runs.
     fn check_peaks(&self, runs: &Runs) -> Result<(), Stop> {
-        if let Some(limit) = self.limits.iter().find(|limit| limit.peak >= limit.highest()) {
-            return Err(failure(Exit::Slow, &format!("even the highest {} is full", limit.key.path), runs));
+        let is_cut_off = |limit: &&Limit| limit.gauge().is_some() && limit.measured >= limit.highest;
+        if let Some(limit) = self.limits.iter().find(is_cut_off) {
+            return Err(failure(Exit::Slow, &format!("even the highest {} is full", limit.path), runs));
         }
         match steady_state::doubt(&runs.scenario, &self.gauge_checks(), &runs.metrics) {
             Some(doubt) => {
@@ -295,46 +387,54 @@ impl<'a> Study<'a> {
         }
     }
 
-    /// Why runs at the recommended values do not confirm them, as a clause.
+    /// Why runs at the recommended values call for higher ones, as a clause.
     fn shortage(&self, metrics: &Metrics) -> Option<String> {
-        let binds = |limit: &&Limit| (!limit.is_settled && limit.is_full(metrics)) || refuses(limit, metrics);
+        let binds = |limit: &&Limit| {
+            let is_free = !limit.is_settled && !limit.is_held_back() && limit.missing_key.is_none();
+            (is_free && limit.is_full(metrics)) || ungauged::needs_raise(limit, metrics)
+        };
         if let Some(limit) = self.limits.iter().find(binds) {
-            return Some(format!("{} is full", limit.key.path));
+            return Some(format!("{} is reached", limit.path));
         }
         // A limit in bytes refuses before it is quite full, and the gauges of a flood's limits are full anyway.
         let lifted = &self.measured.as_ref().expect("the peaks were measured").metrics;
         let refuses_anew = metrics.share("refused") > 0.0 && lifted.share("refused") <= 0.0;
-        refuses_anew.then(|| "messages are refused".to_owned())
+        let is_expected = self.limits.iter().any(|limit| is_short(limit) && limit.losses(metrics) > 0.0);
+        (refuses_anew && !is_expected).then(|| "messages are refused".to_owned())
     }
 
     fn target(&self, limits: &[Setting]) -> Result<Target> {
-        let Arguments { plan_options, from, .. } = self.arguments;
-        let target = target_with(self.name, plan_options, &[limits, &self.lengths].concat(), *from)?;
+        // A check would generate the plan once more, which is slow for a large log. A run reports an invalid one.
+        let settings = [limits, &self.lengths].concat();
+        let target = unchecked_target_with(self.name, &self.arguments.plan_options, &settings)?;
         let names_recovery = self.question.require.iter().any(Requirement::names_recovery);
         let confirmed_kinds = Requirement::kinds_to_confirm(&self.question.require);
         Ok(Target { probes_recovery: Some(names_recovery), confirmed_kinds, ..target })
     }
 
     /// `seeds` are offsets from `--from`.
-    fn run_seeds(
+    pub fn run_seeds(
         &self,
         runner: &Runner<'_>,
         limits: &[Setting],
         seeds: Range<u64>,
-        floods: Floods,
+        variant: Variant,
     ) -> Result<Runs, Stop> {
         let target = self.target(limits)?;
+        runner.expect_traffic_of(scenario_of(&target));
         let first_seed = self.arguments.from + seeds.start;
         let run_of = |offset| {
             let mut target = target.clone();
-            if floods == Floods::Removed {
+            if variant != Variant::AsPlanned {
                 let mut plan = target.plan(self.arguments.from + offset, &[]);
-                plan.actions.retain(|action| !is_flood(action));
+                variant.apply(&mut plan);
                 target.source = Source::Plan(Box::new(plan));
             }
             (target, offset)
         };
-        let mut results = runner.run(seeds.map(run_of).collect());
+        let runs = runner.run_over_time(seeds.map(run_of).collect(), /* tolerance */ None);
+        let (mut results, series): (Vec<_>, Vec<_>) =
+            runs.into_iter().map(|(results, over_time)| (results, over_time.series)).unzip();
         let is_complete = results.iter().all(ran_to_end);
         let mut pooled = results.remove(0);
         results.into_iter().for_each(|other| pooled.add(other));
@@ -351,6 +451,7 @@ impl<'a> Study<'a> {
             scenario: scenario_of(&target).clone(),
             seeds,
             metrics: Metrics::of(&pooled.totals),
+            series,
             adjustments: pooled.totals.adjustments(),
             repeat: run_command(self.name, &settings, &format!(" --from {first_seed} --seeds {seeds}")),
         })
@@ -361,14 +462,7 @@ fn failure(exit: Exit, cause: &str, runs: &Runs) -> Stop {
     Stop::Failed(vec![Failure::new(exit, "limits", cause).repeat(&runs.repeat)])
 }
 
-/// Whether a limit without a gauge has refused a message.
-fn refuses(limit: &Limit, metrics: &Metrics) -> bool {
-    matches!(limit.usage, Usage::AtMost { refusal, .. } if metrics.share(&format!("refused-messages.{refusal}")) > 0.0)
-}
-
-/// Whether it floods a node with transactions, signalling or mail.
-fn is_flood(action: &Action) -> bool {
-    let fields = action.act.fields();
-    let kind = fields.get("act").or_else(|| fields.get("do"));
-    kind.is_some_and(|kind| kind == "flood" || kind == "signalling")
+/// Whether the measured load exceeds the recommended value.
+fn is_short(limit: &Limit) -> bool {
+    limit.gauge().is_some() && limit.recommended.is_some_and(|value| value < limit.measured)
 }

@@ -66,6 +66,13 @@ impl Metrics {
         None
     }
 
+    /// A percentile in nanoseconds of only the delivered messages, if there are any.
+    pub fn latency_of_delivered(&self, percent: u64) -> Option<u64> {
+        // All percentiles have the same samples.
+        let PercentileSamples { delivered, .. } = self.percentiles.get("p50")?;
+        percentile(delivered, 0, percent * RANK_SCALE / 100).map(|ns| ns as u64)
+    }
+
     /// Adds the percentiles of reports (`LADDER`), `p95` and `max`, each named with `prefix`.
     pub(super) fn add_percentiles(&mut self, prefix: &str, delivered: &Histogram<u64>, undelivered: u64) {
         let ladder = LADDER.iter().map(|step| (step.label, u64::from(step.per_100_000)));

@@ -1,0 +1,137 @@
+//! Estimates the peaks that a log is too short to show, by continuing their rise for the lifetime of an entry.
+
+use super::limit::{
+    DISK, FLOOR, IDS, Limit, PEER_AGE, PEERS, POOL, Rise, SLOTS, STORE_BUDGET, STREAMS, find,
+};
+use crate::cli::size::experiment::max_value;
+use groundhog_engine::guard::CLEANUP_MS;
+use groundhog_engine::streams::RELAY_INBOX_MAX_MS;
+use groundhog_sim::plan::Scenario;
+use groundhog_sim::plan::cycles::Load;
+use groundhog_sim::traffic::log::Log;
+
+/// The limits whose use grows with the number of remembered senders.
+const SENDER_TABLES: [&str; 6] = [PEERS, STREAMS, FLOOR, POOL, STORE_BUDGET, DISK];
+
+/// The new senders of a log are counted in this many steps.
+const STEPS: u64 = 64;
+
+/// A smaller rise is noise.
+const MIN_RISE: u64 = 4;
+
+/// So is one of less than this part of a gauge's level.
+const NOISE_DIVISOR: u64 = 20;
+
+/// Sets the rise of each limit whose use is still rising at the end of the scenario's log.
+pub fn estimate(limits: &mut [Limit], scenario: &Scenario) {
+    let Some(log) = Log::of(scenario) else { return };
+    let length_s = log.length_us as f64 / 1e6;
+    let sender_lifetime_s = sender_lifetime_s(limits);
+    let new_senders = sender_lifetime_s.and_then(|lifetime_s| new_senders(&log, lifetime_s));
+    // Until the first sender is forgotten, the tables hold every sender so far.
+    let filling = new_senders.filter(|rise| rise.from_s < rise.until_s);
+    let cycles = scenario.protection.cycles(&Load::of(scenario));
+    let rise_of = |limit: &Limit| {
+        let gauge = limit.gauge().filter(|_| limit.missing_key.is_none())?;
+        if !SENDER_TABLES.contains(&limit.path) {
+            let cycle = cycles.iter().find(|cycle| cycle.metrics.contains(&gauge))?;
+            return growth(limit, length_s, cycle.fill_s);
+        }
+        match filling {
+            Some(filling) => share_of_filling(limit, filling, limits, scenario),
+            None => growth(limit, length_s, sender_lifetime_s?),
+        }
+    };
+    let rises = Vec::from_iter(limits.iter().map(rise_of));
+    for (limit, rise) in limits.iter_mut().zip(rises) {
+        limit.rise = rise.filter(|rise| rise.level_at(rise.until_s) > limit.measured);
+        limit.has_turnover = limit.path == IDS
+            || (new_senders.is_some() && [PEERS, STREAMS, FLOOR, POOL].contains(&limit.path));
+    }
+}
+
+/// How long a silent sender is remembered, if the protection remembers senders.
+fn sender_lifetime_s(limits: &[Limit]) -> Option<f64> {
+    let lifetime_ms = match find(limits, PEER_AGE) {
+        Some(peer_age) => peer_age.recommended? + CLEANUP_MS,
+        None => find(limits, "config.transaction_lifetime_ms")?.recommended? + RELAY_INBOX_MAX_MS,
+    };
+    Some(lifetime_ms as f64 / 1e3)
+}
+
+/// The rise of the number of senders, as a multiple of those in the log, if new ones still come at its end.
+/// It comes from the rows, because a run that repeats the log has too few readings of its first play.
+fn new_senders(log: &Log, lifetime_s: f64) -> Option<Rise> {
+    let length_s = log.length_us as f64 / 1e6;
+    let mut has_sent = vec![false; log.senders? as usize];
+    let mut senders = 0;
+    let mut rows = log.rows.iter().filter(|row| row.count > 0).peekable();
+    let mut senders_by_step = Vec::new();
+    for step in 0..=STEPS {
+        while let Some(row) = rows.next_if(|row| row.at_us * STEPS < log.length_us * step) {
+            let is_new = !std::mem::replace(&mut has_sent[row.sender as usize], true);
+            senders += u64::from(is_new);
+        }
+        senders_by_step.push(senders);
+    }
+    let (samples, steps) = final_rise(&senders_by_step, 0, MIN_RISE)?;
+    let per_s = samples as f64 / senders as f64 / (length_s * steps as f64 / STEPS as f64);
+    Some(Rise { from_s: length_s, until_s: lifetime_s, level: 1.0, per_s, samples })
+}
+
+/// What a rising number of senders means for one limit.
+fn share_of_filling(limit: &Limit, filling: Rise, limits: &[Limit], scenario: &Scenario) -> Option<Rise> {
+    let times = |factor: f64| Rise { level: factor, per_s: factor * filling.per_s, ..filling };
+    let table = find(limits, PEERS).or_else(|| find(limits, STREAMS))?;
+    let entries = times(table.measured as f64);
+    // Streams stay charged to a slot after their connection has closed.
+    let connections = || match max_value(scenario, "traffic.relays") {
+        0 => find(limits, SLOTS)?.present.map(|slots| slots as f64),
+        relays => Some(relays as f64),
+    };
+    Some(match limit.path {
+        FLOOR => times(table.measured as f64 / connections()?),
+        POOL => {
+            Rise { level: entries.level - connections()? * find(limits, FLOOR)?.present? as f64, ..entries }
+        }
+        // A store stops growing with its table.
+        STORE_BUDGET | DISK => Rise {
+            until_s: entries.time_of(table.highest).min(filling.until_s),
+            ..times(limit.measured as f64)
+        },
+        _ => entries,
+    })
+}
+
+/// The rise of a gauge that still sets records at the end of a log, although its first entries have expired.
+fn growth(limit: &Limit, length_s: f64, lifetime_s: f64) -> Option<Rise> {
+    let history = limit.history.as_ref()?;
+    let mut record = 0;
+    let mut records = Vec::new();
+    for level in history.values.iter().take(history.slice_at(length_s) + 1) {
+        record = record.max(*level);
+        records.push(record);
+    }
+    // A series ends with its last change.
+    records.resize(history.slice_at(length_s) + 1, record);
+    // A random level fluctuates by about its square root.
+    let noise = MIN_RISE.max(3 * record.isqrt()).max(record / NOISE_DIVISOR);
+    let (samples, slices) = final_rise(&records, history.slice_at(lifetime_s), noise)?;
+    let per_s = samples as f64 / (slices as f64 * history.slice_s);
+    Some(Rise { from_s: length_s, until_s: length_s + lifetime_s, level: record as f64, per_s, samples })
+}
+
+/// The rise and the steps of the last half, quarter or eighth of ascending `levels`: the longest of these that
+/// begins at `first_step` or later, and rises in both of its halves. A single jump is a burst, not a rise.
+fn final_rise(levels: &[u64], first_step: usize, min_rise: u64) -> Option<(u64, usize)> {
+    let end = levels.len().checked_sub(1)?;
+    [4, 8, 16].into_iter().find_map(|divisor| {
+        let half = end / divisor;
+        let start = end - 2 * half;
+        let earlier = levels[end - half] - levels[start];
+        let later = levels[end] - levels[end - half];
+        // A rise that is dying away counts for little more than its end.
+        let rise = (earlier + later).min(3 * later);
+        (start >= first_step && earlier > 0 && rise >= min_rise).then_some((rise, 2 * half))
+    })
+}
