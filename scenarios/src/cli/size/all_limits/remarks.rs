@@ -102,6 +102,12 @@ impl Study<'_> {
                     "has no gauge, so its peak is the lowest tested value that lost nothing. If wrong clocks or \
                      delays cause the losses, it is better to fix those."
                 }
+                _ if limit.path == STREAMS
+                    && limit.is_raised()
+                    && limit.recommended > Some(limit.needed()) =>
+                {
+                    "must also hold all floors and shares at once, or a flood could lock out honest senders."
+                }
                 Usage::Derived => "must exceed guard.max_age_ms + guard.max_skew_ms.",
                 Usage::Evicts => {
                     "is full, and evicts old entries instead of refusing messages. Size it with --vary."
