@@ -11,7 +11,7 @@
 //! A handler can defer a message whose sender is still being introduced, and is then run again later. If the
 //! message is abandoned instead, the device is asked to write an *audit record* of that.
 
-use super::backlog::Backlog;
+use super::backlog::{Backlog, Room};
 use super::deferred::{Deferred, GaveUp, Held};
 use super::events::ReceiptEvent;
 use super::frame::{Frame, NO_RECEIPT};
@@ -172,10 +172,10 @@ impl Receipts {
 
     /// Records an arriving frame immediately. Its receipt and handler run in the background.
     ///
-    /// At most `max_backlog` messages wait for their receipt or their handler. A message is dropped if its sender
-    /// already has as many of them as there is room left, so one sender can take only half. All
+    /// A message is taken while fewer than `max_backlog` wait for their receipt or their handler. If a few senders
+    /// have filled that backlog, the others have a reserve of up to `max_backlog / 2` more. All
     /// [claimed](Sender::Claimed) senders count as one. The sender of a dropped message gets no receipt, and so
-    /// retries. Receipts for this device's own sends are always taken.
+    /// retries. Receipts for this device's own sends need no room.
     /// Concurrent calls can exceed the limit by one message each.
     ///
     /// # Errors
@@ -186,20 +186,25 @@ impl Receipts {
         from: Sender,
         frame: &Bytes,
     ) -> Result<Received, NotTaken> {
-        let is_busy = !self.0.locked().backlog.has_room_for(from, max_backlog);
-        if is_busy && matches!(Frame::decode(frame), Ok(Frame::Message { .. })) {
+        let room = self.0.locked().backlog.room_for(from, max_backlog);
+        if room.is_none() && matches!(Frame::decode(frame), Ok(Frame::Message { .. })) {
             self.0.count_dropped(from.identity(), NotTaken::Busy.id());
             return Err(NotTaken::Busy);
         }
-        Ok(self.take_frame(from, frame)?)
+        Ok(self.dispatch(from, frame, room.unwrap_or(Room::Share))?)
     }
 
     /// Decodes and dispatches a frame, regardless of the backlog.
     pub(crate) fn take_frame(&self, from: Sender, frame: &Bytes) -> Result<Received, Dropped> {
+        self.dispatch(from, frame, Room::Share)
+    }
+
+    /// `room` is used only if the frame is a message.
+    fn dispatch(&self, from: Sender, frame: &Bytes, room: Room) -> Result<Received, Dropped> {
         let peer = from.identity();
         let received = match Frame::decode(frame) {
             Err(malformed) => Err(malformed.into()),
-            Ok(Frame::Message { message, attempt }) => self.receive_message(from, message, attempt),
+            Ok(Frame::Message { message, attempt }) => self.receive_message(from, message, attempt, room),
             Ok(Frame::Receipt { id, attempt: number }) => {
                 self.0.complete_send(Attempt { peer, message: id, number })
             }
@@ -237,7 +242,13 @@ impl Receipts {
 
     /// Checks and records attempt `number` of a message, and spawns the task that answers and handles it.
     /// If the machine is shutting down, spawning fails and the message is dropped.
-    fn receive_message(&self, from: Sender, message: Message, number: u32) -> Result<Received, Dropped> {
+    fn receive_message(
+        &self,
+        from: Sender,
+        message: Message,
+        number: u32,
+        room: Room,
+    ) -> Result<Received, Dropped> {
         let Inner { host, config, .. } = &*self.0;
         let attempt = Attempt { peer: from.identity(), message: message.id, number };
         let kind = message.kind;
@@ -259,9 +270,9 @@ impl Receipts {
         host.report(&ReceiptEvent::Recorded { attempt, kind, is_new });
         tables.traffic.recorded += u64::from(is_new);
         tables.traffic.duplicates += u64::from(!is_new);
-        tables.backlog.add(from);
+        tables.backlog.add(from, room);
         drop(tables);
-        let backlog_entry = BacklogEntry { inner: Arc::clone(&self.0), from };
+        let backlog_entry = BacklogEntry { inner: Arc::clone(&self.0), from, room };
         host.spawn("message", async move {
             backlog_entry.inner.answer_and_handle(attempt, message, is_new).await;
             drop(backlog_entry)
@@ -274,11 +285,12 @@ impl Receipts {
 struct BacklogEntry {
     inner: Arc<Inner>,
     from: Sender,
+    room: Room,
 }
 
 impl Drop for BacklogEntry {
     fn drop(&mut self) {
-        crate::locked(&self.inner.tables).backlog.remove(self.from);
+        crate::locked(&self.inner.tables).backlog.remove(self.from, self.room);
     }
 }
 

@@ -51,8 +51,8 @@ pub enum NotTaken {
     /// The protocol drops it.
     #[error(transparent)]
     Dropped(#[from] Dropped),
-    /// The frame is a message, and its sender has used up its share of the messages that wait for their receipt or
-    /// handler.
+    /// The frame is a message, the backlog of messages that wait for their receipt or handler is full, and its
+    /// sender has used up its share.
     #[error("too many messages are waiting for their receipt or their handler")]
     Busy,
 }

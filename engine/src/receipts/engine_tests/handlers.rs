@@ -81,7 +81,7 @@ async fn a_full_backlog_drops_messages_until_a_handler_ends() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_sender_can_take_half_of_the_free_backlog_and_all_claimed_ones_count_as_one() {
+async fn a_sender_that_fills_the_backlog_leaves_the_others_their_shares() {
     let world = World::new();
     world.set_wire_policy(|_| Wire::Loses);
     let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, handler_taking_20_s);
@@ -90,7 +90,11 @@ async fn each_sender_can_take_half_of_the_free_backlog_and_all_claimed_ones_coun
     let flood =
         |from| (0..max_backlog).filter(|_| bob.receive_within(max_backlog, from, &copy).is_ok()).count();
     let senders = [Sender::Claimed(ALICE), Sender::Claimed(BOB), Sender::Bound(ALICE), Sender::Bound(BOB)];
-    assert_eq!(senders.map(flood), [8, 0, 4, 2]);
+    // All claimed senders count as one.
+    assert_eq!(senders.map(flood), [16, 0, 4, 2]);
+    let others = [3, 4, 5].map(|number| Sender::Bound(Did([number; 20])));
+    assert_eq!(others.map(flood), [1, 1, 0]);
+    assert_eq!(bob.traffic().backlog, max_backlog + max_backlog / 2);
     world.advance_ms(20_001).await;
-    assert_eq!(flood(Sender::Bound(BOB)), 8);
+    assert_eq!(flood(Sender::Bound(BOB)), 16);
 }

@@ -85,22 +85,18 @@ pub(super) async fn check_limit(peer: &Peer) {
         };
         peer.observe(&CheckedCase { case, actual, expected });
     };
-    // This sender has nothing in the backlog, so only the total can keep it out.
-    let check = |case, frame, expected| check_from(limit, case, frame, expected);
+    let check = |case, frame, expected| check_from(0, case, frame, expected);
     // No time passes between these calls, so every recorded message stays in the backlog.
     for number in 0..limit {
-        if number > 0 && number + 1 == limit {
-            check_from(0, "a sender's second message for the last free entry", message_frame(limit), "busy");
-        }
-        check_from(
-            number,
-            "a sender's first message within the backlog limit",
-            message_frame(number),
-            "recorded",
-        );
+        check("a message within the backlog limit", message_frame(number), "recorded");
     }
     check("a message beyond the backlog limit", message_frame(limit), "busy");
-    check_from(0, "a duplicate beyond the backlog limit", message_frame(0), "busy");
+    check("a duplicate beyond the backlog limit", message_frame(0), "busy");
+    let reserve = limit / 2;
+    for sender in 1..=reserve {
+        check_from(sender, "another sender's message within the reserve", message_frame(limit), "recorded");
+    }
+    check_from(reserve + 1, "another sender's message beyond the reserve", message_frame(limit), "busy");
     // A receipt needs no room in the backlog. This one is refused only because no send is waiting for it.
     let receipt = Frame::Receipt { id: MessageId(numbered_id(0)), attempt: 1 };
     check("a stray receipt at a full backlog", receipt, "nobody-waits");
@@ -117,7 +113,9 @@ pub(super) async fn check_limit(peer: &Peer) {
     let writes = device.writes.load(Ordering::Relaxed);
     let handled = device.handled.load(Ordering::Relaxed);
     let expected = "answered and handled only within it";
-    let actual = if writes == limit && handled == limit { expected } else { "answered or handled otherwise" };
+    let recorded = limit + reserve;
+    let actual =
+        if writes == recorded && handled == recorded { expected } else { "answered or handled otherwise" };
     peer.observe(&CheckedCase { case: "the messages around the backlog limit", actual, expected });
     check("a dropped message once the backlog has drained", message_frame(limit), "recorded");
     // Let that last handler finish.
