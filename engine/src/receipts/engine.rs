@@ -14,7 +14,7 @@
 use super::backlog::{Backlog, Room};
 use super::deferred::{Deferred, GaveUp, Held};
 use super::events::ReceiptEvent;
-use super::frame::{Frame, NO_RECEIPT};
+use super::frame::{Frame, NO_RECEIPT, encode_answer, is_receipt_of_reply};
 use super::rate_limit::RateLimit;
 use super::seen::{Seen, SeenKey};
 use super::sending::Waiter;
@@ -38,7 +38,7 @@ use tokio::sync::Semaphore;
 pub enum Sender {
     /// The frame is cryptographically bound to this identity.
     Bound(Did),
-    /// The frame claims this identity without proof.
+    /// The frame claims this identity without proof. That suffices only for an introduction and its answer.
     Claimed(Did),
 }
 
@@ -206,7 +206,7 @@ impl Receipts {
             Err(malformed) => Err(malformed.into()),
             Ok(Frame::Message { message, attempt }) => self.receive_message(from, message, attempt, room),
             Ok(Frame::Receipt { id, attempt: number }) => {
-                self.0.complete_send(Attempt { peer, message: id, number })
+                self.0.complete_send(from, Attempt { peer, message: id, number }, is_receipt_of_reply(frame))
             }
             Ok(Frame::OpeningArrived { id }) => {
                 self.0.device.opening_arrived(peer, id);
@@ -319,9 +319,9 @@ impl Inner {
     }
 
     /// Writes a frame to the connection, and fails if that takes the whole `window`.
-    pub(super) async fn write_frame(&self, to: Did, frame: &Frame, window: Duration) -> Result<(), Cause> {
+    pub(super) async fn write_frame(&self, to: Did, frame: Bytes, window: Duration) -> Result<(), Cause> {
         select_biased! {
-            sent = self.device.send(to, frame.encode()).fuse() => sent,
+            sent = self.device.send(to, frame).fuse() => sent,
             // The async block avoids creating a timer if the write completes immediately.
             () = async { self.host.sleep(window).await }.fuse() => Err(Stalled { window }.into()),
         }
@@ -353,11 +353,8 @@ impl Inner {
         if number == NO_RECEIPT {
             return;
         }
-        let answer = match kind {
-            Kind::Opening => Frame::OpeningArrived { id },
-            Kind::Reply | Kind::Ordinary => Frame::Receipt { id, attempt: number },
-        };
-        let is_sent = self.write_frame(peer, &answer, self.config.window(kind)).await.is_ok();
+        let answer = encode_answer(kind, id, number);
+        let is_sent = self.write_frame(peer, answer, self.config.window(kind)).await.is_ok();
         self.locked().counters.answers_not_sent += u64::from(!is_sent);
         self.host.report(&ReceiptEvent::Answered { attempt, is_sent });
     }

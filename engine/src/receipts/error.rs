@@ -28,8 +28,8 @@ crate::named! {
         /// It cannot be decoded.
         #[error(transparent)]
         Malformed(#[from] Malformed) = "malformed",
-        /// An ordinary message that is not bound to the identity that it claims to come from.
-        #[error("an ordinary message must be bound to the identity that it claims to come from")]
+        /// An ordinary message, or its receipt, that is not bound to the identity that it claims to come from.
+        #[error("an ordinary message or its receipt must be bound to the identity that it claims to come from")]
         NotBound = "not-bound",
         /// The limit that all introductions share is used up.
         #[error("the introduction rate limit, which all senders share, is exceeded")]

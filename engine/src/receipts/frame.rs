@@ -5,6 +5,10 @@
 //!
 //! On the wire, a `Frame` is serialised with postcard. A message's body is not part of that: it follows as
 //! raw bytes, up to the end of the frame.
+//!
+//! Anyone can send a reply under another's name, so its receipt must not pass for that of an ordinary message with
+//! the same id. The receipt of a reply therefore has its type in two bytes instead of one. Postcard reads both as
+//! the same number, so [`Frame::decode`] and devices of earlier releases take it as any other receipt.
 
 use crate::identity::Did;
 use bytes::Bytes;
@@ -13,6 +17,9 @@ use std::fmt;
 
 /// The attempt number of a message whose sender wants no receipt.
 pub const NO_RECEIPT: u32 = 0;
+
+/// The type of [`Frame::Receipt`] as a padded varint.
+const REPLY_RECEIPT_TYPE: [u8; 2] = [0x81, 0x00];
 
 /// A message's identifier. Its sender never uses one for two messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -114,6 +121,21 @@ impl Frame {
     }
 }
 
+/// Encodes the answer to an attempt of a message of this kind.
+pub(super) fn encode_answer(kind: Kind, id: MessageId, attempt: u32) -> Bytes {
+    let receipt = Frame::Receipt { id, attempt };
+    match kind {
+        Kind::Opening => Frame::OpeningArrived { id }.encode(),
+        Kind::Reply => [&REPLY_RECEIPT_TYPE, &receipt.encode()[1..]].concat().into(),
+        Kind::Ordinary => receipt.encode(),
+    }
+}
+
+/// Whether a frame is marked as the receipt of a reply. Releases up to 0.1.10 mark none.
+pub(super) fn is_receipt_of_reply(frame: &[u8]) -> bool {
+    frame.starts_with(&REPLY_RECEIPT_TYPE)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -128,6 +150,15 @@ mod tests {
             18,
             "the variant, the id and the attempt"
         );
+    }
+
+    #[test]
+    fn the_receipt_of_a_reply_is_marked_and_decodes_as_any_other() {
+        for kind in [Kind::Reply, Kind::Ordinary] {
+            let bytes = encode_answer(kind, ID, 3);
+            assert_eq!(Frame::decode(&bytes), Ok(Frame::Receipt { id: ID, attempt: 3 }));
+            assert_eq!(is_receipt_of_reply(&bytes), kind == Kind::Reply);
+        }
     }
 
     #[test]

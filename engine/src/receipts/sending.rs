@@ -7,7 +7,7 @@
 //! writes its frames and sleeps until that deadline, and an arriving receipt wakes it through a oneshot
 //! channel.
 
-use super::engine::{Inner, Receipts, Received, Tables};
+use super::engine::{Inner, Receipts, Received, Sender, Tables};
 use super::error::{Dropped, SendError};
 use super::events::ReceiptEvent;
 use super::frame::{Attempt, Frame, Kind, Message, MessageId, NO_RECEIPT};
@@ -26,6 +26,7 @@ type SendKey = (Did, MessageId);
 /// A send in the wait table.
 pub(super) struct Waiter {
     serial: u64,
+    kind: Kind,
     notify: oneshot::Sender<()>,
 }
 
@@ -82,7 +83,7 @@ impl Receipts {
             let mut tables = inner.locked();
             tables.last_send += 1;
             let serial = tables.last_send;
-            let waiter = Waiter { serial, notify };
+            let waiter = Waiter { serial, kind: message.kind, notify };
             let first = tables.waits.begin(key, timing, waiter, inner.host.monotonic_now());
             let event = match first {
                 Ok(started) => attempt_began(key, started, tables.waits.len()),
@@ -131,8 +132,23 @@ impl Drop for CancelOnDrop<'_> {
 
 impl Inner {
     /// Completes the send that waits for this receipt.
-    pub(super) fn complete_send(&self, attempt: Attempt) -> Result<Received, Dropped> {
+    pub(super) fn complete_send(
+        &self,
+        from: Sender,
+        attempt: Attempt,
+        is_of_reply: bool,
+    ) -> Result<Received, Dropped> {
         let mut tables = self.locked();
+        let waiting_send = tables.waits.notifier((attempt.peer, attempt.message));
+        // A reply is sent before its recipient can prove anything, so only an ordinary send can demand proof.
+        if waiting_send.is_some_and(|send| send.kind == Kind::Ordinary) {
+            if matches!(from, Sender::Claimed(_)) {
+                return Err(Dropped::NotBound);
+            }
+            if is_of_reply {
+                return Err(Dropped::NobodyWaits(attempt));
+            }
+        }
         let waiter = tables.waits.receipt(attempt, self.host.monotonic_now());
         let Waiter { notify, .. } = waiter.ok_or(Dropped::NobodyWaits(attempt))?;
         tables.traffic.acknowledged += 1;
@@ -148,7 +164,7 @@ impl Inner {
         let id = message.id;
         let window = self.config.window(message.kind);
         let frame = Frame::Message { message, attempt };
-        self.write_frame(to, &frame, window).await.map_err(SendError::NotSent)?;
+        self.write_frame(to, frame.encode(), window).await.map_err(SendError::NotSent)?;
         self.locked().traffic.sent_unproven += 1;
         self.host.report(&ReceiptEvent::SentUnproven { peer: to, message: id });
         if self.config.bugs.has(Bug::SentReportedAsProven) {

@@ -14,7 +14,7 @@ mod sends;
 use super::bugs::ALL as ALL_BUGS;
 use super::deferred::GaveUp;
 use super::events::{ReceiptEvent, ReceiptKind};
-use super::frame::Frame;
+use super::frame::{Frame, is_receipt_of_reply};
 use super::*;
 use crate::host::Host;
 use crate::host::observe::Reported;
@@ -92,9 +92,13 @@ impl Device for TestDevice {
             Wire::Fails => return std::future::ready(Err("the connection is closed".into())).boxed(),
             Wire::Stalls => return std::future::pending().boxed(),
         }
-        // Only an ordinary message is bound to its sender's identity. Every other frame merely claims it,
-        // because a device that is being introduced cannot prove its identity yet.
-        let is_ordinary = matches!(&frame, Frame::Message { message, .. } if message.kind == Kind::Ordinary);
+        // Only an ordinary message and its receipt are bound to their sender's identity. Every other frame merely
+        // claims it, because a device that is being introduced cannot prove its identity yet.
+        let is_ordinary = match &frame {
+            Frame::Message { message, .. } => message.kind == Kind::Ordinary,
+            Frame::Receipt { .. } => !is_receipt_of_reply(&bytes),
+            Frame::OpeningArrived { .. } => false,
+        };
         let from = if is_ordinary { Sender::Bound(self.did) } else { Sender::Claimed(self.did) };
         let host = self.host.clone();
         let devices = Arc::clone(&self.devices);

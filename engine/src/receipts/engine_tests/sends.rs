@@ -153,3 +153,26 @@ async fn dropping_an_acknowledged_send_leaves_a_newer_send_of_its_message_waitin
     assert_eq!(alice.traffic().waiting, 1);
     assert_eq!(second.await.unwrap(), Delivery::Acknowledged { attempt: 1 });
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_ordinary_send_needs_a_proven_receipt_that_is_not_of_a_reply() {
+    let id = MessageId([1; 16]);
+    let unmarked = Frame::Receipt { id, attempt: FIRST_ATTEMPT }.encode();
+    let of_reply = frame::encode_answer(Kind::Reply, id, FIRST_ATTEMPT);
+    for (kind, from, receipt, expected) in [
+        (Kind::Ordinary, Sender::Bound(BOB), &unmarked, Ok(Received::Acknowledged)),
+        (Kind::Ordinary, Sender::Claimed(BOB), &unmarked, Err("not-bound")),
+        (Kind::Ordinary, Sender::Bound(BOB), &of_reply, Err("nobody-waits")),
+        (Kind::Reply, Sender::Claimed(BOB), &of_reply, Ok(Received::Acknowledged)),
+        // Earlier releases answer a reply like this.
+        (Kind::Reply, Sender::Claimed(BOB), &unmarked, Ok(Received::Acknowledged)),
+    ] {
+        let world = World::new();
+        world.set_wire_policy(|_| Wire::Loses);
+        let alice = world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
+        let mut send = alice.send(BOB, message(kind, 1), NO_JITTER).boxed();
+        assert!((&mut send).now_or_never().is_none());
+        assert_eq!(alice.take_frame(from, receipt).map_err(|dropped| dropped.id()), expected, "{kind:?}");
+        assert_eq!(send.now_or_never().is_some(), expected.is_ok(), "{kind:?}");
+    }
+}

@@ -2,7 +2,8 @@
 //!
 //! A frame starts with its type. A message continues with its kind, id, attempt and payload, a receipt with
 //! an id and an attempt, and the notice of an opening with an id. An id is 16 bytes. Numbers are LEB128:
-//! seven bits per byte, least significant first.
+//! seven bits per byte, least significant first. The receipt of a reply pads its type to two bytes. The model ignores
+//! that mark, whose effect the check of isolation tests.
 
 use bytes::Bytes;
 use groundhog_engine::receipts::frame::Frame;

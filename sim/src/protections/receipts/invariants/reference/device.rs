@@ -169,9 +169,11 @@ impl DeviceModel {
                 let attempt = Attempt { peer, message: message.id, number };
                 ("a copy", message.id, self.admit(config, from, attempt, message, now))
             }
-            Some(&Frame::Receipt { id, attempt: number }) => {
-                ("a receipt", id, self.sends.receive_receipt(Attempt { peer, message: id, number }, now))
-            }
+            Some(&Frame::Receipt { id, attempt: number }) => (
+                "a receipt",
+                id,
+                self.sends.receive_receipt(from, Attempt { peer, message: id, number }, now),
+            ),
             Some(&Frame::OpeningArrived { id }) => {
                 if self.notice.take() != Some((peer, id)) {
                     return Err(format!("did not notify its application that opening {id} had arrived"));

@@ -16,7 +16,7 @@ use crate::words::plain;
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::waits::NoPlace as WaitRefusal;
 use groundhog_engine::receipts::{
-    Attempt, Dropped as DroppedFrame, Jitter, Kind, Message, MessageId, Received,
+    Attempt, Dropped as DroppedFrame, Jitter, Kind, Message, MessageId, Received, Sender,
 };
 use std::fmt;
 use std::time::Duration;
@@ -250,11 +250,19 @@ impl SenderModel {
     }
 
     /// Returns the expected verdict for a receipt. It ends its send only if it is for the latest attempt and
-    /// the window is still open.
-    pub fn receive_receipt(&mut self, receipt: Attempt, now: Duration) -> Result<Received, DroppedFrame> {
-        if let Some(send) = self.sends.get_mut(&(receipt.peer, receipt.message))
-            && let Some(ReceiptWindow { attempt, closes_at }) = send.window
-            && send.is_in_wait_table
+    /// the window is still open. The evidence for an ordinary message must provably come from its recipient.
+    pub fn receive_receipt(
+        &mut self,
+        from: Sender,
+        receipt: Attempt,
+        now: Duration,
+    ) -> Result<Received, DroppedFrame> {
+        let send = self.sends.get_mut(&(receipt.peer, receipt.message)).filter(|send| send.is_in_wait_table);
+        let Some(send) = send else { return Err(DroppedFrame::NobodyWaits(receipt)) };
+        if send.message.kind == Kind::Ordinary && matches!(from, Sender::Claimed(_)) {
+            return Err(DroppedFrame::NotBound);
+        }
+        if let Some(ReceiptWindow { attempt, closes_at }) = send.window
             && attempt == receipt.number
             && now < closes_at
         {
