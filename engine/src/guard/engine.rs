@@ -72,7 +72,8 @@ impl GuardConfig {
 pub struct Connection {
     /// The peer's identity.
     pub peer: Did,
-    /// The kind of counter that the peer declares, or `None` to skip the check of regimes.
+    /// The kind of counter that the peer declares, or `None` to skip the check of regimes. The peer then
+    /// keeps the kind that it has declared before.
     ///
     /// Set it only while migrating from in-memory to durable counters, because a peer that first declares a
     /// durable one is quarantined, for ten minutes by default.

@@ -222,9 +222,11 @@ impl Peer {
         let Message { sequence, shown, .. } = arriving.message;
         // Save the previous values for the undo.
         let Self { regime, accepted_at, .. } = *self;
-        // The regime becomes what the connection declares, which completes a migration. `judge` has already
-        // refused a declared downgrade. If peers are not asked for their counter, the regime is `Unproven`.
-        self.regime = if shown == Some(Shown::Durable) { Regime::Durable } else { Regime::Unproven };
+        // `judge` has already refused a declared downgrade. Anyone can bring a copy over a connection that is not
+        // asked, so the peer's earlier declaration then stands. Its migration still ends, or each restart would
+        // quarantine it again.
+        let is_durable = shown.map_or(regime != Regime::Unproven, |shown| shown == Shown::Durable);
+        self.regime = if is_durable { Regime::Durable } else { Regime::Unproven };
         self.accepted_at = arriving.now;
         let is_dormant = std::mem::take(&mut self.is_dormant);
         let storage_key = Arc::clone(&self.storage_key);

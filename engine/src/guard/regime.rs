@@ -3,7 +3,7 @@
 //! An in-memory counter resets at each boot, and a durable one never does. A peer that migrates to a durable
 //! counter resets one last time, so its old floor would refuse its new messages. The old floor is therefore
 //! discarded. The peer is accepted again only after a quarantine in which all its earlier messages become
-//! stale, and only if its connection then still declares a durable counter.
+//! stale, and not over a connection that is asked and no longer declares a durable counter.
 //!
 //! A sequence from one kind of counter is never compared with one from the other.
 

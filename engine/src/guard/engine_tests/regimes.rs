@@ -111,6 +111,24 @@ async fn no_migration_starts_if_peers_are_not_asked() {
 }
 
 #[tokio::test]
+async fn a_connection_that_is_not_asked_keeps_the_declared_counter() {
+    for is_migration_complete in [false, true] {
+        let mut node = start_asking_for_counter().await;
+        node.receive_declaring_durable(ALICE, 1).await;
+        node.advance_ms(HORIZON_MS + 1);
+        if is_migration_complete {
+            assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "accept");
+        }
+        let unasked = Message { shown: None, ..node.message(ALICE, 2) };
+        assert_eq!(verdict(&node.guard.judge(unasked).await), "accept");
+        assert_eq!(node.receive(ALICE, 3).await, "unproven");
+        node.restart().await;
+        assert_eq!(node.receive_declaring_durable(ALICE, 2).await, "floor");
+        assert_eq!(node.receive_declaring_durable(ALICE, 3).await, "accept");
+    }
+}
+
+#[tokio::test]
 async fn no_migration_starts_through_a_relay() {
     let node = start_asking_for_counter().await;
     let signer = KeyPair::from_seed(&[1; 32]);

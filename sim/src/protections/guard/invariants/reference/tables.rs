@@ -218,10 +218,10 @@ impl Tables {
         peer.insert(sequence);
         peer.status.idle_since_ns = now_ns;
         peer.status.is_dormant = false;
-        // A guard that does not ask for counters (`None`) stores every sender as unproven.
-        peer.status.regime = match advertised {
-            Some(Shown::Durable) => Regime::Durable,
-            Some(Shown::Unproven) | None => Regime::Unproven,
+        // A connection does not reset replay state, so one that is not asked (`None`) keeps the declared counter.
+        peer.status.regime = match (advertised, peer.status.regime) {
+            (Some(Shown::Durable), _) | (None, Regime::Durable | Regime::Migrates) => Regime::Durable,
+            (Some(Shown::Unproven), _) | (None, Regime::Unproven) => Regime::Unproven,
         };
         if sequence == peer.highest() {
             self.mark_dirty(name);
