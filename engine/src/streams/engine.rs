@@ -214,10 +214,12 @@ impl Streams {
         }
         // The name of the stream's record. The transition sets it, unless the transaction is link-local.
         let mut record = None;
-        // A link has one window, for the peer's stream to this node. The sequences of mail would collide with it.
-        let link = if transaction.destination == self.config.account { arrival.link } else { None };
         // A declared namespace can exempt the transaction from the durable window and from the message quota.
-        let treatment = self.namespaces.treatment(&stream, transaction.data(), link, bugs);
+        let mut treatment = self.namespaces.treatment(&stream, transaction.data(), arrival.link, bugs);
+        if transaction.destination != self.config.account {
+            // A link has one window, for the peer's stream to this node. The sequences of mail would collide with it.
+            treatment.link_local = None;
+        }
         let verdict = self.transact(|tables, staging| {
             let arriving = ArrivingTransaction {
                 stream: &stream,
