@@ -3,7 +3,11 @@
 //! The lock on the file excludes other NFS clients and older releases. NFS implements it with byte-range locks,
 //! so an exclusive lock needs a file that is open for writing, and a reader must ask for a shared lock. The
 //! lock on the directory reaches only this machine, but it still holds if someone deletes the file.
+//!
+//! A shared lock on the directory is no sign of an owner: `flock -s` takes one to keep a cleaner away. A writer
+//! that finds one shares it, and holds the directory's [`OwnerName`] instead.
 
+use super::owner_name::OwnerName;
 use crate::host::disk::DiskErrorKind;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind};
@@ -14,14 +18,14 @@ use std::sync::Arc;
 /// The name of a directory's lock file. Listings omit it.
 pub(super) const LOCK_FILE: &str = ".lock";
 
-type TryLock = fn(&File) -> Result<(), TryLockError>;
-
 /// Locks a directory until it is dropped.
 #[derive(Debug)]
 pub(super) struct DirectoryLock {
     directory: Arc<File>,
     /// `None` if a reader has found no lock file.
     lock_file: Option<Arc<File>>,
+    /// Only a writer that shares the lock on the directory has it.
+    _owner_name: Option<OwnerName>,
 }
 
 impl DirectoryLock {
@@ -44,7 +48,14 @@ impl Drop for DirectoryLock {
 /// Locks the directory for its one writer.
 pub(super) fn exclusive(directory: &Path) -> Result<DirectoryLock, DiskErrorKind> {
     let file = File::options().create(true).truncate(false).write(true).open(directory.join(LOCK_FILE))?;
-    acquire(Some(file), directory, File::try_lock)
+    let mut lock = lock_file(Some(file), directory, File::try_lock)?;
+    if is_taken(lock.directory.try_lock()) {
+        if is_taken(lock.directory.try_lock_shared()) {
+            return Err(DiskErrorKind::Locked);
+        }
+        lock._owner_name = OwnerName::take(&lock.directory)?;
+    }
+    Ok(lock)
 }
 
 /// Locks the directory for a reader, without creating anything.
@@ -53,31 +64,39 @@ pub(super) fn shared(directory: &Path) -> Result<DirectoryLock, DiskErrorKind> {
         Err(error) if error.kind() == ErrorKind::NotFound => None,
         opened => Some(opened?),
     };
-    acquire(file, directory, File::try_lock_shared)
+    let lock = lock_file(file, directory, File::try_lock_shared)?;
+    if is_taken(lock.directory.try_lock_shared()) || OwnerName::is_held(&lock.directory) {
+        return Err(DiskErrorKind::Locked);
+    }
+    Ok(lock)
 }
 
-/// Locks the opened lock file and then the directory with `try_lock`, without waiting.
-fn acquire(
-    lock_file: Option<File>,
+/// Opens the directory, and locks only its lock file with `try_lock`, without waiting.
+fn lock_file(
+    file: Option<File>,
     directory: &Path,
-    try_lock: TryLock,
+    try_lock: fn(&File) -> Result<(), TryLockError>,
 ) -> Result<DirectoryLock, DiskErrorKind> {
-    let lock = DirectoryLock { directory: File::open(directory)?.into(), lock_file: lock_file.map(Arc::new) };
-    if let Some(file) = &lock.lock_file {
-        match try_lock(file) {
-            // Removing a directory unlinks its lock file, and the previous owner may have done that since the
-            // file was opened here. Locking it then excludes nobody.
-            Ok(()) if !is_current(file, directory) => return Err(DiskErrorKind::Locked),
-            Ok(()) => {}
-            Err(TryLockError::WouldBlock) => return Err(DiskErrorKind::Locked),
-            Err(TryLockError::Error(error)) => return Err(error.into()),
-        }
-    }
-    match try_lock(&lock.directory) {
+    let lock = DirectoryLock {
+        directory: File::open(directory)?.into(),
+        lock_file: file.map(Arc::new),
+        _owner_name: None,
+    };
+    let Some(file) = &lock.lock_file else { return Ok(lock) };
+    match try_lock(file) {
+        // Removing a directory unlinks its lock file, and the previous owner may have done that since the
+        // file was opened here. Locking it then excludes nobody.
+        Ok(()) if !is_current(file, directory) => Err(DiskErrorKind::Locked),
+        Ok(()) => Ok(lock),
         Err(TryLockError::WouldBlock) => Err(DiskErrorKind::Locked),
-        // Some file systems cannot lock a directory, and have only the lock file.
-        Ok(()) | Err(TryLockError::Error(_)) => Ok(lock),
+        Err(TryLockError::Error(error)) => Err(error.into()),
     }
+}
+
+/// Whether another's lock on the directory is in the way. Some file systems cannot lock a directory, and have only
+/// the lock file.
+fn is_taken(attempt: Result<(), TryLockError>) -> bool {
+    matches!(attempt, Err(TryLockError::WouldBlock))
 }
 
 /// Whether `file` is still the directory's lock file.
@@ -115,6 +134,24 @@ mod tests {
         assert_eq!(exclusive(directory).err(), Some(DiskErrorKind::Locked));
         drop(owner);
         exclusive(directory).expect("free again");
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_shared_lock_on_the_directory_admits_exactly_one_owner() {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let directory = directory.path();
+        let keeper = File::open(directory).expect("opened");
+        keeper.lock_shared().expect("nobody holds it");
+        let _owner = exclusive(directory).expect("a reader is no owner");
+        for has_keeper in [true, false] {
+            if !has_keeper {
+                keeper.unlock().expect("unlocked");
+            }
+            fs::remove_file(directory.join(LOCK_FILE)).expect("removed");
+            assert_eq!(shared(directory).err(), Some(DiskErrorKind::Locked));
+            assert_eq!(exclusive(directory).err(), Some(DiskErrorKind::Locked));
+        }
     }
 
     #[test]

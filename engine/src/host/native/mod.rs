@@ -13,6 +13,7 @@ mod disk;
 mod lock;
 mod log;
 mod owner;
+mod owner_name;
 mod pool;
 #[cfg(test)]
 mod runtime_tests;
