@@ -118,6 +118,9 @@ pub const CUSTODY_STALL: &str = "custody-stall";
 /// The reason of a message whose batch failed because the store had used up its budget.
 #[doc(hidden)]
 pub const OVER_BUDGET: &str = "over-budget";
+/// The reason of mail that would still be in its inbox without the mail of other senders. The absence of its receiver
+/// is then not the cause.
+pub(crate) const EVICTED_BY_OTHER_SENDER: &str = "evicted-by-other-sender";
 /// The class of held mail, whose latency includes the time spent at carriers.
 #[doc(hidden)]
 pub const MAIL_CLASS: &str = "mail";

@@ -20,6 +20,7 @@ pub use summary::{EFFECT_PREFIX, FaultEffect, OTHER_CAUSES};
 pub use unmet_entries::{UNMET_ENTRIES, unmet_entries};
 pub(crate) use without::plan_without;
 
+use super::EVICTED_BY_OTHER_SENDER;
 use super::journey::{Failure, FailureKind, Journey, Setback};
 use crate::ledger::causes::{Causes, Route};
 use crate::ledger::spans::{Lifetime, Period, PeriodId, Periods};
@@ -62,7 +63,10 @@ impl FaultEffects {
     }
 
     pub fn fail(&mut self, message: MessageId, journey: &mut Journey, failure: Failure) {
-        let mut fault = journey.traced.take().or(journey.diverted_by);
+        let mut fault = journey.traced.take();
+        if failure.reason != EVICTED_BY_OTHER_SENDER {
+            fault = fault.or(journey.diverted_by);
+        }
         if is_probe(message) {
             // The sender has not been served since that fault.
             fault = fault.or_else(|| self.outages.current_fault(&journey.route));
@@ -161,7 +165,11 @@ impl FaultEffects {
         self.count_by_kind(&setback.met, |effect| &mut effect.met);
         let Some(fault) = setback.fault else {
             *self.other_causes.entry(setback.failure.reason).or_default() += 1;
-            return self.count_by_kind(&setback.met, |effect| &mut effect.untraced);
+            // That cause is known, although it is no fault.
+            if setback.failure.reason != EVICTED_BY_OTHER_SENDER {
+                self.count_by_kind(&setback.met, |effect| &mut effect.untraced);
+            }
+            return;
         };
         if setback.failure.kind == FailureKind::Waiting && !is_probe(message) {
             self.record_outage(message, route, Some(fault));

@@ -16,7 +16,9 @@ use crate::protections::streams::{Act, Config};
 use crate::sorted::SortedMap;
 use crate::units::{NodeId, SimTime};
 use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::identity::Did;
 use groundhog_engine::store::name::record_name;
+use groundhog_engine::streams::inbox::RELAY_INBOX_MAX_ELEMENTS;
 use groundhog_engine::streams::key::Table;
 use groundhog_engine::streams::record::storage_key;
 use groundhog_engine::streams::window::VerdictKind;
@@ -61,10 +63,17 @@ impl HostileEntries {
     }
 }
 
+/// The latest mails for one node, as far back as they have the same origin.
+struct MailRun {
+    origin: Did,
+    mails: usize,
+}
+
 pub(super) struct Tracer {
     config: Config,
     custody: CustodyCauses,
     hostile_entries: SortedMap<NodeId, HostileEntries>,
+    latest_mail: SortedMap<NodeId, MailRun>,
     /// When each node issues its delegations.
     rotations: OnceCell<SortedMap<NodeId, Vec<SimTime>>>,
 }
@@ -75,6 +84,7 @@ impl Tracer {
             config,
             custody: CustodyCauses::default(),
             hostile_entries: SortedMap::new(),
+            latest_mail: SortedMap::new(),
             rotations: OnceCell::new(),
         }
     }
@@ -100,6 +110,11 @@ impl Tracer {
             }
             Observed::Link { node, event: LinkEvent::Dropped { message: Some(message) }, .. } => {
                 metrics.trace(message, |causes, route| causes.holder_of(Queue::Handler(node, route.lane)));
+            }
+            Observed::Mail { node, transaction, step: MailStep::Held { .. }, .. } => {
+                let origin = transaction.stream.origin;
+                let mails = self.latest_mails_of(origin, node) + 1;
+                self.latest_mail.insert(node, MailRun { origin, mails });
             }
             Observed::Mail { message: Some(message), node, step: MailStep::Gone { why }, .. }
                 if metrics.is_undelivered(message) =>
@@ -127,6 +142,15 @@ impl Tracer {
             }
             _ => {}
         }
+    }
+
+    fn latest_mails_of(&self, origin: Did, node: NodeId) -> usize {
+        self.latest_mail.get(&node).filter(|run| run.origin == origin).map_or(0, |run| run.mails)
+    }
+
+    /// Whether the latest mails of `origin` alone fill the inbox of `node`.
+    pub fn has_filled_inbox(&self, origin: Did, node: NodeId) -> bool {
+        self.latest_mails_of(origin, node) >= RELAY_INBOX_MAX_ELEMENTS
     }
 
     /// Reads the records of a batch. Those without a length are removed.

@@ -12,7 +12,7 @@ use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
 use crate::metrics::leases::{LEASE, Leases};
 use crate::metrics::token_bucket::TokenBucket;
-use crate::metrics::{Failure, Gauge, Instrument, Keeper, MAIL_CLASS, Metrics};
+use crate::metrics::{EVICTED_BY_OTHER_SENDER, Failure, Gauge, Instrument, Keeper, MAIL_CLASS, Metrics};
 use crate::protections::streams::Config;
 use crate::protections::streams::event::Observed;
 use crate::protections::streams::event::link::{CHUNK_AFTER_COMPLETION, LinkEvent};
@@ -112,7 +112,13 @@ impl StreamsInstrument {
             Observed::Link { event: LinkEvent::Dropped { message: Some(message) }, .. } => {
                 metrics.fail(message, Failure::of_loss(LossCause::DROP_AFTER_ADMISSION))
             }
-            Observed::Mail { message: Some(message), step: MailStep::Gone { why }, .. } => {
+            Observed::Mail {
+                message: Some(message),
+                node,
+                transaction,
+                step: MailStep::Gone { why },
+                ..
+            } => {
                 let cause = match why {
                     // The destination has deleted it without a dispatch or a refusal.
                     MailGone::Fetched => LossCause::DROP_AFTER_ADMISSION,
@@ -120,7 +126,10 @@ impl StreamsInstrument {
                     MailGone::Expired => LossCause::MAIL_EXPIRED,
                     MailGone::LostEverywhere | MailGone::CarrierLost => LossCause::LOST_AT_CARRIERS,
                 };
-                metrics.lose_mail(message, Failure { reason: why.id(), ..Failure::of_loss(cause) })
+                let is_evicted_by_others = why == MailGone::PushedOut
+                    && !self.tracer.has_filled_inbox(transaction.stream.origin, node);
+                let reason = if is_evicted_by_others { EVICTED_BY_OTHER_SENDER } else { why.id() };
+                metrics.lose_mail(message, Failure { reason, ..Failure::of_loss(cause) })
             }
             Observed::ConnectionAdmitted { node, .. } => {
                 metrics.update(CONNECTION_SLOTS, node, |slots| slots + 1)
