@@ -17,7 +17,8 @@ use std::time::Duration;
 
 const HOSTILE: Did = Did([1; 20]);
 
-const DECLARED_COUNTERS: [Shown; 2] = [Shown::Unproven, Shown::Durable];
+/// `None` stands for a connection on which the application does not ask.
+const DECLARED_COUNTERS: [Option<Shown>; 3] = [None, Some(Shown::Unproven), Some(Shown::Durable)];
 
 /// The seed of the honest sender with a durable counter, which the node already knows.
 const KNOWN_SENDER: u8 = 0;
@@ -39,14 +40,14 @@ pub(super) struct Receiver {
 }
 
 impl Subject for Receiver {
-    type Frame = (Envelope, Shown);
+    type Frame = (Envelope, Option<Shown>);
 
     fn honest_messages() -> Vec<Honest<Self::Frame>> {
         let mut messages = Vec::new();
         for sequence in [2, 4, 3] {
             messages.extend(SENDERS.map(|(seed, shown)| Honest {
                 name: format!("message {sequence} of sender {seed}"),
-                frames: vec![(sign(seed, sequence, START), shown)],
+                frames: vec![(sign(seed, sequence, START), Some(shown))],
                 shared_limits: if seed == KNOWN_SENDER { &[] } else { &["full"] },
             }));
         }
@@ -94,7 +95,8 @@ impl Subject for Receiver {
         config.limits.max_peers = 16;
         let guard = machine.finish(Guard::open(&machine.host(), DiskPath::new("store"), config))??;
         let node = Self { setup: setup.clone(), guard };
-        machine.finish(node.receive(Link::Honest, &(sign(KNOWN_SENDER, 1, WallMs(0)), Shown::Durable)))?;
+        let declaration = (sign(KNOWN_SENDER, 1, WallMs(0)), Some(Shown::Durable));
+        machine.finish(node.receive(Link::Honest, &declaration))?;
         machine.pass(Duration::from_millis(START.0));
         Ok(node)
     }
@@ -110,7 +112,7 @@ impl Subject for Receiver {
             if over == Link::Honest && guard.standing(&peer) != Standing::Good {
                 return Some(guard.standing(&peer).id());
             }
-            if let Err(refused) = guard.receive(&envelope, Connection { peer, shown: Some(shown) }).await {
+            if let Err(refused) = guard.receive(&envelope, Connection { peer, shown }).await {
                 return Some(refused.reason.id());
             }
             setup.record("accepted", &envelope.signature.0);

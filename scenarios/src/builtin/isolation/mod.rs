@@ -8,6 +8,7 @@
 
 mod guard;
 mod receipts;
+mod receipts_sending;
 mod registry;
 mod streams;
 #[cfg(test)]
@@ -32,7 +33,10 @@ pub fn harms(protection: &str, bugs: Bugs) -> Result<Vec<String>> {
         "streams" => harms_to::<streams::Receiver>(bugs),
         "guard" => harms_to::<guard::Receiver>(bugs),
         "registry" => harms_to::<registry::Receiver>(bugs),
-        "receipts" => harms_to::<receipts::Receiver>(bugs),
+        "receipts" => {
+            Ok([harms_to::<receipts::Receiver>(bugs)?, harms_to::<receipts_sending::Exchange>(bugs)?]
+                .concat())
+        }
         _ => Err(format!("unknown protection `{protection}`").into()),
     }
 }
