@@ -12,6 +12,8 @@
 use crate::bugs::{Bug, Bugs};
 use crate::identity::signing::sha256;
 use crate::units::Sequence;
+use std::borrow::Cow;
+use std::hash::{Hash, Hasher};
 
 /// The size of one filter. It is sized for a false positive rate of 1 in 1,000 at 10,000 insertions, and
 /// rotating earlier lowers that rate.
@@ -47,31 +49,84 @@ const fn word_mask(bit_index: u32) -> u64 {
     1 << (bit_index % 64)
 }
 
-/// One Bloom filter, as a bit array.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Filter {
-    words: Box<[u64]>,
+/// A filter lists its set bits up to this number, at which the list has half the size of a bit array.
+const MAX_LISTED_BITS: usize = 2_048;
+
+/// One Bloom filter. Most peers send few messages, and a bit array would cost each of them 18 KB.
+#[derive(Clone, Debug)]
+enum Filter {
+    /// The indexes of the set bits, ascending.
+    Listed(Vec<u32>),
+    Array(Box<[u64]>),
 }
 
 impl Default for Filter {
     fn default() -> Self {
-        Self { words: vec![0; FILTER_BITS.div_ceil(64) as usize].into() }
+        Self::Listed(Vec::new())
+    }
+}
+
+/// Filters with the same bits are equal, whichever form they have.
+impl PartialEq for Filter {
+    fn eq(&self, other: &Self) -> bool {
+        self.words() == other.words()
+    }
+}
+
+impl Eq for Filter {}
+
+impl Hash for Filter {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.words().hash(hasher);
     }
 }
 
 impl Filter {
+    fn words(&self) -> Cow<'_, [u64]> {
+        match self {
+            Self::Array(words) => Cow::Borrowed(words),
+            Self::Listed(indexes) => {
+                let mut words = vec![0; FILTER_BITS.div_ceil(64) as usize];
+                for &index in indexes {
+                    words[word_index(index)] |= word_mask(index);
+                }
+                Cow::Owned(words)
+            }
+        }
+    }
+
     fn contains(&self, bit_indexes: &BitIndexes) -> bool {
-        bit_indexes.iter().all(|&index| self.words[word_index(index)] & word_mask(index) != 0)
+        bit_indexes.iter().all(|&index| match self {
+            Self::Listed(indexes) => indexes.binary_search(&index).is_ok(),
+            Self::Array(words) => words[word_index(index)] & word_mask(index) != 0,
+        })
+    }
+
+    /// Sets a bit, and returns whether it was clear.
+    fn set(&mut self, index: u32) -> bool {
+        match self {
+            Self::Listed(indexes) => {
+                let Err(position) = indexes.binary_search(&index) else { return false };
+                indexes.insert(position, index);
+                true
+            }
+            Self::Array(words) => {
+                let word = &mut words[word_index(index)];
+                let was_clear = *word & word_mask(index) == 0;
+                *word |= word_mask(index);
+                was_clear
+            }
+        }
     }
 
     /// Sets the bits. Bit `i` of the result is 1 if the filter's bit `bit_indexes[i]` was clear before.
     fn insert(&mut self, bit_indexes: &BitIndexes) -> u16 {
+        if matches!(self, Self::Listed(indexes) if indexes.len() + HASHES > MAX_LISTED_BITS) {
+            *self = Self::Array(self.words().into());
+        }
         let mut newly_set = 0;
         for (i, &index) in bit_indexes.iter().enumerate() {
-            let word = &mut self.words[word_index(index)];
-            let was_clear = *word & word_mask(index) == 0;
-            newly_set |= u16::from(was_clear) << i;
-            *word |= word_mask(index);
+            newly_set |= u16::from(self.set(index)) << i;
         }
         newly_set
     }
@@ -80,7 +135,10 @@ impl Filter {
     fn undo_insert(&mut self, bit_indexes: &BitIndexes, newly_set: u16) {
         for (i, &index) in bit_indexes.iter().enumerate().filter(|(i, _)| newly_set & (1 << i) != 0) {
             crate::self_assert!(i < HASHES);
-            self.words[word_index(index)] &= !word_mask(index);
+            match self {
+                Self::Listed(indexes) => indexes.retain(|set| *set != index),
+                Self::Array(words) => words[word_index(index)] &= !word_mask(index),
+            }
         }
     }
 }
@@ -189,6 +247,20 @@ mod tests {
     }
 
     #[test]
+    fn a_listed_filter_has_the_bits_of_an_array() {
+        let mut listed = Filter::default();
+        let mut array = Filter::Array(listed.words().into());
+        for sequence in 1..300 {
+            let bits = bit_indexes(Sequence(sequence));
+            assert_eq!(listed.contains(&bits), array.contains(&bits));
+            assert_eq!(listed.insert(&bits), array.insert(&bits));
+            assert!(listed.contains(&bits) && listed == array, "at {sequence}");
+            assert!(sequence > 200 || matches!(listed, Filter::Listed(_)));
+        }
+        assert!(matches!(listed, Filter::Array(_)));
+    }
+
+    #[test]
     fn the_false_positive_rate_is_at_most_1_in_5_000() {
         let recent = filled(ROTATION.into());
         let queries = 200_000;
@@ -201,7 +273,7 @@ mod tests {
 
     #[test]
     fn undo_is_exact_even_across_a_rotation() {
-        for before in [0, 1, ROTATION - 1, ROTATION, 2 * ROTATION] {
+        for before in [0, 1, 204, 205, 206, ROTATION - 1, ROTATION, 2 * ROTATION] {
             let mut recent = filled(before.into());
             let unchanged = recent.clone();
             // `next(0)` is the highest sequence so far.
