@@ -6,33 +6,54 @@
 use super::slices::Slices;
 use super::{BACKLOG, BACKLOG_OVER_TIME, PEAK_BACKLOG, row_of_maxima};
 use crate::figures::{ByName, Figure, Shape};
+use crate::ledger::paged_map::PagedMap;
 use crate::units::SimTime;
+use std::num::NonZeroU32;
 use std::ops::Range;
 
-/// The moment up to which a settled message has been counted, as the index of the stretch that begins then.
+/// The moment up to which a settled message has been counted, as the number of the stretch that begins then.
 #[derive(Clone, Copy)]
-pub(super) struct CountedUntil(u32);
+pub(super) struct CountedUntil(NonZeroU32);
 
 /// A time in which the number of settled messages that are still waiting does not change. It ends with its slice
 /// or at an edge of the window at the latest.
 struct Stretch {
-    from: SimTime,
-    /// The change of that number at its start.
-    waiting_change: i32,
+    start: Part,
+    /// The change of that number at its start. Only one message changes it.
+    waiting_change: i8,
     most_unsettled: u32,
     last_unsettled: u32,
+}
+
+/// Where a time lies. It is kept small, because each failed try begins a stretch.
+#[derive(Clone, Copy, PartialEq, Eq)]
+#[repr(Rust, packed)]
+struct Part {
+    slice: u16,
+    phase: Phase,
+}
+
+/// Without a window, all time is measured.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    WarmUp,
+    Measured,
+    Later,
 }
 
 pub(super) struct Backlog {
     window: Option<Range<SimTime>>,
     slices: Slices,
     unsettled: u32,
-    stretches: Vec<Stretch>,
+    /// By their numbers, from 1. A vector would need twice the memory while it grows.
+    stretches: PagedMap<u64, Stretch>,
+    /// When the latest stretch began, and the first stretch that began then.
+    latest_start: Option<(SimTime, NonZeroU32)>,
 }
 
 impl Backlog {
-    pub const fn new(window: Option<Range<SimTime>>, slices: Slices) -> Self {
-        Self { window, slices, unsettled: 0, stretches: Vec::new() }
+    pub fn new(window: Option<Range<SimTime>>, slices: Slices) -> Self {
+        Self { window, slices, unsettled: 0, stretches: PagedMap::default(), latest_start: None }
     }
 
     pub fn unsettled(&self) -> u64 {
@@ -58,32 +79,43 @@ impl Backlog {
 
     /// Counts a settled message as waiting until the end of the run.
     pub fn extend_to_end(&mut self, counted: CountedUntil) {
-        self.stretches[counted.0 as usize].waiting_change += 1;
+        self.stretches.get_mut(counted.0.get().into()).expect("stretches stay").waiting_change += 1;
     }
 
     /// Counts a settled message as waiting until now.
     pub fn extend(&mut self, counted: CountedUntil, now: SimTime) -> CountedUntil {
-        let stretch = &mut self.stretches[counted.0 as usize];
-        if stretch.from == now {
+        if self.latest_start.is_some_and(|(at, first)| at == now && counted.0 >= first) {
             return counted;
         }
-        stretch.waiting_change += 1;
+        self.extend_to_end(counted);
         self.begin_stretch(now, -1)
     }
 
-    fn begin_stretch(&mut self, from: SimTime, waiting_change: i32) -> CountedUntil {
+    fn part(&self, at: SimTime) -> Part {
+        let phase = match &self.window {
+            Some(window) if at < window.start => Phase::WarmUp,
+            Some(window) if at >= window.end => Phase::Later,
+            _ => Phase::Measured,
+        };
+        Part { slice: self.slices.index(at) as u16, phase }
+    }
+
+    fn begin_stretch(&mut self, from: SimTime, waiting_change: i8) -> CountedUntil {
         let level = self.unsettled;
-        self.stretches.push(Stretch { from, waiting_change, most_unsettled: level, last_unsettled: level });
-        CountedUntil(self.stretches.len() as u32 - 1)
+        let stretch =
+            Stretch { start: self.part(from), waiting_change, most_unsettled: level, last_unsettled: level };
+        let number = NonZeroU32::MIN.saturating_add(self.stretches.len() as u32);
+        self.stretches.get_or_insert_with(number.get().into(), || stretch);
+        if self.latest_start.is_none_or(|(at, _)| at != from) {
+            self.latest_start = Some((from, number));
+        }
+        CountedUntil(number)
     }
 
     fn record_level(&mut self, now: SimTime) {
-        let part = |at: SimTime| {
-            let edges = self.window.as_ref().map(|window| (at < window.start, at < window.end));
-            (self.slices.index(at), edges)
-        };
-        match self.stretches.last_mut() {
-            Some(stretch) if part(stretch.from) == part(now) => {
+        let part = self.part(now);
+        match self.stretches.get_mut(self.stretches.len() as u64) {
+            Some(stretch) if stretch.start == part => {
                 stretch.most_unsettled = stretch.most_unsettled.max(self.unsettled);
                 stretch.last_unsettled = self.unsettled;
             }
@@ -93,25 +125,24 @@ impl Backlog {
 
     /// The metrics of a run that ended at `end`.
     pub fn figures(&self, end: SimTime) -> [(&'static str, Figure); 3] {
-        let window = self.window.clone().unwrap_or(SimTime(0)..end);
         let mut highest = vec![0; self.slices.index(end) + 1];
         let mut waiting: i64 = 0;
         let mut at_start = 0;
         let mut at_end = 0;
-        let ends = self.stretches.iter().skip(1).map(|next| next.from).chain([end]);
-        for (stretch, until) in self.stretches.iter().zip(ends) {
+        let ends = self.stretches.iter().skip(1).map(|(_, next)| next.start).chain([self.part(end)]);
+        for ((_, stretch), until) in self.stretches.iter().zip(ends) {
             waiting += i64::from(stretch.waiting_change);
             let most = u64::from(stretch.most_unsettled) + waiting.unsigned_abs();
             let last = u64::from(stretch.last_unsettled) + waiting.unsigned_abs();
             let mut level = most;
-            for value in &mut highest[self.slices.index(stretch.from)..=self.slices.index(until)] {
+            for value in &mut highest[usize::from(stretch.start.slice)..=usize::from(until.slice)] {
                 *value = level.max(*value);
                 level = last;
             }
-            if stretch.from < window.start {
+            if stretch.start.phase == Phase::WarmUp {
                 at_start = last;
             }
-            if stretch.from < window.end || self.window.is_none() {
+            if stretch.start.phase != Phase::Later {
                 at_end = last;
             }
         }

@@ -11,6 +11,7 @@ use crate::ledger::loss::{LossCause, STILL_HELD, UNEXPLAINED};
 use crate::ledger::spans::{PeriodId, Periods};
 use crate::sorted::SharedSort;
 use crate::units::SimTime;
+use std::sync::{Mutex, PoisonError};
 
 /// The reason of a message that its sender has declined to send.
 pub(crate) const WITHHELD: &str = "withheld";
@@ -47,6 +48,17 @@ pub struct Failure {
 }
 
 impl Failure {
+    /// The one stored copy of this failure. There are few kinds, and millions of messages may have one.
+    fn interned(self) -> &'static Self {
+        static KNOWN: Mutex<Vec<&Failure>> = Mutex::new(Vec::new());
+        let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+        let index = known.iter().position(|failure| **failure == self).unwrap_or_else(|| {
+            known.push(Box::leak(Box::new(self)));
+            known.len() - 1
+        });
+        known[index]
+    }
+
     pub(crate) const fn refusal(cause: LossCause, reason: &'static str) -> Self {
         Self { kind: FailureKind::Refused, reason, loss: cause.id(), is_routine: false }
     }
@@ -66,7 +78,7 @@ impl Failure {
 /// The failure that decides the outcome of a message, unless another copy is delivered.
 #[derive(Clone)]
 pub(super) struct Setback {
-    pub failure: Failure,
+    pub failure: &'static Failure,
     pub fault: Option<PeriodId>,
     pub at: SimTime,
     /// When its latest copy failed.
@@ -119,6 +131,7 @@ impl Journey {
 
     /// Records that a copy fails now, and returns the failure that counts.
     pub fn fail(&mut self, failure: Failure, fault: Option<PeriodId>, causes: &Causes) -> &Setback {
+        let failure = failure.interned();
         let new = Setback { failure, fault, at: causes.now, latest_at: causes.now, met: Periods::new() };
         let setback = self.setback.get_or_insert_with(|| Box::new(new.clone()));
         if setback.failure.is_routine && setback.fault.is_none() {
@@ -142,7 +155,8 @@ impl Journey {
             _ if route.is_mail => (STILL_HELD, causes.custody_stall(route.receiver).or(self.diverted_by)),
             _ => (UNEXPLAINED, causes.delay(route)),
         };
-        let failure = Failure { kind: FailureKind::Waiting, reason: "in-flight", loss, is_routine: false };
+        let failure =
+            Failure { kind: FailureKind::Waiting, reason: "in-flight", loss, is_routine: false }.interned();
         Setback { failure, fault, at: causes.now, latest_at: causes.now, met: route.met(causes) }
     }
 }

@@ -227,7 +227,7 @@ impl Messages {
                 self.met_in_window.extend(&met);
             }
             if let Some(record) = self.record(message) {
-                let failure = Some(Box::new(failure));
+                let failure = Some(Box::new(*failure));
                 let was_retried = ended_at > failed_at;
                 *record =
                     MessageRecord { ended_at, was_retried, failure, fault, met, ..std::mem::take(record) };

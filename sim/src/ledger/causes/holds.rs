@@ -110,7 +110,7 @@ impl Causes {
             hop.sent_at..self.now,
             by,
         );
-        if let Some(arrived_at) = hop.arrived_at {
+        if let Some(arrived_at) = hop.arrived_at() {
             self.holds.add(Queue::Handler(hop.to, route.lane), arrived_at..self.now, by);
         }
     }
@@ -157,7 +157,7 @@ impl Causes {
         for hop in &route.hops {
             visitor(Queue::Machine(node), sent_at..hop.sent_at);
             visitor(Queue::Work(node), arrived_at..hop.sent_at);
-            let next_arrival = hop.arrived_at.unwrap_or(self.now);
+            let next_arrival = hop.arrived_at().unwrap_or(self.now);
             visitor(Queue::Lane { from: hop.from, to: hop.to, lane }, arrived_at..next_arrival);
             visitor(Queue::Receiver { from: hop.from, to: hop.to, lane }, next_arrival..self.now);
             node = hop.to;

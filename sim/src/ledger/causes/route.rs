@@ -13,8 +13,16 @@ pub(crate) struct Hop {
     channel: u8,
     /// When its first frame left.
     pub sent_at: SimTime,
+    /// An `Option` would add 8 bytes to each undelivered message.
+    has_arrived: bool,
+    arrived_at: SimTime,
+}
+
+impl Hop {
     /// When its first frame arrived.
-    pub(super) arrived_at: Option<SimTime>,
+    pub(super) fn arrived_at(&self) -> Option<SimTime> {
+        self.has_arrived.then_some(self.arrived_at)
+    }
 }
 
 pub(crate) struct Route {
@@ -34,13 +42,16 @@ impl Route {
 
     pub fn send(&mut self, now: SimTime, from: NodeId, to: NodeId, channel: u8) {
         if !self.hops.iter().any(|hop| hop.from == from && hop.to == to) {
-            self.hops.push(Hop { from, to, channel, sent_at: now, arrived_at: None });
+            self.hops.push(Hop { from, to, channel, sent_at: now, has_arrived: false, arrived_at: now });
         }
     }
 
     pub fn arrive(&mut self, now: SimTime, node: NodeId) {
-        if let Some(hop) = self.hops.iter_mut().rfind(|hop| hop.to == node) {
-            hop.arrived_at.get_or_insert(now);
+        if let Some(hop) = self.hops.iter_mut().rfind(|hop| hop.to == node)
+            && !hop.has_arrived
+        {
+            hop.has_arrived = true;
+            hop.arrived_at = now;
         }
     }
 

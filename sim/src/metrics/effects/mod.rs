@@ -73,7 +73,7 @@ impl FaultEffects {
         }
         let setback = journey.fail(failure, fault, &self.causes);
         // A later copy shows that an outage goes on only if it fails as the first did.
-        if setback.failure != failure || setback.fault != fault {
+        if *setback.failure != failure || setback.fault != fault {
             return;
         }
         if let Some(fault) = fault {

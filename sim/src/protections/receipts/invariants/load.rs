@@ -35,8 +35,8 @@ pub struct LoadFalls {
     longest_send_ns: u64,
     /// When each frame that is in flight was sent, and the node that handles its message.
     in_flight: FxHashMap<FrameNumber, (SimTime, NodeId)>,
-    /// When each attempt that no engine has accepted yet was sent, by message and `copy` number.
-    unaccepted: FxHashMap<(MessageId, u32), SimTime>,
+    /// When each attempt that no engine has accepted yet was sent, by `copy` number and message.
+    unaccepted: PagedMap<(u32, MessageId), SimTime>,
     /// The longest that a receipt can wait for its signature.
     max_signing_ns: u64,
     /// The capacity of a receiver's seen table.
@@ -139,7 +139,7 @@ impl LoadFalls {
         let ReceiverStep { step, node, message, copy } = current;
         // The way to the engine includes the wait for the receiver's processor, after the frame's delivery.
         if step == Step::Accepted
-            && let Some(sent_at) = self.unaccepted.remove(&(message, copy))
+            && let Some(sent_at) = self.unaccepted.remove((copy, message))
         {
             self.record_transit(node, sent_at, found.at);
         }
@@ -224,7 +224,9 @@ impl Judge for LoadFalls {
             Event::FrameSent { frame, from, to, message, copy, .. } => {
                 let is_receipt = message.is_none() && copy != REPLAYED;
                 self.in_flight.insert(frame, (now, if is_receipt { from } else { to }));
-                self.unaccepted.extend(message.map(|message| ((message, copy), now)));
+                if let Some(message) = message {
+                    self.unaccepted.insert((copy, message), now);
+                }
                 if self.faults_ended_at.is_some() {
                     let sender_clocks_now = found.view.clock_span(from, now, now);
                     self.widen_bounds(sender_clocks_now);

@@ -28,7 +28,7 @@ struct ResultsByPolicy {
 }
 
 impl ResultsByPolicy {
-    /// Counts an answer if it is the result of a handler. `releases` selects the registry.
+    /// Counts the result of a handler. `releases` selects the registry.
     fn count(&mut self, releases: bool, answer: &str) {
         let results = if releases { &mut self.releasing } else { &mut self.keeping };
         results.accepted += u32::from(answer == "accept");
@@ -84,7 +84,9 @@ impl Judge for OneAnswer {
         }
         if let Some(Observed::Answered { message, node, releases, answer, .. }) = event.seen::<Observed>() {
             self.check_answer(node, message, answer, found);
-            self.results.get_or_default((node, message)).count(releases, answer);
+            if matches!(answer, "accept" | "rejected") {
+                self.results.get_or_default((node, message)).count(releases, answer);
+            }
         }
     }
 
