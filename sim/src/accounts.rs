@@ -8,6 +8,7 @@ use crate::units::NodeId;
 use groundhog_engine::identity::Did;
 use groundhog_engine::identity::signing::{KeyPair, sha256};
 use rustc_hash::{FxBuildHasher, FxHashMap};
+use std::fmt;
 use std::sync::{Mutex, PoisonError};
 
 /// The cache has room for at least this many keys, and at most for `MAX_CACHED_KEYS`.
@@ -65,6 +66,51 @@ pub fn key_pair(seed: u64, node: NodeId, number: u64) -> KeyPair {
 /// The DID of a node's account.
 pub fn account(seed: u64, node: NodeId) -> Did {
     key_pair(seed, node, 0).public().did()
+}
+
+/// One of the accounts with which a node signs. It has extra ones if it stands for several senders of a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct Account {
+    pub node: NodeId,
+    /// 0 for the node's own.
+    pub number: u16,
+}
+
+/// A run may need a million of these keys, each many times. They do not depend on the seed, so that all runs of
+/// a log share them.
+static EXTRA_KEYS: Mutex<FxHashMap<Account, Box<KeyPair>>> =
+    Mutex::new(FxHashMap::with_hasher(FxBuildHasher));
+
+#[cfg_attr(not(feature = "default"), allow(dead_code, reason = "only the built-in protections use it"))]
+impl Account {
+    pub const fn own(node: NodeId) -> Self {
+        Self { node, number: 0 }
+    }
+
+    pub fn key_pair(self, seed: u64) -> KeyPair {
+        if self.number == 0 {
+            return key_pair(seed, self.node, 0);
+        }
+        let derive = || {
+            let [node, number] = [self.node.0, self.number].map(u16::to_le_bytes);
+            Box::new(KeyPair::from_seed(&sha256(&[b"groundhog extra account", &node, &number])))
+        };
+        let mut keys = EXTRA_KEYS.lock().unwrap_or_else(PoisonError::into_inner);
+        KeyPair::clone(keys.entry(self).or_insert_with(derive))
+    }
+
+    pub fn did(self, seed: u64) -> Did {
+        self.key_pair(seed).public().did()
+    }
+}
+
+impl fmt::Display for Account {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.number {
+            0 => write!(out, "{}", self.node),
+            number => write!(out, "account {number} of {}", self.node),
+        }
+    }
 }
 
 #[cfg(test)]

@@ -281,7 +281,7 @@ pub fn main_with_survey(arguments: &Arguments, survey_budget: Option<u64>) -> Re
         // The survey has its own monitor, so that exceeding a limit ends only the survey.
         let survey_monitor = Monitor::new(arguments.limits);
         let stop = Arc::new(AtomicBool::new(false));
-        let end = Instant::now() + arguments.limits.run_time.min(YEAR);
+        let end = Instant::now() + arguments.limits.max_run_time().min(YEAR);
         survey_monitor.enforce_limits(&on_forced_exit, || {
             survey_monitor
                 .run_until(end, &stop, &on_forced_exit, || results.survey(seeds.first, budget, &stop));

@@ -183,6 +183,34 @@ fn a_plan_with_faults_replays_without_the_file_and_names_no_sender() {
     }
 }
 
+/// Runs 10,001 senders, the fewest that share nodes. The first and the last send a second message.
+fn run_on_shared_nodes(scenario: &str, requirements: &str) {
+    let mut arrivals = Vec::from_iter((0..10_001).map(|sender| (100 + 2 * sender, sender)));
+    arrivals.extend([(21_100, 0), (21_200, 10_000)]);
+    let run = format!("run {scenario} --seed 0 --set traffic.log=log.csv --set traffic.warmup_ms=0");
+    folder_with(&arrivals).run(&format!("{run} {requirements}"), exit::SUCCESS);
+}
+
+#[test]
+fn a_guard_keeps_a_peer_for_each_sender_of_a_shared_node() {
+    run_on_shared_nodes("steady-guard --set guard.max_peers=10001", "--require peers==10001");
+}
+
+#[test]
+fn each_sender_of_a_shared_node_has_its_own_stream() {
+    run_on_shared_nodes("steady-streams", "--require undelivered==0 --require fullest-table==10001");
+}
+
+#[test]
+fn a_registry_and_receipts_serve_the_senders_of_shared_nodes() {
+    for scenario in [
+        "steady-registry --set registry.max_entries=20000 --set registry.certificate_messages=3",
+        "steady-receipts --set receipts.introductions_per_s=1000",
+    ] {
+        run_on_shared_nodes(scenario, "--require undelivered==0");
+    }
+}
+
 #[test]
 fn the_answer_says_that_rows_were_skipped() {
     let folder = Folder::with("log.csv", "time\n0.5\n1.5\nlost\n4.5");
@@ -199,7 +227,6 @@ fn a_setting_that_a_log_cannot_honour_is_refused() {
     for (setting, expected) in [
         ("rate_per_s=5", "traffic.log replaces this key; use traffic.scale"),
         ("senders=5", "traffic.log replaces this key"),
-        ("scale=3000", "12,000 senders, but a run may have 10,000"),
         ("scale=2000", "play it once with traffic.warmup_ms=0"),
         ("columns=who=sender", "expected FIELD=COLUMN"),
     ] {

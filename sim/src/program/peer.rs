@@ -109,6 +109,26 @@ impl Peer {
         })
     }
 
+    /// The key with which this node signs a message, if that is not its own.
+    #[cfg(any(feature = "guard", feature = "registry"))]
+    pub(crate) fn extra_key_pair(&self, message: MessageId) -> Option<KeyPair> {
+        self.node.shared().with(|world| {
+            let account = world.protection_state::<Transport>().extra_accounts.get(message)?;
+            Some(account.key_pair(world.plan.seed))
+        })
+    }
+
+    /// The account that `node` shows when it delivers `message`. A node that stands for several senders has
+    /// the identity of each for its messages.
+    #[cfg(any(feature = "guard", feature = "receipts"))]
+    pub(crate) fn account_for(&self, node: NodeId, message: MessageId) -> Did {
+        let extra = self.node.shared().with(|world| {
+            let account = world.protection_state::<Transport>().extra_accounts.get(message)?;
+            (account.node == node).then(|| account.did(world.plan.seed))
+        });
+        extra.unwrap_or_else(|| self.account_of(node))
+    }
+
     /// The signature scheme that the scenario selects: Ed25519, or a faster keyed hash.
     pub fn crypto(&self) -> Crypto {
         self.node.shared().with(|world| world.plan.crypto)

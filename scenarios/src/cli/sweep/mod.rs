@@ -39,7 +39,7 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 /// The real-time limit of one run, and the default memory limit of the process.
-const LIMITS: Limits = Limits { run_time: Duration::from_secs(300), memory_bytes: None };
+const LIMITS: Limits = Limits { run_time: Some(Duration::from_secs(300)), memory_bytes: None };
 
 /// Each further error multiplies the number of runs by ten or more.
 const MAX_ERRORS: i64 = 4;

@@ -8,9 +8,17 @@ use crate::support::traffic_log::{self, Columns};
 use groundhog_reports::{count, counted, simulated};
 use groundhog_sim::plan::keys::TRAFFIC;
 use groundhog_sim::plan::{Draw, Key, Notation, Scenario};
-use groundhog_sim::traffic::log::{Log, scaled};
+use groundhog_sim::traffic::log::{Log, MAX_SENDERS, scaled};
 use groundhog_sim::traffic::{MAX_MESSAGES, has_traffic_section};
 use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+static MOST_MESSAGES: AtomicU64 = AtomicU64::new(0);
+
+/// The messages of the longest run of a log among the scenarios that have been loaded.
+pub fn most_logged_messages() -> u64 {
+    MOST_MESSAGES.load(Ordering::Relaxed)
+}
 
 pub(super) fn apply(
     reader: &Reader<'_>,
@@ -76,8 +84,7 @@ fn set_load(scenario: &mut Scenario, log: &Log) -> Result<(), String> {
     let messages = scaled(scenario, log.messages);
     let given_warmup_ms =
         scenario.draws.contains_key(TRAFFIC.warmup_ms.path).then(|| highest(&TRAFFIC.warmup_ms));
-    let max_senders = TRAFFIC.senders.range.end().unsigned_abs();
-    for (amount, limit, noun) in [(senders, max_senders, "sender"), (messages, MAX_MESSAGES, "message")] {
+    for (amount, limit, noun) in [(senders, MAX_SENDERS, "sender"), (messages, MAX_MESSAGES, "message")] {
         if amount > limit {
             let amount = counted(amount, noun);
             return Err(format!("traffic.scale makes it {amount}, but a run may have {}", count(limit)));
@@ -106,6 +113,7 @@ fn set_load(scenario: &mut Scenario, log: &Log) -> Result<(), String> {
             simulated(max_ms),
         ));
     }
+    MOST_MESSAGES.fetch_max(all_messages, Ordering::Relaxed);
     fix(scenario, &TRAFFIC.warmup_ms, warmup_ms);
     fix(scenario, &TRAFFIC.duration_ms, duration_ms);
     Ok(())

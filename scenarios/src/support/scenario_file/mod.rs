@@ -15,6 +15,7 @@ mod tests;
 mod values;
 
 pub use combinations::conflict;
+pub use log::most_logged_messages;
 pub use reader::{ScenarioError, Setting, nearest};
 
 use crate::support::registration::documented_protections;

@@ -6,12 +6,13 @@ use super::remarks::{MAX_LISTED, MIN_RISING_COUNTS, Remarks};
 use super::servers::{NGINX_TIMES, Server};
 use super::times::{self, Form, SECOND_US};
 use crate::support::logs::{keywords, spellings};
+use groundhog_engine::identity::signing::sha256;
 use groundhog_engine::streams::key::Class;
 use groundhog_reports::{count, counted, first_of, measurement, simulated};
 use groundhog_sim::plan::keys::TRAFFIC;
 use groundhog_sim::quantity::Unit;
 use groundhog_sim::traffic::MAX_MESSAGES;
-use groundhog_sim::traffic::log::{Log, Resolution, Row};
+use groundhog_sim::traffic::log::{Log, MAX_SENDERS, Resolution, Row};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
@@ -40,7 +41,8 @@ pub struct Arrivals {
     read_columns: BTreeMap<Field, String>,
     unread_columns: BTreeSet<String>,
     form: Option<Form>,
-    senders: BTreeMap<String, u16>,
+    /// By the hashes of their names, which may be long.
+    senders: BTreeMap<u128, u32>,
     rows: Vec<TimedRow>,
     messages: u64,
 }
@@ -124,7 +126,7 @@ impl Arrivals {
         row.count = messages as u32;
         if messages > 0 {
             self.remarks.missing_senders += u64::from(sender.is_none());
-            row.sender = self.sender_number(sender.unwrap_or_default())?;
+            row.set_sender_number(self.sender_number(sender.unwrap_or_default())?);
             row.class = class.map(read_class).transpose()?;
             row.bytes = size.map(|text| self.read_size(text)).transpose()?;
         }
@@ -166,19 +168,17 @@ impl Arrivals {
         Ok(Some(us))
     }
 
-    fn sender_number(&mut self, name: &str) -> Result<u16, String> {
-        if let Some(number) = self.senders.get(name) {
-            return Ok(*number);
-        }
-        let limit = TRAFFIC.senders.range.end().unsigned_abs();
-        let number = self.senders.len() as u16;
-        if u64::from(number) == limit {
+    fn sender_number(&mut self, name: &str) -> Result<u32, String> {
+        let hash =
+            u128::from_le_bytes(*sha256(&[name.as_bytes()]).first_chunk().expect("a hash has 32 bytes"));
+        let next_number = self.senders.len() as u32;
+        let number = *self.senders.entry(hash).or_insert(next_number);
+        if u64::from(number) == MAX_SENDERS {
             return Err(format!(
                 "a log may have {} senders; use a part of it, or ignore its senders with traffic.columns=sender=",
-                count(limit)
+                count(MAX_SENDERS)
             ));
         }
-        self.senders.insert(name.to_owned(), number);
         Ok(number)
     }
 
@@ -213,6 +213,7 @@ impl Arrivals {
         self.review_columns();
         let start_us = self.rows[0].us.div_euclid(SECOND_US) * SECOND_US;
         let mut log = Log::default();
+        log.rows.reserve_exact(self.rows.len());
         for TimedRow { us, row, .. } in &mut self.rows {
             row.at_us = us.abs_diff(start_us);
             log.rows.push(*row);

@@ -148,7 +148,6 @@ fn the_end_of_summer_time_is_noticed_unless_the_log_is_unsorted_or_has_zones() {
 
 #[test]
 fn an_ambiguous_or_oversized_log_is_refused_with_its_line_and_cause() {
-    let many_senders = String::from_iter((0..10_001).map(|sender| format!("t=1 ip={sender}\n")));
     for (text, expected) in [
         ("time\n01/02/2026 12:00", "line 2: the time `01/02/2026 12:00` is invalid: either number"),
         ("time\n1.76986E+09", "line 2: the time `1.76986E+09` is invalid: it has lost digits"),
@@ -165,7 +164,6 @@ fn an_ambiguous_or_oversized_log_is_refused_with_its_line_and_cause() {
         ("time,count\n0,5", "line 2: a count lasts until the next time"),
         ("time,class\n0,gold", "line 2: the class `gold`"),
         ("time,count\n0,10000001", "line 2: a log may have 10,000,000 messages"),
-        (&many_senders, "line 10001: a log may have 10,000 senders"),
     ] {
         let error = read(text, "").unwrap_err();
         assert!(error.starts_with(expected), "{error}");

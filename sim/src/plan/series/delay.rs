@@ -27,7 +27,7 @@ pub(crate) fn added_period_ms(scenario: &Scenario) -> u64 {
 fn longest_sender_interval_ms(scenario: &Scenario) -> u64 {
     let lowest = |key: &Key| scenario.distribution(key).bounds().0.unsigned_abs();
     let (_, senders) = scenario.distribution(&TRAFFIC.senders).bounds();
-    let senders = senders.unsigned_abs();
+    let senders = traffic::log::sender_nodes(senders.unsigned_abs());
     // A scenario sets at most one of the two rates. `Notation::ONE` is one message per second.
     let total_rate = lowest(&TRAFFIC.rate_per_s) + senders * lowest(&TRAFFIC.sender_rate_per_s);
     if total_rate == 0 {

@@ -65,7 +65,7 @@ fn placed_series(scenario: &Scenario) -> impl Iterator<Item = Series<'_>> {
 pub(super) fn needed_duration_us(scenario: &Scenario, requested_us: u64) -> u64 {
     // With fewer senders, fewer occurrences can overlap, so the minimum needs the most time.
     let (min_senders, _) = scenario.distribution(&TRAFFIC.senders).bounds();
-    let min_senders = min_senders.unsigned_abs();
+    let min_senders = crate::plan::traffic::log::sender_nodes(min_senders.unsigned_abs());
     let mut fitted_us = requested_us;
     let needed_us = placed_series(scenario).map(|series| series.needed_us(min_senders)).max().unwrap_or(0);
     if needed_us > requested_us {

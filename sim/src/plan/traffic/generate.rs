@@ -3,7 +3,7 @@
 //! A protection calls [`Traffic::sample`] and then [`Traffic::add_senders`] while it generates a plan. Rates
 //! are stored in millionths of a message per second ([`Notation::ONE`] is one message per second).
 
-use super::log::Log;
+use super::log::{Log, sender_nodes};
 use super::schedule::{Arrivals, Schedule};
 use super::{AMOUNT_KEYS, TRAFFIC};
 use crate::plan::generator::adjust::Effect;
@@ -119,6 +119,12 @@ impl Traffic {
         Some(Self { senders, in_flight, start_us, requested_us: requested_ms * 1_000, schedule })
     }
 
+    /// The number of senders, if they share nodes.
+    #[cfg(feature = "streams")]
+    pub(crate) fn senders_on_shared_nodes(&self) -> Option<usize> {
+        (sender_nodes(self.senders) < self.senders).then_some(self.senders as usize)
+    }
+
     /// Adds a node for each sender that has something to send. The caller links it to the receiver.
     pub fn add_senders(&self, draft: &mut Draft) -> Vec<Sender> {
         let receiver = draft.hubs.first().map_or(NodeId(0), |hub| hub.node);
@@ -138,6 +144,15 @@ impl Traffic {
         let plays = played_us.div_ceil(log.length_us);
         let assumption = "the log is repeated, which assumes that the same senders go on like this";
         draft.report_effect("plays of traffic.log", 1, plays, assumption, Effect::Harmless);
+        let sharing = "each signs for several senders, which share its clock, its disk and its faults";
+        let node_count = sender_nodes(self.senders);
+        draft.report_effect(
+            "sending nodes of traffic.log",
+            self.senders,
+            node_count,
+            sharing,
+            Effect::Harmless,
+        );
         let mut dice = draft.dice(TRAFFIC.bytes.path, 0);
         let flows =
             log.flows(&draft.scenario, draft.seed, self.senders, || draft.roll(&TRAFFIC.bytes, &mut dice));

@@ -14,6 +14,17 @@ const ONE: u64 = Notation::ONE.unsigned_abs();
 /// A message that `traffic.scale` adds comes before the next row, and at most this long after its original.
 const MAX_COPY_DELAY_US: u64 = 1_000_000;
 
+/// The most senders that a log may have, with its scale.
+pub const MAX_SENDERS: u64 = 1_000_000;
+
+/// The number of nodes that sign for the senders of a log, if those are too many for a node each.
+const SHARED_NODES: u64 = 1_000;
+
+/// The number of nodes that send for this many senders.
+pub fn sender_nodes(senders: u64) -> u64 {
+    if senders > TRAFFIC.senders.range.end().unsigned_abs() { SHARED_NODES } else { senders }
+}
+
 /// How exactly a log gives the times of its messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Resolution {
@@ -33,9 +44,23 @@ pub struct Row {
     /// Each message comes at a random time within this long after `at_us`.
     pub spread_us: u64,
     pub count: u32,
+    /// The low bits of [`Self::sender_number`].
     pub sender: u16,
+    sender_high: u16,
     pub bytes: Option<u16>,
     pub class: Option<Class>,
+}
+
+impl Row {
+    /// Identifies the sender within its log.
+    pub fn sender_number(&self) -> u32 {
+        u32::from(self.sender_high) << u16::BITS | u32::from(self.sender)
+    }
+
+    pub const fn set_sender_number(&mut self, number: u32) {
+        self.sender = number as u16;
+        self.sender_high = (number >> u16::BITS) as u16;
+    }
 }
 
 /// The arrivals of a log. Its senders are only numbers.
@@ -52,8 +77,14 @@ pub struct Log {
     pub senders: Option<u64>,
 }
 
-/// The time and the size of each message, by sender and class.
-type MessagesByFlow = SortedMap<(u64, Option<Class>), Vec<(u64, Option<u16>)>>;
+struct FlowMessage {
+    at_us: u64,
+    bytes: Option<u16>,
+    account: u16,
+}
+
+/// By the index of their node, and their class.
+type MessagesByFlow = SortedMap<(u64, Option<Class>), Vec<FlowMessage>>;
 
 /// `amount` times the scenario's `traffic.scale`, rounded up.
 pub fn scaled(scenario: &Scenario, amount: u64) -> u64 {
@@ -66,7 +97,7 @@ fn scale_of(scenario: &Scenario) -> u64 {
 }
 
 impl Log {
-    /// The flows of one seed, each with the index of its sender and its class, in that order. `default_bytes`
+    /// The flows of one seed, each with the index of its node and its class, in that order. `default_bytes`
     /// returns the size for a flow's rows without one.
     pub(super) fn flows(
         &self,
@@ -84,15 +115,23 @@ impl Log {
             self.add_copy(copy, share, senders, Dice::new(seed, "log times", copy), &mut by_flow);
         }
         let mut flows = Vec::new();
-        for (id, ((sender, class), mut messages)) in (0..).zip(by_flow) {
-            messages.order_by_key(|(at_us, _)| *at_us);
+        for (id, ((node, class), mut messages)) in (0..).zip(by_flow) {
+            messages.order_by_key(|message| message.at_us);
             let mut bytes = Vec::new();
-            if messages.iter().any(|(_, bytes)| bytes.is_some()) {
+            if messages.iter().any(|message| message.bytes.is_some()) {
                 let default = default_bytes();
-                bytes.extend(messages.iter().map(|(_, bytes)| bytes.unwrap_or(default)));
+                bytes.extend(messages.iter().map(|message| message.bytes.unwrap_or(default)));
             }
-            let times_us = messages.iter().map(|(at_us, _)| *at_us).collect();
-            flows.push((sender, class, LoggedFlow { id, period_us: self.length_us, times_us, bytes }));
+            let mut accounts = Vec::new();
+            if messages.iter().any(|message| message.account > 0) {
+                accounts.extend(messages.iter().map(|message| message.account));
+            }
+            let times_us = messages.iter().map(|message| message.at_us).collect();
+            flows.push((
+                node,
+                class,
+                LoggedFlow { id, period_us: self.length_us, times_us, bytes, accounts },
+            ));
         }
         flows
     }
@@ -121,8 +160,9 @@ impl Log {
         let mut rank_by_sender = SortedMap::new();
         for (_, row, _) in self.thinned(share) {
             let next_rank = rank_by_sender.len() as u64;
-            rank_by_sender.entry(row.sender).or_insert(next_rank);
+            rank_by_sender.entry(row.sender_number()).or_insert(next_rank);
         }
+        let nodes = sender_nodes(all_senders);
         let mut sender_dice = Dice::new(0, "log senders", copy);
         for (index, row, kept) in self.thinned(share) {
             let mut spread_us = row.spread_us;
@@ -133,13 +173,16 @@ impl Log {
             }
             // Senders that appear one after another are merged, because they tend to be active together.
             let named_sender = self.senders.map(|senders| {
-                let rank = rank_by_sender[&row.sender];
+                let rank = rank_by_sender[&row.sender_number()];
                 copy * senders + rank * (senders * share).div_ceil(ONE) / rank_by_sender.len() as u64
             });
             for _ in 0..kept {
                 let sender = named_sender.unwrap_or_else(|| sender_dice.below(all_senders));
                 let at_us = row.at_us + dice.below(spread_us.max(1));
-                by_flow.entry((sender, row.class)).or_default().push((at_us, row.bytes));
+                let (node, account) =
+                    if nodes < all_senders { (sender % nodes, sender / nodes) } else { (sender, 0) };
+                let message = FlowMessage { at_us, bytes: row.bytes, account: account as u16 };
+                by_flow.entry((node, row.class)).or_default().push(message);
             }
         }
     }

@@ -9,7 +9,7 @@ use crate::plan::{Plan, PlanError};
 use crate::sorted::SortedMap;
 use serde::{Deserialize, Serialize};
 
-/// The messages of one sender and class.
+/// The messages of one node and class.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct LoggedFlow {
@@ -22,6 +22,9 @@ pub(crate) struct LoggedFlow {
     /// The size of each message, or empty. The action's `bytes` is the upper limit, so that it can be shrunk.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub bytes: Vec<u16>,
+    /// The number of the node's account that signs each message, or empty if its own signs all.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub accounts: Vec<u16>,
 }
 
 impl LoggedFlow {
@@ -47,12 +50,14 @@ impl Plan {
     pub(super) fn check_logged_flows(&self) -> Result<(), PlanError> {
         let flows = &self.extensions().log;
         ensure(flows.is_sorted_by(|one, next| one.id < next.id), "groundhog_log", "the ids must ascend")?;
-        for LoggedFlow { id, period_us, times_us, bytes } in flows {
+        for LoggedFlow { id, period_us, times_us, bytes, accounts } in flows {
             let location = format_args!("groundhog_log {id}");
             let is_in_order = times_us.is_sorted() && times_us.last().is_some_and(|last| last < period_us);
             ensure(is_in_order, location, "`times_us` must hold ascending times below `period_us`")?;
             let has_all_sizes = bytes.is_empty() || bytes.len() == times_us.len();
             ensure(has_all_sizes, location, "`bytes` must hold one size for each time")?;
+            let has_all_accounts = accounts.is_empty() || accounts.len() == times_us.len();
+            ensure(has_all_accounts, location, "`accounts` must hold one number for each time")?;
         }
         Ok(())
     }
@@ -75,6 +80,7 @@ impl Plan {
                 let count = counts[&flow.id] as usize;
                 flow.times_us.truncate(count);
                 flow.bytes.truncate(count);
+                flow.accounts.truncate(count);
             }
         });
         self

@@ -10,6 +10,7 @@
 
 mod check;
 mod conflicts;
+mod extra_accounts;
 mod generate;
 pub mod log;
 mod logged_flow;
@@ -17,6 +18,7 @@ pub(crate) mod schedule;
 
 pub(crate) use check::{check, extra_nodes, schedule_of};
 pub use conflicts::conflict;
+pub(crate) use extra_accounts::ExtraAccounts;
 pub use generate::{Sender, Traffic, has_traffic_section, is_used};
 pub(crate) use logged_flow::LoggedFlow;
 

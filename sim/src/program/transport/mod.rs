@@ -35,6 +35,7 @@ use super::tested_topics::TopicReport;
 use super::work::{CapturedPacket, Packet, Sent, Tampering};
 use super::workload::ParsedAction;
 use crate::plan::Plan;
+use crate::plan::traffic::ExtraAccounts;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{ActionId, MessageId, NodeId};
 use crate::world::World;
@@ -73,6 +74,7 @@ pub(super) struct Transport {
     control_counts: SortedMap<(NodeId, NodeId), u64>,
     /// The account of each node. This is a cache, because deriving a key is slow.
     pub accounts: SortedMap<NodeId, Did>,
+    pub extra_accounts: ExtraAccounts,
     /// The messages that a node has accepted in an attacker's packet or a network duplicate.
     accepted_as_copy: SortedSet<(NodeId, MessageId)>,
     /// The node that runs the database server of `exec --server`, which all replicas share.
@@ -138,6 +140,7 @@ impl Transport {
             routes: SortedMap::new(),
             control_counts: SortedMap::new(),
             accounts: SortedMap::new(),
+            extra_accounts: ExtraAccounts::of(plan),
             server: PlanFields::of(plan).server,
             has_horizon: Guarantee::of(plan).horizon_ms > 0,
             sends_wait: PlanFields::of(plan).sends_wait,

@@ -143,7 +143,11 @@ impl Node {
         let timestamp = host.wall_now();
         // Any message kind and payload will do, because the guard only verifies their signature.
         let content = (1, vec![0; message.bytes as usize].into());
-        let signed = Envelope::sign(&self.keys, (sequence, timestamp), content, NETWORK, self.peer.crypto());
+        let sign = |keys: &KeyPair| {
+            Envelope::sign(keys, (sequence, timestamp), content, NETWORK, self.peer.crypto())
+        };
+        // A node's accounts share its counter, as its receivers do.
+        let signed = sign(self.peer.extra_key_pair(message.id).as_ref().unwrap_or(&self.keys));
         let node = self.peer.id();
         let life = self.peer.life();
         self.peer.record_event(&Observed::Signed {
@@ -178,7 +182,7 @@ impl Node {
             let is_legacy = self.settings.is_legacy(packet.from, packet.from_life);
             if is_legacy { Shown::Unproven } else { Shown::Durable }
         });
-        Connection { peer: self.peer.account_of(packet.from), shown: declared_counter }
+        Connection { peer: self.peer.account_for(packet.from, packet.id()), shown: declared_counter }
     }
 
     /// Applies an attacker's tampering, if any, and then acts on the packet or refuses it as the guard

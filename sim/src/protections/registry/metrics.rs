@@ -14,7 +14,7 @@ const HELD_IDS: Gauge = Gauge::new(HELD_IDS_ID, "ids held", "ids");
 
 pub(super) struct RegistryInstrument {
     pub config: Config,
-    /// Each node signs with one key.
+    /// The number of accounts.
     pub signers: u64,
 }
 

@@ -21,6 +21,7 @@ pub use crate::compat::keys::registry::*;
 use crate::metrics::Instrument;
 use crate::plan::Scenario;
 use crate::plan::cycles::{Cycle, Load};
+use crate::plan::traffic::ExtraAccounts;
 use crate::program::prelude::*;
 use crate::program::settle_time;
 use crate::protections::probes::PROBER;
@@ -175,7 +176,7 @@ impl Program for Registry {
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
-        let signers = plan.nodes.len() as u64;
+        let signers = (plan.nodes.len() + ExtraAccounts::of(plan).all().len()) as u64;
         Some(Box::new(metrics::RegistryInstrument { config: plan.config.read_validated(), signers }))
     }
 

@@ -137,6 +137,7 @@ pub struct Plan {
     /// The nodes that run without a store.
     nodes_without_store: BTreeSet<NodeId>,
     cancel_mail_per_mille: u64,
+    extra_accounts: crate::plan::traffic::ExtraAccounts,
 }
 
 impl Deref for Plan {
@@ -158,6 +159,7 @@ impl Plan {
         Ok(Self {
             actions: parse_actions(plan)?,
             hostile_bursts: HostileBurst::read_all(plan, &config)?,
+            extra_accounts: crate::plan::traffic::ExtraAccounts::of(plan),
             cancel_mail_per_mille: config::cancel_mail_per_mille(plan, &config)?,
             config,
             ring,

@@ -28,8 +28,8 @@ fn of_busiest_stream(load: &Load<'_>, cost: impl Fn(Option<u16>) -> f64) -> f64 
     let sender_rate_per_s = load.rate_per_s / senders;
     let Some(log) = Log::of(load.scenario()) else { return sender_rate_per_s * cost(None) };
     let mut by_stream = BTreeMap::<_, f64>::new();
-    for &Row { sender, class, count, bytes, .. } in &log.rows {
-        *by_stream.entry((sender, class)).or_default() += f64::from(count) * cost(bytes);
+    for row @ &Row { class, count, bytes, .. } in &log.rows {
+        *by_stream.entry((row.sender_number(), class)).or_default() += f64::from(count) * cost(bytes);
     }
     let most = by_stream.into_values().fold(0.0, f64::max);
     if log.senders.is_some() {

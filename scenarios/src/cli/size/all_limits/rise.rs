@@ -69,7 +69,7 @@ fn new_senders(log: &Log, lifetime_s: f64) -> Option<Rise> {
     let mut senders_by_step = Vec::new();
     for step in 0..=STEPS {
         while let Some(row) = rows.next_if(|row| row.at_us * STEPS < log.length_us * step) {
-            let is_new = !std::mem::replace(&mut has_sent[row.sender as usize], true);
+            let is_new = !std::mem::replace(&mut has_sent[row.sender_number() as usize], true);
             senders += u64::from(is_new);
         }
         senders_by_step.push(senders);

@@ -2,6 +2,7 @@
 
 use crate::support::durations::parse_real_time;
 use crate::support::print::text;
+use crate::support::scenario_file::most_logged_messages;
 use clap::Args;
 use clap::builder::TypedValueParser;
 use rustix::process::{Resource, getrlimit};
@@ -17,6 +18,12 @@ const DEFAULT_MEMORY_BYTES: u64 = 4_096 * MIB;
 /// aborts the process.
 const ADDRESS_SPACE_FACTOR: u64 = 4;
 
+/// The default of `--watchdog`.
+const DEFAULT_RUN_TIME: Duration = Duration::from_secs(300);
+
+/// A run of a traffic log gets the default time for each this many messages.
+const MESSAGES_PER_RUN_TIME: u64 = 250_000;
+
 /// The limits that a monitor watches.
 #[derive(Args, Clone, Copy, Debug)]
 pub struct Limits {
@@ -25,9 +32,9 @@ pub struct Limits {
     /// Memory limit of the process, in MiB [default: 4096, and at most a quarter of `ulimit -v`]
     #[arg(long = "max-memory", value_name = "MIB", value_parser = mebibytes_parser())]
     pub memory_bytes: Option<u64>,
-    /// Real-time limit for one run, excluding plan generation.
-    #[arg(long = "watchdog", value_name = "TIME", default_value = "5m", value_parser = parse_real_time)]
-    pub run_time: Duration,
+    /// Real-time limit for one run, excluding plan generation [default: 5m, for each 250,000 messages of a log]
+    #[arg(long = "watchdog", value_name = "TIME", value_parser = parse_real_time)]
+    pub run_time: Option<Duration>,
 }
 
 /// Parses the value of `--max-memory` into bytes.
@@ -36,7 +43,16 @@ pub fn mebibytes_parser() -> impl TypedValueParser<Value = u64> {
 }
 
 impl Limits {
-    pub const NONE: Self = Self { run_time: Duration::MAX, memory_bytes: Some(u64::MAX) };
+    pub const NONE: Self = Self { run_time: Some(Duration::MAX), memory_bytes: Some(u64::MAX) };
+
+    pub fn max_run_time(self) -> Duration {
+        self.run_time_for(most_logged_messages())
+    }
+
+    fn run_time_for(self, logged_messages: u64) -> Duration {
+        let factor = logged_messages.div_ceil(MESSAGES_PER_RUN_TIME).max(1);
+        self.run_time.unwrap_or(DEFAULT_RUN_TIME * factor as u32)
+    }
 
     /// The memory limit in bytes.
     pub(super) fn max_memory_bytes(self) -> u64 {
@@ -97,6 +113,14 @@ mod tests {
         assert_eq!(limit_mib(&[]), 512);
         assert_eq!(limit_mib(&["--max-memory", "4095"]), 4_095);
         assert_eq!(limit_mib(&["--max-memory", "4096"]), 4_096);
+    }
+
+    #[test]
+    fn only_the_default_time_limit_grows_with_a_log() {
+        let minutes = |options, messages| parse(options).run_time_for(messages).as_secs() / 60;
+        assert_eq!(minutes(&[], 0), 5);
+        assert_eq!(minutes(&[], 5_000_000), 100);
+        assert_eq!(minutes(&["--watchdog", "5m"], 5_000_000), 5);
     }
 
     #[test]

@@ -156,7 +156,7 @@ impl Monitor {
         if is_interrupted {
             return Some(Reason::Interrupted);
         }
-        let limit = self.limits.run_time;
+        let limit = self.limits.max_run_time();
         let limit_bytes = self.limits.max_memory_bytes();
         let runs = self.runs.lock().expect("watching does not panic");
         if let Some(run) = runs.values().find(|run| run.started.elapsed() >= limit) {
@@ -179,7 +179,7 @@ mod tests {
 
     #[test]
     fn a_run_over_its_time_limit_is_identified_and_stopped() {
-        let monitor = Monitor::new(Limits { run_time: Duration::ZERO, ..Limits::NONE });
+        let monitor = Monitor::new(Limits { run_time: Some(Duration::ZERO), ..Limits::NONE });
         let worker = 0;
         let target = 1;
         let seed = 42;

@@ -10,6 +10,7 @@
 use super::coverage::count_coverage;
 use super::history::{Acceptance, Decision, History};
 use super::shared_history::SharedHistory;
+use crate::accounts::Account;
 use crate::ledger::mask::EventMask;
 use crate::program::prelude::*;
 
@@ -39,7 +40,7 @@ impl ActedOnce {
         let was_damaged_since = decision.damaged_at > Some(earlier.at);
         let has_upgrades = config.earlier_lives > 0;
         let forgets_after_quarantine =
-            was_damaged_since || has_upgrades || config.inherits(decision.node, decision.signed.sender);
+            was_damaged_since || has_upgrades || config.inherits(decision.node, decision.signed.sender.node);
         let remembered_ns = if forgets_after_quarantine {
             config.limits.quarantine_ns()
         } else {
@@ -75,7 +76,7 @@ impl Judge for ActedOnce {
         found.checked();
         // Only an acceptance can violate this invariant.
         let Decision { node, life, record, message, signed, refusal: None, .. } = decision else { return };
-        if signed.sender == node {
+        if signed.sender == Account::own(node) {
             let did = format!("acted on message {message}, which is its own");
             return found.violation_about(ViolationSubject::message(node, message), did);
         }

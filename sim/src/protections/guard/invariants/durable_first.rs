@@ -4,10 +4,12 @@
 //! must cover each sequence that it accepts from that sender. Otherwise a power failure could make it reuse
 //! the sequence or accept it again. The same holds for the files that an open has restored.
 
-use super::records::{GuardRecord, peer_record_names};
+use super::records::{GuardRecord, PeerRecordNames, peer_record_names};
+use crate::accounts::Account;
 use crate::invariants::{Effect, EffectKind, FileId, FileVersion, RecordImage, View};
 use crate::ledger::mask::{EventMask, event_kinds};
 use crate::ledger::paged_map::PagedMap;
+use crate::plan::traffic::ExtraAccounts;
 use crate::program::prelude::*;
 use crate::protections::guard::{Config, Observed};
 use crate::sorted::SortedSet;
@@ -17,7 +19,7 @@ use groundhog_engine::units::WallMs;
 
 #[derive(Clone, Copy, Debug)]
 struct SignedMessage {
-    sender: NodeId,
+    sender: Account,
     sequence: u64,
     /// The timestamp in the message, from the sender's wall clock.
     stamped: WallMs,
@@ -27,8 +29,8 @@ struct SignedMessage {
 
 #[derive(Debug, Default)]
 pub(super) struct DurableFirst {
-    /// The name of each node's record in its peers' stores, by node index.
-    record_names: Vec<RecordName>,
+    record_names: PeerRecordNames,
+    extra_accounts: ExtraAccounts,
     config: Config,
     signed: PagedMap<MessageId, SignedMessage>,
     /// The boots that have found their disk full.
@@ -86,9 +88,11 @@ impl DurableFirst {
                 effect.cause.is_unavoidable() && (was_read || effect.kind != EffectKind::Unreadable)
             });
             if found.checked_if(!is_excused) {
-                let peer = (0..).map(NodeId).zip(&self.record_names).find(|(_, other)| **other == name);
+                let peer = self.record_names.iter().find(|(_, other)| **other == name);
                 let subject = match peer {
-                    Some((peer, _)) => GuardRecord::of_peer(node, peer, name).subject(found.view, SimTime(0)),
+                    Some((&peer, _)) => {
+                        GuardRecord::of_peer(node, peer, name).subject(found.view, SimTime(0))
+                    }
                     None => ViolationSubject::new(node, format!("the store of {node}")),
                 };
                 let did =
@@ -130,6 +134,7 @@ impl Judge for DurableFirst {
 
     fn begin(&mut self, plan: &Plan) {
         self.record_names = peer_record_names(plan);
+        self.extra_accounts = ExtraAccounts::of(plan);
         self.config = plan.config.read_validated();
     }
 
@@ -150,7 +155,8 @@ impl Judge for DurableFirst {
             return self.check_open(node, life, found);
         }
         if let Some(Observed::Signed { message, node, life, sequence, stamped }) = event.seen::<Observed>() {
-            let signed = SignedMessage { sender: node, sequence: sequence.0, stamped, signed_at: found.at };
+            let sender = self.extra_accounts.signer(message, node);
+            let signed = SignedMessage { sender, sequence: sequence.0, stamped, signed_at: found.at };
             self.signed.insert(message, signed);
             let lease = GuardRecord::lease(node);
             // The legacy release has no lease to check.
@@ -171,7 +177,7 @@ impl Judge for DurableFirst {
         if found.view.wall_clock(node, found.at).is_some_and(|now| now > stale_after) {
             return found.skipped();
         }
-        let record = GuardRecord::of_peer(node, sender, self.record_names[sender.index()]);
+        let record = GuardRecord::of_peer(node, sender, self.record_names[&sender]);
         if self.is_at_risk(found, record, life, sequence) {
             let did = format!("acted on #{sequence} of {sender} before its record was durable");
             found.violation_about(record.subject(found.view, signed_at), did);

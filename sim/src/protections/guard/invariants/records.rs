@@ -3,8 +3,9 @@
 //! The invariants use [`GuardRecord`] to decide whether a fault excuses a violation, and to explain those
 //! that remain. Only an unavoidable effect excuses one.
 
-use crate::accounts::account;
+use crate::accounts::Account;
 use crate::invariants::{Effect, EffectKind, FileId, RecordImage, View};
+use crate::plan::traffic::ExtraAccounts;
 use crate::program::prelude::*;
 use crate::protections::guard::format::{
     CURRENT_VERSION, LEASE_KEY, LEGACY_VERSION, canonical_key, decode, regime_tag,
@@ -14,6 +15,7 @@ use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::name::{FileName, JOURNAL, record_name};
+use rustc_hash::FxHashMap;
 use std::fmt;
 use std::sync::LazyLock;
 
@@ -27,9 +29,12 @@ pub(super) fn has_journal_fault_effect(view: &dyn View, node: NodeId, since_boot
     effects.iter().any(|effect| effect.cause.is_unavoidable())
 }
 
-/// The name of each node's record in its peers' stores.
-pub(super) fn peer_record_names(plan: &Plan) -> Vec<RecordName> {
-    plan.nodes.iter().map(|node| record_name(&canonical_key(account(plan.seed, node.id)))).collect()
+/// The name of each account's record in its peers' stores.
+pub(super) type PeerRecordNames = FxHashMap<Account, RecordName>;
+
+pub(super) fn peer_record_names(plan: &Plan) -> PeerRecordNames {
+    let accounts = plan.nodes.iter().map(|node| Account::own(node.id)).chain(ExtraAccounts::of(plan).all());
+    accounts.map(|account| (account, record_name(&canonical_key(account.did(plan.seed))))).collect()
 }
 
 /// One record at one node.
@@ -38,7 +43,7 @@ pub(super) struct GuardRecord {
     pub node: NodeId,
     pub name: RecordName,
     /// `None` for the node's own lease.
-    peer: Option<NodeId>,
+    peer: Option<Account>,
 }
 
 impl GuardRecord {
@@ -46,7 +51,7 @@ impl GuardRecord {
         Self { node, name: *LEASE, peer: None }
     }
 
-    pub const fn of_peer(node: NodeId, peer: NodeId, name: RecordName) -> Self {
+    pub const fn of_peer(node: NodeId, peer: Account, name: RecordName) -> Self {
         Self { node, name, peer: Some(peer) }
     }
 

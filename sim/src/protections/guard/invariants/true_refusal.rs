@@ -8,6 +8,7 @@
 use super::history::{Decision, FILTER_CAPACITY, History};
 use super::records::GuardRecord;
 use super::shared_history::SharedHistory;
+use crate::accounts::Account;
 use crate::ledger::mask::EventMask;
 use crate::program::prelude::*;
 use crate::protections::guard::calls::Call;
@@ -50,7 +51,7 @@ impl TrueRefusal {
             "replay" | "floor" => return assess_replay_refusal(decision, reason, found),
             // The peer table can be full only if the receiver may remember enough other senders to fill it.
             "full" => decision.other_senders >= limits.max_peers,
-            "own" => signed.sender == node,
+            "own" => signed.sender == Account::own(node),
             "stale" => {
                 now_ms > signed.stamped_ms + limits.max_age_ms && self.is_age_explained(decision, found)
             }
@@ -91,7 +92,7 @@ impl TrueRefusal {
     /// `guard/verdict`.
     fn needs_reference_model(&self, decision: &Decision) -> bool {
         let config = &self.history.config;
-        let inherits = config.inherits(decision.node, decision.signed.sender);
+        let inherits = config.inherits(decision.node, decision.signed.sender.node);
         let free_entries = config.limits.max_peers.saturating_sub(decision.other_senders);
         match decision.refusal {
             Some("full") => {
@@ -179,7 +180,7 @@ fn assess_floor(decision: &Decision) -> Assessment {
 /// The sender then reuses the sequence, and the receiver rightly takes the new message for a replay.
 fn is_sequence_reused(decision: &Decision, found: &Found<'_>) -> bool {
     let signed = decision.signed;
-    let lease = GuardRecord::lease(signed.sender);
+    let lease = GuardRecord::lease(signed.sender.node);
     let has_durable_counter = signed.legacy_boot.is_none();
     let since_first_boot = Life(0);
     let record_format = CURRENT_VERSION;

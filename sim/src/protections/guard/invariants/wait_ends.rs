@@ -6,12 +6,13 @@
 
 use super::history::{Decision, History};
 use super::shared_history::SharedHistory;
+use crate::accounts::Account;
 use crate::ledger::mask::EventMask;
 use crate::program::prelude::*;
 use crate::sorted::SortedMap;
 
 /// A receiver and a sender, in that order.
-type Pair = (NodeId, NodeId);
+type Pair = (NodeId, Account);
 
 /// An outage that has not ended yet.
 #[derive(Debug)]
@@ -57,7 +58,7 @@ impl WaitEnds {
         let Decision { node, signed, refusal, is_only_copy, ready_at, .. } = *decision;
         let boot = self.current_boot(node);
         let pair = (node, signed.sender);
-        if !is_only_copy || node == signed.sender || self.last_accepting_boot.get(&pair) == Some(&boot) {
+        if !is_only_copy || node == signed.sender.node || self.last_accepting_boot.get(&pair) == Some(&boot) {
             return;
         }
         if refusal.is_none() {
@@ -120,7 +121,7 @@ impl Judge for WaitEnds {
         let is_blocked = matches!(refusal, Some("quarantined" | "unsupported")) && !is_replayed;
         // If an inherited record has an unknown version, the node is right to block its sender for ever.
         let may_be_permanent =
-            refusal == Some("unsupported") && self.history.config.inherits(node, signed.sender);
+            refusal == Some("unsupported") && self.history.config.inherits(node, signed.sender.node);
         // A quarantine after an eviction starts at an unknown time, so the wait cannot be measured.
         let can_judge = !may_be_permanent && !decision.may_be_evicted;
         if !is_blocked || !found.checked_if(can_judge) {

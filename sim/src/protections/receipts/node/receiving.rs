@@ -24,7 +24,7 @@ impl Device {
     /// `tag` lets the reference model distinguish it from other copies of its message.
     pub(super) fn receive(&self, receipts: &ObservedReceipts, packet: Packet, tag: CopyTag) {
         let claimed_node = NodeId(u16::from_be_bytes([packet.bytes[0], packet.bytes[1]]));
-        let claimed_account = self.peer.account_of(claimed_node);
+        let claimed_account = self.peer.account_for(claimed_node, packet.id());
         // A message's body extends to the end of its frame, so the tag decodes as a part of the body.
         let frame = tag.appended_to(&packet.bytes[SENDER_BYTES..]);
         let Some(Frame::Message { message, attempt }) = wire::decode(&frame) else {

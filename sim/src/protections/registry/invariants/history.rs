@@ -3,7 +3,9 @@
 //! The history follows what the servers were seen to do, without reading the engine's reports. Whenever a
 //! server handles or refuses a message, it yields a [`Decision`] with the facts that the invariants need.
 
+use crate::accounts::Account;
 use crate::ledger::paged_map::PagedMap;
+use crate::plan::traffic::ExtraAccounts;
 use crate::program::prelude::*;
 use crate::protections::registry::Config;
 use crate::protections::registry::Observed::{self, Answered, Checked};
@@ -23,7 +25,7 @@ pub struct Decision {
     pub now_s: u64,
     /// Whether its author signed it.
     pub authentic: bool,
-    pub author: NodeId,
+    pub author: Account,
     /// The number of the message's certificate.
     pub certificate: u64,
     /// The author's newest certificate among the messages that this incarnation has handled.
@@ -100,7 +102,11 @@ impl SharedHistory {
 
     pub fn begin(&mut self, plan: &Plan) {
         self.events_read = 0;
-        *self.lock() = History { config: plan.config.read_validated(), ..History::default() };
+        *self.lock() = History {
+            config: plan.config.read_validated(),
+            extra_accounts: ExtraAccounts::of(plan),
+            ..History::default()
+        };
     }
 
     /// Returns the decision in this event, if any. All handles must read an event before any reads the next.
@@ -126,6 +132,7 @@ struct History {
     /// The decision in the last event.
     latest_decision: Option<Decision>,
     config: Config,
+    extra_accounts: ExtraAccounts,
     registries: SortedMap<RegistryKey, RegistryHistory>,
     /// The facts about the next decision. A server records them as a `Checked` event just before it acts on
     /// or refuses the message.
@@ -151,7 +158,7 @@ struct RegistryHistory {
     /// Messages that were refused because the registry was full.
     refused_as_full: PagedMap<MessageId, ()>,
     /// The newest certificate number of each author.
-    newest_certificates: SortedMap<NodeId, u64>,
+    newest_certificates: SortedMap<Account, u64>,
 }
 
 impl RegistryHistory {
@@ -207,6 +214,7 @@ impl History {
         else {
             unreachable!("only `Checked` events are stored")
         };
+        let author = self.extra_accounts.signer(message, author);
         let history = self.registries.entry(RegistryKey { node, releases }).or_default();
         history.advance_to(life, now_s);
         let is_held = history.held_ids.contains(&(expires_at_s, message));

@@ -67,7 +67,8 @@ impl Client {
         host.charge(Work { signatures: 1, ..Work::default() }).await;
         let crypto = self.peer.crypto();
         let certificate = number.checked_div(certificate_messages).unwrap_or(0);
-        let signed = Submission::sign(crypto, &self.keys, number, expires_at_s as u32, certificate);
+        let sign = |keys: &KeyPair| Submission::sign(crypto, keys, number, expires_at_s as u32, certificate);
+        let signed = sign(self.peer.extra_key_pair(message.id).as_ref().unwrap_or(&self.keys));
         let signed = Submission { releases_rejected, ..signed };
         // Sometimes a forged copy goes first. It must not reserve the real message's id.
         let random = signed.id_word(IdWord::Forgery);

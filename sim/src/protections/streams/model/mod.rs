@@ -189,7 +189,13 @@ impl SharedModel {
             return None;
         }
         let accounts = self.plan.accounts();
-        self.names.key(&self.plan, (accounts.of(origin), accounts.of(burst.to), burst.class))
+        let of_node =
+            self.names.key(&self.plan, (accounts.of(origin), accounts.of(burst.to), burst.class))?;
+        let extra = self.plan.extra_accounts.get(message);
+        Some(StreamKey {
+            origin: extra.map_or(of_node.origin, |account| account.did(self.plan.seed)),
+            ..of_node
+        })
     }
 
     /// The number of store acts so far that should have erased the node's record of this stream in `table`,

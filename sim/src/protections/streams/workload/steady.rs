@@ -19,8 +19,9 @@ pub(crate) fn generate(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> 
     let Some(receiver) = senders.first().map(|sender| sender.to) else { return senders };
     let route = if draft.ring.is_some() { Route::Ring } else { Route::Links };
     let nodes = Sender::nodes(&senders);
+    let accounts = traffic.senders_on_shared_nodes().unwrap_or(nodes.len());
     let relay_count =
-        if route == Route::Links { choose_relay_count(draft, receiver, nodes.len()) } else { 0 };
+        if route == Route::Links { choose_relay_count(draft, receiver, nodes.len(), accounts) } else { 0 };
     let relays: Vec<NodeId> = (0..relay_count).map(|_| draft.add_node()).collect();
     for relay in &relays {
         // This links the relay to the receiver.
@@ -75,20 +76,20 @@ fn connect_late(draft: &mut Draft<'_>, senders: &[Sender], relays: &[NodeId]) {
 
 /// The number of relays. It is the requested number, unless none are requested and the receiver has too few
 /// slots for all senders. Then it is the fewest that can carry them.
-fn choose_relay_count(draft: &Draft<'_>, receiver: NodeId, senders: usize) -> usize {
+fn choose_relay_count(draft: &Draft<'_>, receiver: NodeId, nodes: usize, senders: usize) -> usize {
     let requested: usize = draft.roll(&RELAYS.relays, &mut draft.dice(RELAYS.relays.path, 0));
     let limits = draft.config.slot_limits();
     let free_slots = usize::from(limits.slots).saturating_sub(draft.neighbours(receiver).len());
     if requested > 0 || senders <= free_slots {
         // A relay without a sender would be useless.
         let relays =
-            draft.limit_and_report(&RELAYS.relays, requested as u64, senders as u64, "raise traffic.senders");
+            draft.limit_and_report(&RELAYS.relays, requested as u64, nodes as u64, "raise traffic.senders");
         return relays as usize;
     }
     // Two limits apply to the senders of one relay. Their streams should fit into the floor of the relay's
     // slot at the receiver. Each also needs one of the relay's own slots, of which the receiver takes one.
     let senders_per_relay = (limits.floor as usize).min(usize::from(limits.slots).saturating_sub(1));
-    let relays = senders.div_ceil(senders_per_relay.max(1)).min(free_slots);
+    let relays = senders.div_ceil(senders_per_relay.max(1)).min(free_slots).min(nodes);
     // Report that relays were added although none were requested.
     let remedy = "raise config.slots to connect every sender directly";
     draft.report_effect(RELAYS.relays.path, 0, relays, remedy, Effect::Harmless);

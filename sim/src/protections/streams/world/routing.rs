@@ -21,7 +21,9 @@ impl StreamsWorld<'_> {
         }
         let &Burst { to, via, route, class, .. } = burst_of(plan, message);
         let from = signed.from;
-        let sequence = signed.transaction.sequence.0;
+        // Each account of a node counts from 0, but their frames need different names.
+        let account_number = plan.extra_accounts.signer(message, from).number;
+        let sequence = signed.transaction.sequence.0 | u64::from(account_number) << u32::BITS;
         let tag = FrameTag {
             intended_at: signed.intended_at,
             // Only an original that goes directly to its destination is sent in signing order.

@@ -12,11 +12,12 @@ mod sequences;
 
 pub(super) use decision::{Acceptance, Decision};
 
-use super::records::{GuardRecord, peer_record_names};
+use super::records::{GuardRecord, PeerRecordNames, peer_record_names};
 use crate::accounts::account;
 use crate::invariants::{RecordImage, View};
 use crate::ledger::mask::{EventMask, event_kinds};
 use crate::ledger::paged_map::PagedMap;
+use crate::plan::traffic::ExtraAccounts;
 use crate::program::event::EventContext;
 use crate::program::prelude::*;
 use crate::protections::guard::format::{decode, regime_tag, storage_keys};
@@ -24,7 +25,6 @@ use crate::protections::guard::{Config, Observed};
 use crate::world::network::REPLAYED;
 use decision::Signed;
 use groundhog_engine::guard::regime::Regime;
-use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::identity::Did;
 use groundhog_engine::store::name::record_name;
 use receiver::{Receiver, Verdict};
@@ -40,14 +40,20 @@ pub struct History {
     seed: u64,
     signed: PagedMap<MessageId, Signed>,
     receivers: FxHashMap<NodeId, Receiver>,
-    /// The name of each node's record in its peers' stores, by node index.
-    record_names: Vec<RecordName>,
+    record_names: PeerRecordNames,
+    extra_accounts: ExtraAccounts,
 }
 
 impl History {
     pub fn new(plan: &Plan) -> Self {
         let config = plan.config.read_validated();
-        Self { config, seed: plan.seed, record_names: peer_record_names(plan), ..Self::default() }
+        Self {
+            config,
+            seed: plan.seed,
+            record_names: peer_record_names(plan),
+            extra_accounts: ExtraAccounts::of(plan),
+            ..Self::default()
+        }
     }
 
     /// The events that [`event`](Self::event) reads.
@@ -103,8 +109,8 @@ impl History {
         match observed {
             Observed::Signed { message, node, life, sequence, stamped } => {
                 let legacy_boot = self.config.is_legacy(node, life).then_some(life);
-                let signed =
-                    Signed { sender: node, sequence: sequence.0, stamped_ms: stamped.0, legacy_boot };
+                let sender = self.extra_accounts.signer(message, node);
+                let signed = Signed { sender, sequence: sequence.0, stamped_ms: stamped.0, legacy_boot };
                 self.signed.insert(message, signed);
             }
             Observed::Arrived { message, node, life, copy, now } => {
@@ -129,7 +135,7 @@ impl History {
     ) -> Decision {
         let EventContext { message, node, life, copy } = node_event.context();
         let signed = self.signed(message);
-        let record = GuardRecord::of_peer(node, signed.sender, self.record_names[signed.sender.index()]);
+        let record = GuardRecord::of_peer(node, signed.sender, self.record_names[&signed.sender]);
         let is_replayed = copy == REPLAYED;
         let verdict = Verdict { at, node, life, message, signed, record, refusal, is_replayed };
         self.receivers.entry(node).or_default().record_verdict(&verdict, &self.config, view)

@@ -3,13 +3,15 @@
 use super::decision::{Acceptance, Decision, Signed};
 use super::quarantines::{BootQuarantineEnd, UpgradeQuarantines};
 use super::sequences::Sequences;
+use crate::accounts::Account;
 use crate::invariants::View;
 use crate::ledger::paged_map::PagedMap;
 use crate::protections::guard::Config;
-use crate::protections::guard::invariants::records::{GuardRecord, has_journal_fault_effect};
+use crate::protections::guard::invariants::records::{
+    GuardRecord, PeerRecordNames, has_journal_fault_effect,
+};
 use crate::sorted::SortedMap;
 use crate::units::{Life, MessageId, NodeId, SimTime};
-use groundhog_engine::host::observe::RecordName;
 
 /// A node's acceptance or refusal of one copy at the time `at`. The other fields are as in [`Decision`].
 #[derive(Clone, Copy)]
@@ -38,7 +40,7 @@ impl Verdict {
 }
 
 /// A sender, and the [`Signed::legacy_boot`] that selects one of its counters.
-type CounterId = (NodeId, Option<Life>);
+type CounterId = (Account, Option<Life>);
 
 /// The history of one node as a receiver.
 #[derive(Debug, Default)]
@@ -56,13 +58,13 @@ pub(super) struct Receiver {
     counters: SortedMap<CounterId, Sequences>,
     quarantines: UpgradeQuarantines,
     /// For each peer, the `ready_at` of the latest boot that found its record damaged by a fault.
-    damaged_at: SortedMap<NodeId, SimTime>,
+    damaged_at: SortedMap<Account, SimTime>,
     /// Whether a fault has left the journal incomplete, and no message has been accepted since. Each boot then
     /// quarantines all peers.
     is_journal_incomplete: bool,
     messages: PagedMap<MessageId, Copies>,
     /// For each sender, its arrivals that were not refused because the table was full.
-    arrivals_by_sender: SortedMap<NodeId, u64>,
+    arrivals_by_sender: SortedMap<Account, u64>,
 }
 
 /// The copies of one message at one receiver. Fields without a comment are as in [`Decision`].
@@ -82,12 +84,12 @@ struct Copies {
 }
 
 impl Receiver {
-    /// Records that the boot `life` has become ready. `record_names` has each peer's record, by node index.
+    /// Records that the boot `life` has become ready.
     pub fn record_ready(
         &mut self,
         node: NodeId,
         life: Life,
-        record_names: &[RecordName],
+        record_names: &PeerRecordNames,
         now: SimTime,
         view: &dyn View,
     ) {
@@ -98,17 +100,17 @@ impl Receiver {
 
     /// Records the damage that faults have done to the peer records since the previous boot that became
     /// ready. `self.life` and `self.ready_at` must still describe that previous boot.
-    fn record_damage(&mut self, node: NodeId, record_names: &[RecordName], now: SimTime, view: &dyn View) {
+    fn record_damage(&mut self, node: NodeId, record_names: &PeerRecordNames, now: SimTime, view: &dyn View) {
         self.is_journal_incomplete = view.has_loaded_incomplete_journal(node)
             && (self.is_journal_incomplete || has_journal_fault_effect(view, node, self.life));
         if self.is_journal_incomplete {
-            for peer in (0..).map(NodeId).take(record_names.len()) {
+            for &peer in record_names.keys() {
                 self.quarantines.forget_end(peer);
                 self.damaged_at.insert(peer, now);
             }
         }
         for &peer in self.arrivals_by_sender.keys() {
-            let record = GuardRecord::of_peer(node, peer, record_names[peer.index()]);
+            let record = GuardRecord::of_peer(node, peer, record_names[&peer]);
             // A record stays damaged until it is rewritten, so check it again even without a new fault.
             let was_damaged_at_previous_boot = self.damaged_at.get(&peer) == Some(&self.ready_at);
             if was_damaged_at_previous_boot || record.has_fault_effect(view, self.life) {
@@ -254,7 +256,7 @@ impl Receiver {
             && (self.may_be_in_upgrade_quarantine(verdict, config)
                 || self.may_have_evicted_peers(verdict.node, config));
         let may_skip_migration =
-            self.inherited_durable.iter().flatten().any(|peer| *peer == verdict.signed.sender);
+            self.inherited_durable.iter().flatten().any(|peer| Account::own(*peer) == verdict.signed.sender);
         config.checks_counters(verdict.node, self.life) && !may_meet_old_sequences && !may_skip_migration
     }
 

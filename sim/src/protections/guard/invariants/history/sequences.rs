@@ -8,8 +8,6 @@
 //! A node that upgrades from the legacy release discards the sequences that it saw before, so the highest
 //! arrival is tracked for each release.
 
-use crate::ledger::paged_map::PagedMap;
-
 /// The sequences that one receiver has seen from one counter.
 #[derive(Debug, Default)]
 pub(super) struct Sequences {
@@ -22,8 +20,8 @@ pub(super) struct Sequences {
     /// The highest sequence that this boot has accepted.
     highest_accepted: Option<u64>,
     /// The sequences that this boot has accepted or has not decided yet. Undecided ones count because the
-    /// verdicts of one batch are reported in any order.
-    maybe_accepted: PagedMap<u64, ()>,
+    /// verdicts of one batch are reported in any order. They ascend.
+    maybe_accepted: Vec<u64>,
     /// One entry per addition to `maybe_accepted`: the highest sequence added up to then. The arrivals 1, 4,
     /// 2, 5 give 1, 4, 4, 5. It never decreases, so a binary search finds when a sequence was overtaken.
     running_highest: Vec<u64>,
@@ -32,7 +30,8 @@ pub(super) struct Sequences {
 impl Sequences {
     /// Records an arrival. `is_legacy` is whether the receiver runs the legacy release.
     pub fn record_arrival(&mut self, sequence: u64, is_legacy: bool) {
-        if self.maybe_accepted.insert(sequence, ()).is_none() {
+        if let Err(index) = self.maybe_accepted.binary_search(&sequence) {
+            self.maybe_accepted.insert(index, sequence);
             let highest = self.running_highest.last().copied().unwrap_or(0);
             self.running_highest.push(highest.max(sequence));
         }
@@ -47,13 +46,15 @@ impl Sequences {
 
     /// Records that every copy of `sequence` that has reached this boot was refused.
     pub fn record_all_copies_refused(&mut self, sequence: u64) {
-        self.maybe_accepted.remove(sequence);
+        if let Ok(index) = self.maybe_accepted.binary_search(&sequence) {
+            self.maybe_accepted.remove(index);
+        }
     }
 
     pub fn record_crash(&mut self) {
         self.highest_before_boot = self.highest_under_legacy.max(self.highest_under_current);
         self.highest_accepted = None;
-        self.maybe_accepted = PagedMap::default();
+        self.maybe_accepted.clear();
         self.running_highest.clear();
     }
 
@@ -72,7 +73,8 @@ impl Sequences {
     pub fn is_overtaken(&self, sequence: u64) -> bool {
         let is_higher_accepted = self.highest_accepted > Some(sequence);
         // A higher arrival that was refused has left `maybe_accepted`, and overtakes nothing.
-        let may_overtake = |highest: &u64| *highest > sequence && self.maybe_accepted.contains_key(*highest);
+        let may_overtake =
+            |highest: &u64| *highest > sequence && self.maybe_accepted.binary_search(highest).is_ok();
         is_higher_accepted || self.running_highest_from(sequence).iter().any(may_overtake)
     }
 

@@ -34,7 +34,7 @@ impl Context<'_> {
     pub fn subject(&self, name: Option<RecordName>) -> ViolationSubject {
         let peer = self.names.peers.values().find(|known| Some(known.record) == name);
         let record = match peer {
-            Some(known) => GuardRecord::of_peer(self.node, known.node, known.record),
+            Some(known) => GuardRecord::of_peer(self.node, known.account, known.record),
             None if name == Some(self.names.lease) => GuardRecord::lease(self.node),
             None => return stored_state_subject(self.view, self.node),
         };

@@ -20,10 +20,11 @@ mod stored;
 mod tables;
 
 use super::coverage::{DEFAULT_TABLE_FULL, ROOM_BESIDE_DORMANT};
-use crate::accounts::account;
+use crate::accounts::Account;
 use crate::invariants::{EffectKind, InvariantKind};
 use crate::ledger::mask::{EventMask, event_kinds};
 use crate::plan::DiskOperation;
+use crate::plan::traffic::ExtraAccounts;
 use crate::program::prelude::*;
 use crate::protections::guard::calls::{Step, Verdict};
 use crate::protections::guard::limits::GuardLimits;
@@ -221,10 +222,10 @@ impl Judge for Verdicts {
         // Register the record names of each possible peer, under every spelling of its name. A store can
         // start with records of `inherited_peers` peers, which may be more than the network has nodes.
         let named_nodes = self.config.inherited_peers.max(plan.nodes.len() as u16);
-        for node in (0..named_nodes).map(NodeId) {
-            let did = account(plan.seed, node);
+        for account in (0..named_nodes).map(NodeId).map(Account::own).chain(ExtraAccounts::of(plan).all()) {
+            let did = account.did(plan.seed);
             let record = self.names.add_spellings(did);
-            self.names.peers.insert(did, KnownPeer { node, record });
+            self.names.peers.insert(did, KnownPeer { account, record });
         }
         // The senders of probes are not nodes, but still get records.
         if self.config.is_probed(PROBER) {

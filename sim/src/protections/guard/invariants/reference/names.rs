@@ -3,8 +3,8 @@
 //! A store can have several records of one peer, under different spellings of its name. The *canonical*
 //! record is the one that the current release writes, and the model identifies the peer by it.
 
+use crate::accounts::Account;
 use crate::protections::guard::format::{LEASE_KEY, canonical_key, storage_keys};
-use crate::units::NodeId;
 use groundhog_engine::guard::events::GuardEvent;
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::identity::Did;
@@ -13,7 +13,7 @@ use rustc_hash::FxHashMap;
 
 #[derive(Clone, Copy)]
 pub(super) struct KnownPeer {
-    pub node: NodeId,
+    pub account: Account,
     /// Its canonical record.
     pub record: RecordName,
 }
@@ -22,7 +22,7 @@ pub(super) struct KnownPeer {
 pub(super) struct RecordNames {
     /// The record of a node's lease.
     pub lease: RecordName,
-    /// The nodes of the network, and those of which a store can inherit records.
+    /// The accounts of the network, and those of which a store can inherit records.
     pub peers: FxHashMap<Did, KnownPeer>,
     /// Maps the record of each spelling of a peer to its canonical record.
     pub canonical: FxHashMap<RecordName, RecordName>,

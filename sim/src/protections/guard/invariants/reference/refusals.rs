@@ -2,6 +2,7 @@
 //! is consulted, and what a refusal must report to its caller.
 
 use super::{Context, Mismatch, expect_equal};
+use crate::accounts::Account;
 use crate::protections::guard::calls::{Call, Provenance};
 use groundhog_engine::guard::Refused;
 use groundhog_engine::guard::conduct::Violation;
@@ -12,7 +13,9 @@ use groundhog_engine::identity::Did;
 pub(super) fn early_refusal(call: &Call, context: &Context<'_>) -> Option<&'static str> {
     let limits = &context.config.limits;
     let now_ms = context.wall_ms();
-    let is_own = |name: Did| context.names.peers.get(&name).is_some_and(|peer| peer.node == context.node);
+    let is_own = |name: Did| {
+        context.names.peers.get(&name).is_some_and(|peer| peer.account == Account::own(context.node))
+    };
     // The arms are in the order of the guard's checks.
     match call.provenance {
         // A loopback: the connection leads back to this node. It is refused before the signature is verified.

@@ -58,6 +58,8 @@ pub(super) struct Tables {
     pub all_quarantined_until_ns: u64,
     /// No cleanup can be overdue, or none is searched for, before this time.
     next_search_ns: u64,
+    /// Whether any peer has been dormant. Otherwise a large table need not be searched for them.
+    has_had_dormant: bool,
     /// The changes that can still be rolled back, oldest first, each with its transition.
     journal: VecDeque<(u64, Change)>,
 }
@@ -87,6 +89,7 @@ impl Tables {
         }
         Self {
             limits,
+            has_had_dormant: free_dormant_slots < limits.max_dormant_peers,
             peers,
             lease,
             dirty: Vec::new(),
@@ -121,6 +124,8 @@ impl Tables {
             status.is_dormant = true;
             if status.regime == Regime::Unproven {
                 self.peers.remove(&name);
+            } else {
+                self.has_had_dormant = true;
             }
         }
         // A peer that expires and is evicted at once is reported twice.
@@ -142,6 +147,10 @@ impl Tables {
     /// The dormant peers to evict. Those that are not `Durable` go first, and within each group those that
     /// have been idle longest. Quarantined peers stay. Of equal ones, the `preferred` go first.
     fn dormant_beyond_limit(&self, now_ns: u64, preferred: &[RecordName]) -> Vec<RecordName> {
+        let excess = self.dormant_count().saturating_sub(self.limits.max_dormant_peers);
+        if excess == 0 {
+            return Vec::new();
+        }
         let mut candidates = Vec::new();
         for (name, PeerModel { status, .. }) in &self.peers {
             if status.is_dormant && now_ns >= status.quarantined_until_ns {
@@ -155,11 +164,13 @@ impl Tables {
             }
         }
         candidates.order();
-        let excess = self.dormant_count().saturating_sub(self.limits.max_dormant_peers);
         candidates.into_iter().take(excess).map(|(.., name)| name).collect()
     }
 
     fn dormant_count(&self) -> usize {
+        if !self.has_had_dormant {
+            return 0;
+        }
         self.peers.values().filter(|peer| peer.status.is_dormant).count()
     }
 

@@ -52,6 +52,28 @@ impl StreamsWorld<'_> {
         }
     }
 
+    /// The account with which `node` signs a message.
+    pub(in crate::protections::streams::world) fn origin_of(&self, message: MessageId, node: NodeId) -> Did {
+        let plan = &self.streams().plan;
+        plan.extra_accounts
+            .get(message)
+            .map_or_else(|| self.account_of(node), |account| account.did(plan.seed))
+    }
+
+    /// The signer of a message from an extra account. Such an account delegates to its node's current key.
+    pub(super) fn extra_signer(&self, message: MessageId) -> Option<Arc<Signer>> {
+        let RunState { plan, nodes, .. } = self.streams();
+        let account = plan.extra_accounts.get(message)?;
+        let Identity { rotations, issued, .. } = nodes[account.node.index()].identity;
+        Some(delegate(
+            plan,
+            account.node,
+            &account.key_pair(plan.seed),
+            FIRST_DELEGATEE_KEY + rotations,
+            issued,
+        ))
+    }
+
     /// Delegates the node's account to a new key.
     pub(in crate::protections::streams::world) fn rotate_delegatee(&mut self, node: NodeId) {
         let issued = self.wall_now(node);

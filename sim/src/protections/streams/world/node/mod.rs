@@ -57,6 +57,8 @@ struct Process {
     /// The number of this boot.
     life: Life,
     engine: EngineNode,
+    /// The signer that the engine gets for its next call, instead of the node's own.
+    next_signer: Arc<Mutex<Option<Arc<Signer>>>>,
     config: StreamsConfig,
     connections: Mutex<Connections>,
     plan: Arc<Plan>,
@@ -121,7 +123,12 @@ impl Process {
             streams = streams.declaring(namespace::declaration(settings.delegates_message_limit));
             namespace = Some(application);
         }
-        let current_signer = move || shared.with(|world| StreamsWorld(world).signer(node));
+        let next_signer = Arc::new(Mutex::new(None));
+        let chosen_signer = Arc::clone(&next_signer);
+        let current_signer = move || {
+            let chosen = chosen_signer.lock().unwrap_or_else(PoisonError::into_inner).take();
+            chosen.unwrap_or_else(|| shared.with(|world| StreamsWorld(world).signer(node)))
+        };
         let mut engine = EngineNode::new(streams, current_signer);
         let limits = configuration::reassembly_limits(&plan);
         if let Some(chunks) = plan.config.links.chunks {
@@ -134,6 +141,7 @@ impl Process {
             node,
             life,
             engine,
+            next_signer,
             config,
             connections: Mutex::default(),
             plan,
@@ -149,6 +157,12 @@ impl Process {
             pipeline_auditor: audit.auditor(Component::Pipeline, node),
             mail_drain_auditor: audit.auditor(Component::MailDrain, node),
         })
+    }
+
+    /// Makes the engine's next reservation or signature one of the account that sends `message`.
+    fn choose_signer(&self, message: MessageId) {
+        let signer = self.with_world(|world| world.extra_signer(message));
+        *self.next_signer.lock().unwrap_or_else(PoisonError::into_inner) = signer;
     }
 
     fn reassembly_model(&self) -> MutexGuard<'_, ReassemblyModel> {

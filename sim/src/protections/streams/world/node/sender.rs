@@ -75,6 +75,7 @@ impl Reservations {
             if let Some(deadline) = job.give_up_at {
                 self.next_deadline = Some(self.next_deadline.map_or(deadline, |next| next.min(deadline)));
             }
+            process.choose_signer(job.message);
             self.waiting.push_back((job, process.engine.reserve(destination, class)));
         }
         self.drop_abandoned(process);
@@ -142,8 +143,11 @@ async fn sign_and_send(process: &Process, job: &SendJob, sequence: Sequence) {
         issued: process.machine.host().wall_now(),
         lifetime_ms: process.plan.config.transaction_lifetime_ms,
     };
+    process.choose_signer(message);
     let signed = process.engine.sign(&draft).await.expect("a checked plan's messages are within the limits");
-    let StreamsConfig { network_id, account: origin, .. } = process.config;
+    let StreamsConfig { network_id, account, .. } = process.config;
+    let origin =
+        process.plan.extra_accounts.get(message).map_or(account, |extra| extra.did(process.plan.seed));
     let class = burst_of(&process.plan, message).class;
     // An auditor reports a mismatch as a violation. It is selected if the run checks its invariant.
     if process.verification_auditor.is_selected() {

@@ -118,10 +118,11 @@ impl SimLane<'_> {
         let Inbound { message, tag, .. } = &*frame.inbound;
         let node = self.process.node;
         // A flood is signed by other accounts than that of its node, and a hostile peer records its frame's form.
+        let named_message = message_of(verified.transaction().id);
         let is_replay = message.is_none()
             && tag.form.is_none()
-            && frame.admission().transaction.stream.origin == world.account_of(tag.name.origin);
-        let message = if is_replay { Some(message_of(verified.transaction().id)) } else { *message };
+            && frame.admission().transaction.stream.origin == world.origin_of(named_message, tag.name.origin);
+        let message = if is_replay { Some(named_message) } else { *message };
         let (Some(message), Some(metrics)) = (message, world.metrics()) else { return };
         // A namespace refuses the copies that reach it.
         let in_namespace = || {
@@ -160,7 +161,7 @@ impl SimLane<'_> {
         let signed = verified.transaction();
         let origin = match message {
             // The workload's accounts are known, which saves a hash.
-            Some(_) => self.process.with_world(|world| world.account_of(tag.name.origin)),
+            Some(message) => self.process.with_world(|world| world.origin_of(message, tag.name.origin)),
             None => signed.seal.delegation.delegator.did(),
         };
         let network_id = self.process.config.network_id;
