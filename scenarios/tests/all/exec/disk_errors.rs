@@ -30,6 +30,27 @@ fn a_program_may_refuse_or_exit_after_a_disk_error_but_not_accept() {
 
 #[test]
 #[ignore = "needs strace and python3"]
+fn a_retry_is_a_duplicate_only_if_the_failed_write_can_have_landed() {
+    let scenario = "format = 1\nname = 'one'\nnodes = 2\nload.bursts = 0\nguarantee.restarts = 'forget'\n\
+        script = [{ at_us = '10ms', do = 'send', node = 0, to = 1, count = 6, every_us = '20ms' },\n\
+        { at_us = '60ms', do = 'replay', node = 0, to = 1 },\n\
+        { at_us = '25ms', do = 'FAULT', node = 1, count = 1, lasts_us = '20ms', repeat = 2, repeat_every_us = '40ms' }]";
+    for (fault, mode, code, text) in [
+        ("no-space", "keeps-id", exit::FAILED, "failed to store"),
+        ("no-space", "forgets-id", exit::SUCCESS, "PASSED"),
+        ("no-space", "stops", exit::SUCCESS, "awaits-restart"),
+        ("failed-flush", "keeps-id", exit::SUCCESS, "PASSED"),
+    ] {
+        let project = Project::new()
+            .with_file("one.toml", &scenario.replace("FAULT", fault))
+            .with_file("logs_ids.py", include_str!("logs_ids.py"));
+        let exec = format!("exec --scenario one.toml --seed 0 --no-shrink -- python3 logs_ids.py {mode}");
+        project.assert_run(&exec, code, text);
+    }
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
 fn a_disk_error_excuses_a_stop_only_if_it_has_caused_that() {
     let scenario = "format = 1\nname = 'one'\nnodes = 2\ntime = { chaos_ms = 200, settle_ms = 100 }\n\
         guarantee.new_packets = 'may-refuse'\nload = { bursts = 0, after_quiesce_bursts = 4, messages = 1 }\n\

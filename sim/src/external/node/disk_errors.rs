@@ -11,8 +11,11 @@ use crate::plan::DiskFault;
 use crate::program::ServerAccess;
 use crate::program::plan_fields::PlanFields;
 use crate::program::tested_topics::TopicReport;
+use crate::sorted::SortedMap;
 use crate::tested::Topic;
+use crate::units::MessageId;
 use crate::world::CallErrors;
+use crate::world::disk::State;
 use rustix::io::Errno;
 
 /// The state of the library in one boot.
@@ -22,6 +25,8 @@ pub struct DiskErrors {
     ordered: Option<CallErrors>,
     /// Its latest report.
     seen: ErrorReport,
+    /// The node's files before each message whose first try began during a fault.
+    files_before: SortedMap<MessageId, State>,
 }
 
 /// The call that a fault fails, with its error and their names.
@@ -56,6 +61,30 @@ impl ProgramNode {
         });
         self.boot
             .with_process(|process| process.with_library(|library| library.order_disk_errors(order.as_ref())))
+    }
+
+    /// Call this before a request for the message, so that its retries can be judged by what a failure has left.
+    pub(super) fn remember_files(&mut self, message: MessageId) {
+        // With a server, the message may be stored elsewhere.
+        let is_judged = self.declarations.retries && self.replica.is_none();
+        if is_judged
+            && self.disk_errors.ordered.is_some()
+            && !self.disk_errors.files_before.contains_key(&message)
+        {
+            let files = self.visible_files();
+            self.disk_errors.files_before.insert(message, files);
+        }
+    }
+
+    /// Call this before refusing a retry.
+    pub(super) fn compare_files(&self, message: MessageId) {
+        if self.disk_errors.files_before.get(&message).is_some_and(|before| *before == self.visible_files()) {
+            self.peer.observe(&ServerAccess::FilesUnchanged(message));
+        }
+    }
+
+    fn visible_files(&self) -> State {
+        with_world(&self.peer, |world| world.disk(self.peer.id()).visible_state(&|_| false))
     }
 
     fn drops_failed_pages(&self) -> bool {

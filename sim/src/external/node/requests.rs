@@ -247,6 +247,9 @@ impl ProgramNode {
                 altered,
             });
             self.peer.observe(&ServerAccess::Began(message));
+            if packet.copy == 0 && self.service.is_none() {
+                self.remember_files(message);
+            }
             if self.pending.values().any(|pending| pending.message == Some(message)) {
                 self.peer.observe(&TopicReport::Tried(Topic::Overlaps));
             }
@@ -326,6 +329,7 @@ impl ProgramNode {
     fn decide(&self, packet: Packet, Decision { verdict, reply }: Decision) {
         if matches!(verdict, Verdict::Refuse { .. }) && packet.copy != REPLAYED {
             self.boot.report(Step::Stderr(self.boot.with_session(Session::stderr)));
+            self.compare_files(packet.id());
         }
         if let Some(reply) = reply {
             self.peer.reply(&packet, reply.to_string().into());

@@ -7,6 +7,7 @@
 use super::accepted::{Accepted, Refusal, report_refusal};
 use super::forgery_log::ForgeryLog;
 use super::server_requests::ServerRequests;
+use super::unstored_retries::UnstoredRetries;
 use crate::program::CHALLENGE;
 use crate::program::event::RETRY_REQUESTED;
 use crate::program::guarantee::{Guarantee, NewPackets, Scope};
@@ -36,6 +37,7 @@ pub(in crate::program) struct AcceptedAsGuaranteed {
     postponed: Vec<Refusal>,
     /// The refusals by a service that an effect may still disprove.
     unconfirmed: SortedMap<MessageId, Refusal>,
+    unstored: UnstoredRetries,
 }
 
 #[derive(Clone, Copy)]
@@ -66,6 +68,7 @@ impl Judge for AcceptedAsGuaranteed {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         self.forgeries.track(found.at, event);
         self.track(event);
+        self.unstored.observe(event, |message| !self.pending.contains_key(&message));
         self.check_decision(event, found);
         // The request ends only now, because judging its decision needs the faults that it met. Its end may
         // be what a postponed refusal has been waiting for.
@@ -76,6 +79,19 @@ impl Judge for AcceptedAsGuaranteed {
 
     fn observation(&mut self, node: NodeId, value: &dyn Any, _: &mut Found<'_>) {
         self.server_requests.observe(node, value);
+    }
+
+    fn end(&mut self, found: &mut Found<'_>) {
+        for Refusal { node, message, why, .. } in self.unstored.taken_for_duplicates() {
+            if self.pending.remove(&message).is_some() {
+                let name = found.name(message);
+                let text = format!(
+                    "refused the retry of message {name} as {why}, although it had failed to store that message and \
+                     never acted on it; a failed write must not leave the message marked as seen"
+                );
+                found.violation_about(ViolationSubject::message(node, message), text);
+            }
+        }
     }
 }
 
@@ -120,6 +136,12 @@ impl AcceptedAsGuaranteed {
         // The refusal is right if the message was already acted on, such as through an attacker's copy.
         let Some(route) = self.pending.get(&message).copied() else { return found.checked() };
         let refusal = Refusal { node, message, copy, why };
+        let is_permitted = why == CHALLENGE
+            || found.is_expected(node, why)
+            || self.guarantee.new_packets == NewPackets::MayRefuse;
+        if !is_permitted && self.server_requests.is_unstored(node, message) {
+            self.unstored.refusals.push(refusal);
+        }
         match self.guarantee.new_packets {
             _ if why != CHALLENGE
                 && !found.is_expected(node, why)

@@ -12,6 +12,7 @@ mod refusal_bound;
 mod server_requests;
 #[cfg(test)]
 mod tests;
+mod unstored_retries;
 
 pub use accepted::Accepted;
 pub(super) use accepted_as_guaranteed::AcceptedAsGuaranteed;

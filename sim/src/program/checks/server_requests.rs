@@ -20,6 +20,8 @@ pub(crate) enum ServerAccess {
     MetFault,
     /// A write or a flush of the node has failed. It may refuse until it accepts again or restarts.
     DiskError,
+    /// The node is about to refuse a retry, although its files are as they were before the message's first try.
+    FilesUnchanged(MessageId),
 }
 
 #[derive(PartialEq)]
@@ -35,6 +37,7 @@ struct Request {
     /// the memory of a process that handles both.
     may_have_recorded: bool,
     has_met_fault: bool,
+    are_files_unchanged: bool,
 }
 
 #[derive(Default)]
@@ -59,7 +62,14 @@ impl ServerRequests {
         match value.downcast_ref::<ServerAccess>() {
             Some(&ServerAccess::Began(message)) => {
                 let may_have_recorded = self.mark_recorded(node, message);
-                self.current.push(Request { node, message, may_have_recorded, has_met_fault: false });
+                let request = Request {
+                    node,
+                    message,
+                    may_have_recorded,
+                    has_met_fault: false,
+                    are_files_unchanged: false,
+                };
+                self.current.push(request);
             }
             Some(&ServerAccess::Reached(message)) => _ = self.mark_recorded(node, message),
             Some(ServerAccess::MetFault) => {
@@ -76,6 +86,11 @@ impl ServerRequests {
                     request.may_have_recorded = true;
                 }
                 self.recovering.insert(node, Trouble::Disk);
+            }
+            Some(&ServerAccess::FilesUnchanged(message)) => {
+                for request in self.current.iter_mut().filter(|request| request.is_for(node, message)) {
+                    request.are_files_unchanged = true;
+                }
             }
             None => {}
         }
@@ -134,6 +149,16 @@ impl ServerRequests {
     fn has_met_fault(&self, node: NodeId, message: MessageId) -> bool {
         self.current.iter().any(|request| request.is_for(node, message) && request.has_met_fault)
             || self.is_in_doubt(message)
+    }
+
+    /// Whether the message is in doubt only because of writes that left no trace, and has met no fault since.
+    pub fn is_unstored(&self, node: NodeId, message: MessageId) -> bool {
+        let mut requests = self.current.iter().filter(|request| request.message == message);
+        let (Some(request), None) = (requests.next(), requests.next()) else { return false };
+        request.node == node
+            && request.are_files_unchanged
+            && !request.has_met_fault
+            && self.is_in_doubt(message)
     }
 
     pub fn is_in_doubt(&self, message: MessageId) -> bool {
