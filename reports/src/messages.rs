@@ -5,7 +5,7 @@ use crate::overview::format_period;
 use groundhog_sim::metrics::{FailureKind, MessageLog, MessageRecord};
 use groundhog_sim::units::SimTime;
 
-const COLUMNS: [&str; 11] = [
+const COLUMNS: [&str; 12] = [
     "message",
     "from",
     "to",
@@ -17,6 +17,7 @@ const COLUMNS: [&str; 11] = [
     "latency_us",
     "times_acted",
     "duplicated_by",
+    "last_reason",
 ];
 
 pub(crate) fn outcome(record: &MessageRecord) -> &'static str {
@@ -47,6 +48,7 @@ pub(crate) fn messages_csv(log: &MessageLog) -> String {
             &latency_ns(record).map_or_else(String::new, |ns| SimTime(ns).as_us().to_string()),
             &record.times_acted.to_string(),
             &duplicated_by.join(" "),
+            record.last_reason.unwrap_or_default(),
         ])
     };
     let mut text = csv::record(&COLUMNS);
@@ -83,5 +85,7 @@ pub(crate) fn sentence(log: &MessageLog, record: &MessageRecord, time_spent: &st
         (false, 1..) => ", but an attacker's copy of it was acted on".to_owned(),
         _ => String::new(),
     };
-    format!("Message {message} from {from} to {to} {result}{cause}{acts}.")
+    let last_copy =
+        record.last_reason.map(|reason| format!(" Its last copy failed as {reason}.")).unwrap_or_default();
+    format!("Message {message} from {from} to {to} {result}{cause}{acts}.{last_copy}")
 }

@@ -81,10 +81,18 @@ pub(super) struct Setback {
     pub failure: &'static Failure,
     pub fault: Option<PeriodId>,
     pub at: SimTime,
-    /// When its latest copy failed.
+    /// When and why its latest copy failed.
     pub latest_at: SimTime,
+    pub latest_failure: &'static Failure,
     /// The faults that the message had met by its latest failure.
     pub met: Periods,
+}
+
+impl Setback {
+    fn new(failure: Failure, fault: Option<PeriodId>, at: SimTime, met: Periods) -> Self {
+        let failure = failure.interned();
+        Self { failure, fault, at, latest_at: at, latest_failure: failure, met }
+    }
 }
 
 /// Who has a mail that the application has not taken yet.
@@ -131,13 +139,13 @@ impl Journey {
 
     /// Records that a copy fails now, and returns the failure that counts.
     pub fn fail(&mut self, failure: Failure, fault: Option<PeriodId>, causes: &Causes) -> &Setback {
-        let failure = failure.interned();
-        let new = Setback { failure, fault, at: causes.now, latest_at: causes.now, met: Periods::new() };
+        let new = Setback::new(failure, fault, causes.now, Periods::new());
         let setback = self.setback.get_or_insert_with(|| Box::new(new.clone()));
         if setback.failure.is_routine && setback.fault.is_none() {
             **setback = Setback { met: std::mem::take(&mut setback.met), ..new };
         }
         setback.latest_at = causes.now;
+        setback.latest_failure = new.failure;
         setback.met.extend(self.route.met(causes));
         if setback.fault.is_none() {
             setback.met.extend(self.route.lingering(causes));
@@ -155,8 +163,7 @@ impl Journey {
             _ if route.is_mail => (STILL_HELD, causes.custody_stall(route.receiver).or(self.diverted_by)),
             _ => (UNEXPLAINED, causes.delay(route)),
         };
-        let failure =
-            Failure { kind: FailureKind::Waiting, reason: "in-flight", loss, is_routine: false }.interned();
-        Setback { failure, fault, at: causes.now, latest_at: causes.now, met: route.met(causes) }
+        let failure = Failure { kind: FailureKind::Waiting, reason: "in-flight", loss, is_routine: false };
+        Setback::new(failure, fault, causes.now, route.met(causes))
     }
 }

@@ -209,7 +209,7 @@ impl Messages {
             let mut setback = journey.conclusion(&self.effects.causes);
             setback.met.extend(setback.fault);
             self.effects.never_delivered(message, route, &setback);
-            let Setback { failure, fault, at: failed_at, latest_at: ended_at, met } = setback;
+            let Setback { failure, fault, at: failed_at, latest_at: ended_at, latest_failure, met } = setback;
             self.count_outcome(failure.kind.id(), 1);
             if failure.kind == FailureKind::Waiting
                 && let Some(counted_until) = journey.counted_until
@@ -227,10 +227,18 @@ impl Messages {
                 self.met_in_window.extend(&met);
             }
             if let Some(record) = self.record(message) {
+                let last_reason = (latest_failure.reason != failure.reason).then_some(latest_failure.reason);
                 let failure = Some(Box::new(*failure));
                 let was_retried = ended_at > failed_at;
-                *record =
-                    MessageRecord { ended_at, was_retried, failure, fault, met, ..std::mem::take(record) };
+                *record = MessageRecord {
+                    ended_at,
+                    was_retried,
+                    failure,
+                    last_reason,
+                    fault,
+                    met,
+                    ..std::mem::take(record)
+                };
             }
         }
         // The monitor of a third-party protection may have counted its messages itself.

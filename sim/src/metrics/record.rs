@@ -21,6 +21,8 @@ pub struct MessageRecord {
     pub was_retried: bool,
     /// `None` if it was delivered.
     pub failure: Option<Box<Failure>>,
+    /// Why its last copy failed, if that differs from the reason of `failure`.
+    pub last_reason: Option<&'static str>,
     /// The fault that made it fail or arrive late.
     pub fault: Option<PeriodId>,
     pub met: Periods,

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 const HEADER: &str =
-    "message,from,to,class,offered_us,outcome,reason,fault,latency_us,times_acted,duplicated_by";
+    "message,from,to,class,offered_us,outcome,reason,fault,latency_us,times_acted,duplicated_by,last_reason";
 
 type Row<'a> = BTreeMap<&'a str, &'a str>;
 
