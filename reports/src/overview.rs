@@ -56,7 +56,16 @@ pub(crate) fn period_lines(totals: &Totals, omitted: Option<&str>) -> Vec<(Strin
     lines
 }
 
-/// What held in a run that has passed, and why its losses are no failure. It continues a sentence.
+/// The invariants that judge undelivered messages, each with what it shows. The first that a run has checked is named.
+const CHECKS_OF_LOSSES: [(&str, &str); 5] = [
+    ("streams/honest", "no message was taken for a duplicate or deleted unless its loss was necessary"),
+    ("guard/true-refusal", "the reasons of refusals were true"),
+    ("registry/true-refusal", "the reasons of refusals were true"),
+    ("receipts/each-attempt-once", "no new attempt was taken for a duplicate"),
+    ("program/accepted", "no new message in order was refused without a permitted reason"),
+];
+
+/// What held in a run that has passed, and what was checked about its losses. It continues a sentence.
 pub(crate) fn explain_pass(plan: &Plan, totals: &Totals) -> String {
     // Only a built-in protection is known to report every act.
     let has_acted_once = plan.protection.can_check_rest() && totals.intended > 0 && totals.duplicates() == 0;
@@ -73,7 +82,9 @@ pub(crate) fn explain_pass(plan: &Plan, totals: &Totals) -> String {
         text += ", and every node recovered";
     }
     if totals.dispatched < totals.intended {
-        text += "; losses are allowed, because no delivery is promised through a fault or past a limit";
+        let check = CHECKS_OF_LOSSES.iter().find(|(id, _)| named_count(totals, CHECKED, id) > Some(0));
+        text += "; ";
+        text += check.map_or("it was not checked whether the losses were necessary", |(_, result)| result);
     }
     text
 }

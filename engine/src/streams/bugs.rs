@@ -42,4 +42,6 @@ crate::bugs::list! { BUILT_IN_PROTECTION "docs/streams.md";
     MailHeldUnadmitted "mail-held-unadmitted" "Mail for an absent node is held without being admitted by its holder.";
     FairClaimNotEnforced "fair-claim-not-enforced" "All slots together are held to the pool, but one slot may take more than its fair share of it.";
     DepartedChunksKept "departed-chunks-kept" "The chunks of a peer that has left are never evicted, and are kept after they expire, until the memory for chunks is full.";
+    DrainPassesRefusedMail "drain-passes-refused-mail" "A drain pass goes on with the later mail of a stream after a temporary refusal, so that the refused mail becomes stale.";
+    TombstoneBeforeAdmission "tombstone-before-admission" "A reassembled message gets its tombstone before it is admitted, so that its retries are dropped if the admission fails.";
 }

@@ -443,6 +443,10 @@ impl Streams {
         self.read(|tables| tables.stream_count(table)).unwrap_or(0)
     }
 
+    pub(super) fn has_in_custody(&self, digest: &Digest) -> bool {
+        self.read(|tables| tables.custody().iter().any(|held| held.entry.digest == *digest)).unwrap_or(false)
+    }
+
     /// Copies the tables. Returns `None` if the node has no store.
     #[doc(hidden)]
     pub fn snapshot(&self) -> Option<Snapshot> {

@@ -15,14 +15,16 @@
 //! message, so a peer may send the remaining chunks after it reconnects. An incomplete message counts against
 //! its peer's limits until it expires.
 //!
-//! The receiver keeps a *tombstone* for each reassembled message until the message expires, so that a
-//! retransmission is dropped early. Their number is bounded, so they are only an optimisation; the replay
-//! window provides the guarantee.
+//! A node keeps a *tombstone* for each reassembled message that it has admitted, until the message expires, so
+//! that a retransmission is dropped early. A message that it has refused or only forwarded gets none, because its
+//! retry may still be delivered. Their number is bounded, so they are only an optimisation; the replay window
+//! provides the guarantee.
 
 mod reassembly;
 #[cfg(test)]
 mod tests;
 
+pub(super) use reassembly::Tombstone;
 pub use reassembly::{Reassembled, Reassembly, ReassemblyCounters, ReassemblyLimits, Rejected};
 
 use super::message::MessageKind;

@@ -9,7 +9,8 @@
 //!
 //! A peer's entries outlast its connection, because its frames may still be queued and it may reconnect. Keys
 //! cost a stranger nothing, so a node *evicts* the peers that have no connection, least recently active first:
-//! if a connected peer needs their memory, or beyond [`PEERS_MAX`] or [`TOMBSTONES_MAX`].
+//! if a connected peer needs their memory, or beyond [`PEERS_MAX`]. Beyond [`TOMBSTONES_MAX`], such peers lose
+//! only their tombstones.
 
 use super::{CHUNK_DATA_MAX_BYTES, CHUNKS_MAX, Chunk, Envelope, MESSAGE_MAX_BYTES, MessageKey};
 use crate::bugs::{Bug, Bugs};
@@ -197,28 +198,38 @@ impl Pending {
 
 /// Remembers a completed message until it expires.
 #[derive(Debug)]
-struct Tombstone {
+pub(in crate::streams) struct Tombstone {
     key: MessageKey,
     expires: WallMs,
+}
+
+impl Tombstone {
+    pub const fn of(envelope: &Envelope) -> Self {
+        Self { key: envelope.key(), expires: envelope.issued.plus_ms(envelope.lifetime_ms) }
+    }
 }
 
 /// The reassembly state of one peer.
 #[derive(Debug, Default)]
 pub(super) struct Peer {
     pub(super) pending: BTreeMap<MessageKey, Pending>,
-    /// In order of completion. On overflow, the oldest is dropped.
+    /// Oldest first. On overflow, the oldest is dropped.
     tombstones: VecDeque<Tombstone>,
     /// The total cost of `pending`.
     cost_bytes: usize,
     /// None of its entries expires before this time.
     next_expiry: WallMs,
-    /// The value of [`Reassembly::stored_chunks`] after its latest chunk.
+    /// The value of [`Reassembly::added_entries`] after its latest chunk or tombstone.
     last_active: u64,
 }
 
 impl Peer {
     fn is_empty(&self) -> bool {
         self.pending.is_empty() && self.tombstones.is_empty()
+    }
+
+    fn has_tombstone(&self, key: MessageKey) -> bool {
+        self.tombstones.iter().any(|tombstone| tombstone.key == key)
     }
 
     fn expiries(&self) -> impl Iterator<Item = WallMs> {
@@ -235,7 +246,7 @@ pub struct Reassembly {
     pub(super) peers: IndexMap<Did, Peer, FxBuildHasher>,
     by_expiry: BTreeSet<(WallMs, Did)>,
     by_activity: BTreeMap<u64, Did>,
-    stored_chunks: u64,
+    added_entries: u64,
     cost_bytes: usize,
     pending_messages: usize,
     tombstones: usize,
@@ -259,7 +270,7 @@ impl Reassembly {
             peers: IndexMap::default(),
             by_expiry: BTreeSet::new(),
             by_activity: BTreeMap::new(),
-            stored_chunks: 0,
+            added_entries: 0,
             cost_bytes: 0,
             pending_messages: 0,
             tombstones: 0,
@@ -276,9 +287,25 @@ impl Reassembly {
 
     /// Takes the chunk of a verified envelope that arrived from `peer` at `now`.
     ///
+    /// A complete message gets its tombstone at once, so its later copies are dropped even if the caller then
+    /// refuses it. A [`Node`](crate::streams::node::Node) waits for the admission instead.
+    ///
     /// # Errors
     /// [`Rejected`].
     pub fn take(&mut self, peer: Did, envelope: &Envelope, now: WallMs) -> Result<Reassembled, Rejected> {
+        let result = self.take_without_tombstone(peer, envelope, now);
+        if let Ok(Reassembled::Complete(_)) = result {
+            self.add_tombstone(peer, Tombstone::of(envelope));
+        }
+        result
+    }
+
+    pub(in crate::streams) fn take_without_tombstone(
+        &mut self,
+        peer: Did,
+        envelope: &Envelope,
+        now: WallMs,
+    ) -> Result<Reassembled, Rejected> {
         let cost = envelope.chunk.data.len() + self.limits.slot_cost_bytes;
         if self.bugs.has(Bug::DepartedChunksKept) && self.has_room_for(cost, 1) {
             self.expire_peer(peer, now);
@@ -332,7 +359,7 @@ impl Reassembly {
         let chunk = &envelope.chunk;
         let empty_state = Peer::default();
         let peer_state = self.peers.get(&peer).unwrap_or(&empty_state);
-        if peer_state.tombstones.iter().any(|tombstone| tombstone.key == key) {
+        if peer_state.has_tombstone(key) {
             return Ok(Reassembled::AlreadyComplete);
         }
         let earlier_bytes = match peer_state.pending.get(&key) {
@@ -362,14 +389,11 @@ impl Reassembly {
         let new_messages = usize::from(!peer_state.pending.contains_key(&key));
         while !self.has_room_for(cost, new_messages) {
             let is_connected = self.connections.as_ref().is_some_and(|open| open.is_connected(&peer));
-            if !is_connected || !self.evict_one() {
+            if !is_connected || self.remove_departed(|_| true).is_none() {
                 return Err(Rejected::Full { limit: limits.cost_bytes });
             }
         }
-        let mut peer_state = self.remove_peer(peer).unwrap_or_default();
-        if self.peers.len() >= PEERS_MAX {
-            self.evict_one();
-        }
+        let mut peer_state = self.begin_entry(peer, envelope.issued.plus_ms(envelope.lifetime_ms));
         let outcome = self.store_chunk(&mut peer_state, envelope, cost);
         self.insert_peer(peer, peer_state);
         Ok(outcome)
@@ -380,20 +404,28 @@ impl Reassembly {
         self.cost_bytes + chunk_cost + charged_messages * MESSAGE_OVERHEAD_BYTES <= self.limits.cost_bytes
     }
 
-    /// Evicts the least recently active peer that has no connection. Returns `false` if there is none.
-    fn evict_one(&mut self) -> bool {
-        let Some(connections) = &self.connections else { return false };
-        let departed = self.by_activity.values().copied().find(|peer| !connections.is_connected(peer));
-        departed.and_then(|peer| self.remove_peer(peer)).is_some()
+    /// Removes the least recently active peer that has no connection and whose state `is_wanted`.
+    fn remove_departed(&mut self, is_wanted: impl Fn(&Peer) -> bool) -> Option<(Did, Peer)> {
+        let connections = self.connections.as_ref()?;
+        let is_candidate = |peer: &Did| is_wanted(&self.peers[peer]) && !connections.is_connected(peer);
+        let peer = self.by_activity.values().copied().find(is_candidate)?;
+        Some((peer, self.remove_peer(peer)?))
+    }
+
+    /// Removes a peer's state, and prepares it for a new chunk or tombstone.
+    fn begin_entry(&mut self, peer: Did, expires: WallMs) -> Peer {
+        let peer_state = self.remove_peer(peer).unwrap_or_default();
+        // Losing tombstones costs no message, so a peer without chunks goes first.
+        if self.peers.len() >= PEERS_MAX && self.remove_departed(|peer| peer.pending.is_empty()).is_none() {
+            self.remove_departed(|_| true);
+        }
+        self.added_entries += 1;
+        let next_expiry = if peer_state.is_empty() { expires } else { peer_state.next_expiry.min(expires) };
+        Peer { next_expiry, last_active: self.added_entries, ..peer_state }
     }
 
     /// Stores a chunk that has passed all checks, and returns its message if that is now complete.
-    fn store_chunk(&mut self, peer_state: &mut Peer, envelope: &Envelope, cost: usize) -> Reassembled {
-        let expires = envelope.issued.plus_ms(envelope.lifetime_ms);
-        peer_state.next_expiry =
-            if peer_state.is_empty() { expires } else { peer_state.next_expiry.min(expires) };
-        self.stored_chunks += 1;
-        peer_state.last_active = self.stored_chunks;
+    fn store_chunk(&self, peer_state: &mut Peer, envelope: &Envelope, cost: usize) -> Reassembled {
         let key = envelope.key();
         let pending = peer_state.pending.entry(key).or_insert_with(|| Pending::for_envelope(envelope));
         pending.insert(&envelope.chunk);
@@ -401,32 +433,40 @@ impl Reassembly {
         if pending.chunks.len() < pending.total as usize {
             return Reassembled::Waits;
         }
-
-        // The message is complete, so a tombstone replaces its buffers.
         let complete = peer_state.pending.remove(&key).expect("the message was just updated");
         peer_state.cost_bytes -= complete.cost(self.limits.slot_cost_bytes);
-        self.add_tombstone(peer_state, Tombstone { key, expires });
         Reassembled::Complete(complete.into_message())
     }
 
     /// Drops the peer's oldest tombstone if there is no room for another.
-    fn add_tombstone(&mut self, peer_state: &mut Peer, tombstone: Tombstone) {
-        let tombstones = &mut peer_state.tombstones;
-        tombstones.push_back(tombstone);
-        let has_room =
-            tombstones.len() <= self.limits.tombstones && self.make_room_for_tombstones(tombstones.len());
-        if !has_room {
-            tombstones.pop_front();
+    pub(in crate::streams) fn add_tombstone(&mut self, peer: Did, tombstone: Tombstone) {
+        let Tombstone { key, expires } = tombstone;
+        if self.peers.get(&peer).is_some_and(|peer_state| peer_state.has_tombstone(key)) {
+            return;
+        }
+        let mut peer_state = self.begin_entry(peer, expires);
+        peer_state.tombstones.push_back(tombstone);
+        let count = peer_state.tombstones.len();
+        if count > self.limits.tombstones || !self.make_room_for_tombstones(count) {
+            peer_state.tombstones.pop_front();
             self.counters.tombstones_overflowed += 1;
         }
+        // Another copy may have begun to arrive during the admission. The tombstone keeps it from completing.
+        if !peer_state.tombstones.is_empty()
+            && let Some(copy) = peer_state.pending.remove(&key)
+        {
+            peer_state.cost_bytes -= copy.cost(self.limits.slot_cost_bytes);
+        }
+        self.insert_peer(peer, peer_state);
     }
 
-    /// Evicts peers until `count` more tombstones fit, and returns whether they do.
+    /// Drops the tombstones of departed peers until `count` more fit, and returns whether they do.
     fn make_room_for_tombstones(&mut self, count: usize) -> bool {
         while self.tombstones + count > TOMBSTONES_MAX {
-            if !self.evict_one() {
+            let Some((peer, peer_state)) = self.remove_departed(|peer| !peer.tombstones.is_empty()) else {
                 return false;
-            }
+            };
+            self.insert_peer(peer, Peer { tombstones: VecDeque::new(), ..peer_state });
         }
         true
     }

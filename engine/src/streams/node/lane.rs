@@ -21,7 +21,7 @@ use super::{Application, Frame, Node, ReceiveError, Route, Step, Transport};
 use crate::bugs::Bug;
 use crate::identity::Did;
 use crate::locked;
-use crate::streams::chunks::{Envelope, Reassembled};
+use crate::streams::chunks::{Envelope, Reassembled, Tombstone};
 use crate::streams::inbox::WitnessError;
 use crate::streams::message::MessageKind;
 use crate::streams::payload::Payload;
@@ -81,6 +81,8 @@ struct Candidate {
     route: Route,
     /// Whether it is treated as admitted without a replay check. Only an injected bug sets this.
     skips_admission: bool,
+    /// Set if it was reassembled from chunks.
+    tombstone: Option<Box<Tombstone>>,
 }
 
 /// A message that waits for its verdict.
@@ -90,6 +92,7 @@ struct Submitted<Tag> {
     message: Verified,
     /// `None` if an injected bug skipped admission.
     admission: Option<Admitting>,
+    tombstone: Option<Box<Tombstone>>,
 }
 
 /// Whether this is a chunk of a lookup that a relay has split. The relay does not know where the lookup ends,
@@ -144,7 +147,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
                 return Ok(None);
             }
             if self.node.is_injected(Bug::RelayHeaderTrusted) {
-                return Ok(Some(Candidate { message, route, skips_admission: true }));
+                return Ok(Some(Candidate { message, route, skips_admission: true, tombstone: None }));
             }
             return Err(ReceiveError::OtherDestination(destination));
         }
@@ -156,7 +159,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         // admission.
         let bug = if route == Route::Hold { Bug::MailHeldUnadmitted } else { Bug::RequestRunsUnadmitted };
         let skips_admission = !is_signed_for_us && self.node.is_injected(bug);
-        Ok(Some(Candidate { message, route, skips_admission }))
+        Ok(Some(Candidate { message, route, skips_admission, tombstone: None }))
     }
 
     /// The route that applies to a message whose header specifies `route`. Any peer can ask this node to hold a
@@ -190,7 +193,9 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
             // result is dropped.
             drop(node.streams.admit(chunk, arrival));
         }
-        let Some(payload) = self.reassemble(chunk, tag)? else { return Ok(None) };
+        // The envelope holds the chunk's bytes, and the fields that identify the whole message.
+        let envelope = Envelope::of(chunk)?;
+        let Some(payload) = self.reassemble(&envelope, tag)? else { return Ok(None) };
         let message = self.verify(payload).await?;
         let route = self.permitted_route(&message, route)?;
         let destination = message.transaction().destination;
@@ -211,24 +216,22 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
             message,
             route,
             skips_admission: node.is_injected(Bug::TombstonesInsteadOfWindow),
+            tombstone: Some(Box::new(Tombstone::of(&envelope))),
         }))
     }
 
     /// Buffers a chunk and reports the step. Returns the unverified payload if the chunk completes it.
-    fn reassemble(&self, chunk: &Verified, tag: &mut T::Tag) -> Result<Option<Payload>, ReceiveError> {
-        // The envelope holds the chunk's bytes, and the fields that identify the whole message.
-        let envelope = Envelope::of(chunk)?;
+    fn reassemble(&self, envelope: &Envelope, tag: &mut T::Tag) -> Result<Option<Payload>, ReceiveError> {
         let now = self.node.streams.host.wall_now();
         let mut reassembly = locked(&self.node.reassembly);
         let counters_before = *reassembly.counters();
-        let result = reassembly.take(self.peer, &envelope, now);
-        let step = Step::Chunk {
-            envelope: &envelope,
-            now,
-            result: &result,
-            before: &counters_before,
-            reassembly: &reassembly,
+        let result = if self.node.is_injected(Bug::TombstoneBeforeAdmission) {
+            reassembly.take(self.peer, envelope, now)
+        } else {
+            reassembly.take_without_tombstone(self.peer, envelope, now)
         };
+        let step =
+            Step::Chunk { envelope, now, result: &result, before: &counters_before, reassembly: &reassembly };
         self.application.observe(tag, step);
         // Opening a complete message takes time in proportion to its length, so other lanes must not wait.
         drop(reassembly);
@@ -275,7 +278,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
 
     /// Stages an admission and queues the message for the second stage.
     fn submit(&self, candidate: Candidate, mut tag: T::Tag) {
-        let Candidate { message, route, skips_admission } = candidate;
+        let Candidate { message, route, skips_admission, tombstone } = candidate;
         let source = self.transport.source(&tag);
         let introducer = source.introducer;
         // The link is the state of the frame's connection. It is `None` if there is no open connection.
@@ -287,7 +290,8 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         // `admit_here` does not check the destination, which `unpack` has already done.
         let admission =
             if skips_admission { None } else { Some(self.node.streams.admit_here(&message, arrival)) };
-        locked(&self.backlog).submitted.push_back(Box::new(Submitted { tag, route, message, admission }));
+        let submitted = Box::new(Submitted { tag, route, message, admission, tombstone });
+        locked(&self.backlog).submitted.push_back(submitted);
     }
 
     /// The second stage. It ends when the backlog is closed and empty.
@@ -309,13 +313,17 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
 
     /// Waits for the verdict. An admitted message is then dispatched, or stored if it is mail to hold.
     async fn dispatch_if_admitted(&self, submitted: &mut Submitted<T::Tag>) {
-        let Submitted { tag, route, message, admission } = submitted;
+        let Submitted { tag, route, message, admission, tombstone } = submitted;
         // The name of the stream's record, which is needed only to report the result.
         let record = admission.as_ref().and_then(Admitting::record);
         let Some(result) = self.wait_for_verdict(admission.as_mut(), tag).await else {
             self.application.observe(tag, Step::TimedOut);
             return;
         };
+        let is_in_window = matches!(result, Ok(_) | Err(AdmitError::Replay { .. }));
+        if is_in_window && let Some(tombstone) = tombstone.take() {
+            locked(&self.node.reassembly).add_tombstone(self.peer, *tombstone);
+        }
         self.application.observe(tag, Step::Answered { message, record, result: &result });
         let Ok(verdict) = result else { return };
         if *route == Route::Hold {

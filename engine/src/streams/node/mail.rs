@@ -6,17 +6,21 @@
 //! this *untaken* mail in memory, and dispatches it only once per boot.
 
 use super::{Application, Node, ReceiveError, Step};
+use crate::bugs::Bug;
 use crate::commit::CommitError;
+use crate::identity::signing::PublicKey;
 use crate::locked;
 use crate::streams::inbox::{HeldMail, WitnessError};
-use crate::streams::key::StreamKey;
+use crate::streams::key::{Class, StreamKey};
 use crate::streams::record::Introducer;
+use crate::streams::transaction::DecodeError;
 use crate::streams::verify::Verified;
 use crate::streams::window::Digest;
 use crate::streams::{AdmitError, Arrival, Refusal, TakeError, spent};
-use crate::units::Sequence;
+use crate::units::{Sequence, WallMs};
 use bytes::Bytes;
 use scopeguard::ScopeGuard;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// One mail, as read from a carrier. Its contents are untrusted. `Tag` is the caller's own data about it,
 /// which the node passes back to the callbacks.
@@ -34,18 +38,59 @@ impl<Tag> Mail<Tag> {
     }
 }
 
+/// A mail of one pass, decoded but not verified.
+struct DecodedMail<Tag> {
+    digest: Digest,
+    held: Result<HeldMail, DecodeError>,
+    tag: Tag,
+}
+
+impl<Tag> DecodedMail<Tag> {
+    /// It identifies the stream, because all valid mail has the same destination and class.
+    fn claimed_origin(&self) -> Option<PublicKey> {
+        Some(self.held.as_ref().ok()?.payload.transaction.seal.delegation.delegator)
+    }
+
+    fn claimed_sequence(&self) -> Option<Sequence> {
+        Some(self.held.as_ref().ok()?.payload.transaction.sequence)
+    }
+}
+
+/// Sorts the mail of each stream by its sequence, and keeps the turns that the streams have in `inbox`. Carriers
+/// can hold different parts of a stream, and the later part would make the earlier one stale.
+fn decode_in_order<Tag>(inbox: Vec<Mail<Tag>>) -> Vec<DecodedMail<Tag>> {
+    let mut mails = Vec::new();
+    for Mail { digest, bytes, tag } in inbox {
+        mails.push(DecodedMail { digest, held: HeldMail::decode(bytes), tag });
+    }
+    let turns: Vec<_> = mails.iter().map(DecodedMail::claimed_origin).collect();
+    mails.sort_by_key(DecodedMail::claimed_sequence);
+    let mut by_origin: BTreeMap<_, VecDeque<_>> = BTreeMap::new();
+    for mail in mails {
+        by_origin.entry(mail.claimed_origin()).or_default().push_back(mail);
+    }
+    let next_of =
+        |origin| by_origin.get_mut(origin).and_then(VecDeque::pop_front).expect("each mail has a turn");
+    turns.iter().map(next_of).collect()
+}
+
 /// What a drain pass does after trying to deliver a mail.
 enum Disposition {
-    /// Leaves it with its carriers, until it is taken or for another attempt.
+    /// Leaves it with its carriers, until it is taken or expires.
     Keep,
     /// Deletes it, because it can never be delivered.
     Discard,
-    /// Leaves it and ends the pass, because later mail would be refused too.
-    Stop,
+    /// Leaves it for the next pass, with the later mail of its stream, which would move the window past it.
+    PauseStream,
+    /// Leaves it for the next pass, with all other new mail, which would be refused too.
+    PauseAll,
 }
 
 impl Node {
-    /// Verifies, admits and dispatches mail in order. Stops early if custody is full.
+    /// Verifies, admits and dispatches mail, that of each stream in the order of its sequences.
+    ///
+    /// After a temporary refusal, such as the quota or a failed write, the rest of that stream waits for the next
+    /// call. If custody is full, all new mail does.
     ///
     /// Dispatched mail stays in custody and is dispatched again after a restart. The application must
     /// therefore act on it only after [`Node::take_mail`] has succeeded.
@@ -61,14 +106,25 @@ impl Node {
             // Has no effect unless `Bug::CustodyDroppedOnAbsentCarrier` is injected.
             self.streams.drained(&[]);
         }
-        for Mail { digest, bytes, mut tag } in inbox {
+        let mut paused_origins = BTreeSet::new();
+        let mut are_all_paused = false;
+        for mail in decode_in_order(inbox) {
+            let origin = mail.claimed_origin();
+            let DecodedMail { digest, held, mut tag } = mail;
             if locked(&self.untaken_mail).contains_key(&digest) {
                 continue;
             }
-            match self.deliver_mail(bytes, &mut tag, application).await {
+            // Mail in custody never waits. It moves no window, and only taking it makes room for the rest.
+            let is_paused = are_all_paused || paused_origins.contains(&origin);
+            if is_paused && !self.streams.has_in_custody(&digest) {
+                continue;
+            }
+            match self.deliver_mail(held, &mut tag, application).await {
                 Disposition::Keep => {}
                 Disposition::Discard => discard(tag),
-                Disposition::Stop => return,
+                Disposition::PauseStream if self.is_injected(Bug::DrainPassesRefusedMail) => {}
+                Disposition::PauseStream => _ = paused_origins.insert(origin),
+                Disposition::PauseAll => are_all_paused = true,
             }
         }
     }
@@ -96,14 +152,18 @@ impl Node {
     /// Verifies, admits and dispatches one mail.
     async fn deliver_mail<Tag>(
         &self,
-        bytes: Bytes,
+        held: Result<HeldMail, DecodeError>,
         tag: &mut Tag,
         application: &impl Application<Tag>,
     ) -> Disposition {
-        let message = match self.verify_mail(bytes).await {
+        let message = match self.verify_mail(held.clone(), self.streams.host.wall_now()).await {
             Ok(message) => message,
-            // The holder's clock is ahead of ours, so a later pass may succeed.
-            Err(ReceiveError::Mail(WitnessError::HeldAhead { .. })) => return Disposition::Keep,
+            // The holder's clock is ahead of ours, so a later pass may succeed. Only mail that will be valid by
+            // then may hold up its stream, because anyone can claim an origin.
+            Err(ReceiveError::Mail(WitnessError::HeldAhead { held: held_at, .. })) => {
+                let will_be_valid = self.verify_mail(held, held_at).await.is_ok();
+                return if will_be_valid { Disposition::PauseStream } else { Disposition::Keep };
+            }
             Err(error) => {
                 application.observe(tag, Step::Rejected(&error));
                 return Disposition::Discard;
@@ -137,10 +197,17 @@ impl Node {
                 Refusal::RelayCustodyFull { .. }
                 | Refusal::Unscheduled(_)
                 | Refusal::Commit(CommitError::Unscheduled),
-            )) => Disposition::Stop,
-            // Other refusals, such as the quota or a failed write, can be temporary.
-            Err(_) => Disposition::Keep,
+            )) => Disposition::PauseAll,
+            // Waiting would not help these, so they must not hold up their stream.
+            Err(AdmitError::Spent { .. }) => Disposition::Keep,
+            Err(_) if self.exceeds_byte_burst(&message) => Disposition::Keep,
+            Err(_) => Disposition::PauseStream,
         }
+    }
+
+    fn exceeds_byte_burst(&self, mail: &Verified) -> bool {
+        let data_bytes = mail.transaction().data().len() as u64;
+        self.streams.config.quota.is_some_and(|quota| !quota.can_ever_admit(Class::Application, data_bytes))
     }
 
     /// Records the mail as untaken, and returns `false` if it already was.
@@ -156,11 +223,14 @@ impl Node {
         is_new
     }
 
-    /// Decodes held mail, and verifies it as of the time at which its holder accepted it.
-    async fn verify_mail(&self, bytes: Bytes) -> Result<Verified, ReceiveError> {
-        let held = HeldMail::decode(bytes)?;
+    /// Verifies held mail as of the time at which its holder accepted it.
+    async fn verify_mail(
+        &self,
+        held: Result<HeldMail, DecodeError>,
+        now: WallMs,
+    ) -> Result<Verified, ReceiveError> {
+        let held = held?;
         let account = self.streams.config.account;
-        let now = self.streams.host.wall_now();
         // The processor time to charge. The argument is the number of signatures to create.
         let decoding_work = held.work(0);
         Ok(self.with_verifier(decoding_work, |verifier| held.witness(account, now, verifier)).await?)

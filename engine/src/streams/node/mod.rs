@@ -11,6 +11,8 @@ mod application;
 mod connection;
 mod lane;
 mod mail;
+#[cfg(test)]
+mod mail_order_tests;
 mod send;
 #[cfg(test)]
 mod tests;

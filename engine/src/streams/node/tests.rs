@@ -290,13 +290,33 @@ async fn chunked_mail_is_held_once_across_a_crash() {
 
 #[tokio::test(start_paused = true)]
 async fn a_failed_write_prevents_dispatch() {
-    let frames = application_frames(receiver().account(), SHORT_BYTES).await;
-    let machine = TestMachine::new();
-    let node = boot(&machine, receiver()).await;
-    // Only the next write fails. Its admission is rolled back, so the same frame is then not a replay.
-    machine.fail("write", "", DiskErrorKind::NoSpace);
-    assert_eq!(receive(&node, Route::Local, &frames).await, ["persistence"]);
-    assert_eq!(receive(&node, Route::Local, &frames).await, ["dispatched"]);
+    for length in [SHORT_BYTES, LONG_BYTES] {
+        let frames = application_frames(receiver().account(), length).await;
+        let machine = TestMachine::new();
+        let node = boot(&machine, receiver()).await;
+        // Only the next write fails. Its admission is rolled back, so the same frames are then not a replay.
+        machine.fail("write", "", DiskErrorKind::NoSpace);
+        assert_eq!(receive(&node, Route::Local, &frames).await, ["persistence"]);
+        assert_eq!(receive(&node, Route::Local, &frames).await, ["dispatched"], "{length} bytes");
+    }
+}
+
+#[tokio::test]
+async fn an_admission_frees_the_chunks_of_later_copies_and_drops_the_rest() {
+    let frames = application_frames(receiver().account(), LONG_BYTES).await;
+    let node = boot(&TestMachine::new(), receiver()).await;
+    assert_eq!(receive(&node, Route::Local, &[&frames, &frames[..1]].concat()).await, ["dispatched"]);
+    assert!(receive(&node, Route::Local, &frames).await.is_empty());
+    assert_eq!(node.read_reassembly(Reassembly::cost_bytes), 0);
+}
+
+#[tokio::test]
+async fn a_relay_forwards_the_retry_of_a_long_lookup() {
+    let frames = signed_frames(LOOKUP, receiver().account(), LONG_BYTES).await;
+    let relay = boot(&TestMachine::new(), receiver()).await;
+    for _ in 0..2 {
+        assert_eq!(receive(&relay, Route::Forward, &frames).await, ["forwarded"]);
+    }
 }
 
 #[tokio::test(start_paused = true)]

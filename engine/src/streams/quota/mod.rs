@@ -102,6 +102,11 @@ impl QuotaConfig {
         }
         Ok(Self { lanes })
     }
+
+    /// Whether a message with this much data fits a full bucket.
+    pub(super) fn can_ever_admit(&self, class: Class, data_bytes: u64) -> bool {
+        data_bytes <= self.lanes[class.index()].byte_burst
+    }
 }
 
 /// Whether an admission needs a message token.

@@ -2,5 +2,7 @@
 
 pub mod bench;
 pub mod judge;
+#[cfg(test)]
+mod loss_tests;
 pub mod size;
 pub mod timeline;

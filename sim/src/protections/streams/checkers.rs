@@ -17,7 +17,7 @@ use super::model::deliveries::DeliveryStatus;
 use super::model::prelude::Names;
 use super::model::reference_quota::DueCharge;
 use super::model::store_budget::OpenedWithBudget;
-use super::model::{LacksSlot, SharedModel};
+use super::model::{DrainPass, LacksSlot, SharedModel};
 use super::monitor::{Monitor, Now};
 use crate::cases::CHECKED;
 use crate::invariants::checker::Checkers;
@@ -120,6 +120,11 @@ impl ledger::Monitor for StreamsMonitor {
             self.model.quotas.at(node).chosen_victim = Some(eviction.stream);
         } else if let Some(LacksSlot(lacks_slot)) = value.downcast_ref() {
             *self.model.lacks_slot.at(node) = *lacks_slot;
+        } else if let Some(pass) = value.downcast_ref() {
+            match pass {
+                DrainPass::Began { fetched } => self.model.fetched_mail.at(node).clone_from(fetched),
+                DrainPass::Ended { skipped } => self.model.skipped_mail.at(node).clone_from(skipped),
+            }
         }
     }
 

@@ -102,7 +102,13 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
         .chain([DELIVERS, RESOURCES, READY, REST])
         .collect(),
     deviations: invariants::deviations::DEVIATIONS.iter().map(|(_, deviation)| *deviation).collect(),
-    coverage: [coverage::COVERAGE_POINTS, coverage::combined::POINTS, coverage::limits::POINTS].concat(),
+    coverage: [
+        coverage::COVERAGE_POINTS,
+        coverage::combined::POINTS,
+        coverage::limits::POINTS,
+        coverage::retries::POINTS,
+    ]
+    .concat(),
 });
 
 /// An action with its content parsed as an [`Act`].

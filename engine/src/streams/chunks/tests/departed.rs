@@ -85,6 +85,25 @@ fn the_entries_of_tiny_messages_count_towards_the_total_limit() {
 }
 
 #[test]
+fn tombstones_cost_no_departed_peer_its_chunks() {
+    // The first reaches the limit on tombstones, and the second that on peers.
+    for (visitors, tombstones) in [(512, 128), (1_024, 1)] {
+        let (mut reassembly, _connect) = node_with_room_for(usize::MAX);
+        reassembly.take(OTHER_PEER, &single_chunk(ID + 1), NOW).unwrap();
+        for peer in [PEER, OTHER_PEER] {
+            reassembly.take(peer, &chunk(0), NOW).unwrap();
+        }
+        for peer in (0..visitors).map(visitor) {
+            for id in 0..tombstones {
+                reassembly.take(peer, &single_chunk(id), NOW).unwrap();
+            }
+        }
+        assert_eq!([PEER, OTHER_PEER].map(|peer| reassembly.pending_of(&peer)), [1, 1]);
+        assert!(reassembly.peers() <= 1_024 && reassembly.expiries().count() <= 65_536 + 2);
+    }
+}
+
+#[test]
 fn the_tombstones_of_all_peers_are_bounded_and_those_of_departed_peers_go_first() {
     let (mut in_node, _connect) = node_with_room_for(usize::MAX);
     // Outside a node, no peer counts as departed.

@@ -5,8 +5,10 @@
 
 use super::Auditor;
 use super::verification::mail::is_held_ahead;
+use super::verification::wire::{WireMail, WirePayload};
 use bytes::Bytes;
 use groundhog_engine::commit::CommitError;
+use groundhog_engine::identity::signing::PublicKey;
 use groundhog_engine::streams::node::Step;
 use groundhog_engine::streams::{AdmitError, Refusal};
 use groundhog_engine::units::WallMs;
@@ -16,12 +18,16 @@ use groundhog_engine::units::WallMs;
 enum Attempt {
     /// The pass has not tried to deliver the mail.
     NotTried,
-    /// It was delivered, or may be delivered by a later pass.
+    /// It was delivered, or is spent.
     Keep,
+    /// A later pass may deliver it.
+    Refused,
     /// It can never be delivered.
     Delete,
-    /// The rest of the inbox would be refused too.
-    EndPass,
+    /// Any other new mail would be refused too.
+    CustodyFull,
+    /// The node is shutting down.
+    Unscheduled,
 }
 
 /// One mail of a pass.
@@ -38,12 +44,19 @@ impl DrainedMail {
         Self { bytes, awaits_application, attempt: Attempt::NotTried, is_deleted: false }
     }
 
-    /// Whether a pass that has not ended yet must try to deliver this mail. It may skip a mail that awaits
-    /// the application. It may also skip one whose hold time, which its holder stamped on it, is too far
-    /// ahead of the node's clock. If `clock_at_start` is `None`, that cannot be ruled out, so no attempt is
-    /// required.
-    fn must_be_attempted(&self, clock_at_start: Option<WallMs>) -> bool {
-        !self.awaits_application && clock_at_start.is_some_and(|now| !is_held_ahead(&self.bytes, now))
+    /// A mail is not due while it awaits the application, or while its hold time is too far ahead of the node's
+    /// clock. If `clock_at_start` is `None`, that cannot be ruled out.
+    pub fn is_skipped_although_due(&self, clock_at_start: Option<WallMs>) -> bool {
+        self.is_skipped() && clock_at_start.is_some_and(|now| !is_held_ahead(&self.bytes, now))
+    }
+
+    fn is_skipped(&self) -> bool {
+        self.attempt == Attempt::NotTried && !self.awaits_application
+    }
+
+    fn origin_and_sequence(&self) -> Option<(PublicKey, u64)> {
+        let (payload, _) = WirePayload::decode(&WireMail::decode(&self.bytes)?.payload)?;
+        Some((payload.transaction.seal.delegation.delegator, payload.transaction.sequence))
     }
 
     /// Records the result of a step that the engine reports for this mail.
@@ -56,13 +69,12 @@ impl DrainedMail {
                 AdmitError::Replay { .. } | AdmitError::Fork { .. } | AdmitError::Stale { .. } => {
                     Attempt::Delete
                 }
-                // Custody is full, or the engine could not start a task.
-                AdmitError::Refused(
-                    Refusal::RelayCustodyFull { .. }
-                    | Refusal::Unscheduled(_)
-                    | Refusal::Commit(CommitError::Unscheduled),
-                ) => Attempt::EndPass,
-                _ => Attempt::Keep,
+                AdmitError::Refused(Refusal::RelayCustodyFull { .. }) => Attempt::CustodyFull,
+                AdmitError::Refused(Refusal::Unscheduled(_) | Refusal::Commit(CommitError::Unscheduled)) => {
+                    Attempt::Unscheduled
+                }
+                AdmitError::Spent { .. } => Attempt::Keep,
+                _ => Attempt::Refused,
             },
             _ => Attempt::Keep,
         };
@@ -71,21 +83,30 @@ impl DrainedMail {
 
 /// Checks a finished pass. `clock_at_start` is the node's clock at its start, or `None` if a clock was
 /// adjusted meanwhile.
-pub fn check_pass<'a>(
-    mails: impl IntoIterator<Item = &'a DrainedMail>,
-    clock_at_start: Option<WallMs>,
-    auditor: &Auditor,
-) {
-    let mut has_ended = false;
+pub fn check_pass(mails: &[&DrainedMail], clock_at_start: Option<WallMs>, auditor: &Auditor) {
     for mail in mails {
-        let is_attempted = mail.attempt != Attempt::NotTried;
-        if has_ended {
-            auditor.require(!is_attempted, "the node went on delivering mail after its custody was full");
-        } else if mail.must_be_attempted(clock_at_start) {
-            auditor.require(is_attempted, "the node skipped a waiting mail");
-        }
         auditor.require_deletion("a mail", mail.is_deleted, mail.attempt == Attempt::Delete);
-        has_ended |= mail.attempt == Attempt::EndPass;
+    }
+    let count = |attempt| mails.iter().filter(|mail| mail.attempt == attempt).count();
+    if count(Attempt::Unscheduled) > 0 {
+        return;
+    }
+    if count(Attempt::CustodyFull) > 0 {
+        let has_gone_on = count(Attempt::CustodyFull) > 1;
+        return auditor.require(!has_gone_on, "the node went on with new mail after its custody was full");
+    }
+    let (skipped, others): (Vec<&DrainedMail>, Vec<_>) =
+        mails.iter().copied().partition(|mail| mail.is_skipped_although_due(clock_at_start));
+    if skipped.is_empty() {
+        return;
+    }
+    let waiting = others.iter().filter(|mail| mail.attempt == Attempt::Refused || mail.is_skipped());
+    let waiting: Vec<_> = waiting.filter_map(|mail| mail.origin_and_sequence()).collect();
+    for mail in skipped {
+        let is_behind_another = mail.origin_and_sequence().is_some_and(|(origin, sequence)| {
+            waiting.iter().any(|(other_origin, earlier)| *other_origin == origin && *earlier <= sequence)
+        });
+        auditor.require(is_behind_another, "the node skipped a waiting mail");
     }
 }
 
@@ -95,7 +116,7 @@ mod tests {
     use crate::protections::streams::conformance::Component;
     use crate::protections::streams::conformance::audit::violated_by;
 
-    /// A mail that the pass has left in the inbox.
+    /// A mail that the pass has left in the inbox. It belongs to no stream.
     fn left(attempt: Attempt) -> DrainedMail {
         DrainedMail { bytes: Bytes::new(), awaits_application: false, attempt, is_deleted: false }
     }
@@ -105,20 +126,21 @@ mod tests {
     }
 
     fn is_violation(mails: &[DrainedMail]) -> bool {
-        !violated_by(Component::MailDrain, |auditor| check_pass(mails, Some(WallMs(0)), &auditor)).is_empty()
+        let mails = Vec::from_iter(mails);
+        !violated_by(Component::MailDrain, |auditor| check_pass(&mails, Some(WallMs(0)), &auditor)).is_empty()
     }
 
     #[test]
-    fn mail_is_skipped_only_after_custody_is_full() {
-        assert!(!is_violation(&[left(Attempt::EndPass), left(Attempt::NotTried)]));
-        assert!(is_violation(&[left(Attempt::Keep), left(Attempt::NotTried)]));
-        assert!(is_violation(&[left(Attempt::EndPass), left(Attempt::Keep)]));
+    fn other_streams_are_skipped_only_after_custody_is_full() {
+        assert!(!is_violation(&[left(Attempt::CustodyFull), left(Attempt::NotTried)]));
+        assert!(is_violation(&[left(Attempt::Refused), left(Attempt::NotTried)]));
+        assert!(is_violation(&[left(Attempt::CustodyFull), left(Attempt::CustodyFull)]));
     }
 
     #[test]
     fn mail_is_deleted_exactly_if_it_can_never_be_delivered() {
-        assert!(!is_violation(&[deleted(Attempt::Delete), left(Attempt::Keep)]));
-        assert!(is_violation(&[deleted(Attempt::Keep)]));
+        assert!(!is_violation(&[deleted(Attempt::Delete), left(Attempt::Refused)]));
+        assert!(is_violation(&[deleted(Attempt::Refused)]));
         assert!(is_violation(&[left(Attempt::Delete)]));
     }
 }

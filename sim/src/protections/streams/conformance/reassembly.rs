@@ -20,14 +20,16 @@ use std::ops::RangeInclusive;
 /// The chunk sizes, in bytes, into which a message may be split.
 const CHUNK_SIZES: RangeInclusive<usize> = 1_024..=64_512;
 
-/// The number of peers with entries at which a new one evicts a peer that has no connection.
+/// The number of peers with entries at which a new one evicts a peer that has no connection, if possible
+/// one without chunks.
 const MAX_PEERS: usize = 1_024;
 
 /// Each incomplete message beyond this number adds [`ENTRY_BYTES`] to the total cost.
 const FREE_ENTRIES: usize = 1_024;
 const ENTRY_BYTES: usize = 640;
 
-/// The number of tombstones of all peers at which a new one evicts a peer, or else its own peer's oldest.
+/// The number of tombstones of all peers at which a new one drops those of a departed peer, or else its own
+/// peer's oldest.
 const MAX_TOMBSTONES: usize = 65_536;
 
 /// Identifies a message by its origin and transaction id.
@@ -65,7 +67,7 @@ struct PartialMessage {
 #[derive(Default)]
 struct PeerModel {
     partial: SortedMap<MessageKey, PartialMessage>,
-    /// The tombstones: completed messages and their expiry, newest first.
+    /// The tombstones: admitted messages and their expiry, newest first.
     completed: VecDeque<(MessageKey, WallMs)>,
 }
 
@@ -89,6 +91,10 @@ impl PeerModel {
         of_partial.chain(self.completed.iter().map(|(_, expires)| *expires))
     }
 
+    fn has_tombstone(&self, key: MessageKey) -> bool {
+        self.completed.iter().any(|(completed, _)| *completed == key)
+    }
+
     fn is_empty(&self) -> bool {
         self.partial.is_empty() && self.completed.is_empty()
     }
@@ -99,7 +105,7 @@ pub struct ReassemblyModel {
     /// Reports each difference between the engine and the model as a violation.
     auditor: Auditor,
     limits: ReassemblyLimits,
-    /// The peers that have entries, in the order of their latest accepted chunks.
+    /// The peers that have entries, in the order of their latest accepted chunks or tombstones.
     peers: Vec<(Did, PeerModel)>,
     connected: SortedSet<Did>,
     /// The messages that have lost chunks to an eviction, each with the peer that delivered them.
@@ -149,7 +155,30 @@ impl ReassemblyModel {
         self.remove_expired(now);
         let expected = self.envelope_defect(envelope, now).unwrap_or_else(|| self.receive(peer, envelope));
         self.auditor.compare("the result of a chunk", outcome, expected);
+        self.check_usage(peer, actual);
+    }
 
+    /// Checks the engine's state once the window holds the message that `envelope` has completed.
+    pub fn check_admitted(&mut self, peer: Did, envelope: &Envelope, actual: &Reassembly) {
+        let key = (envelope.origin, envelope.id);
+        if !self.model_of(peer).is_some_and(|model| model.has_tombstone(key)) {
+            let mut model = self.take_peer(peer);
+            model.completed.push_front((key, Header::from_envelope(envelope).expires));
+            model.completed.truncate(self.limits.tombstones);
+            while self.tombstones() + model.completed.len() > MAX_TOMBSTONES {
+                if !self.drop_departed_tombstones() {
+                    model.completed.pop_back();
+                }
+            }
+            if model.has_tombstone(key) {
+                model.partial.remove(&key);
+            }
+            self.put_peer(peer, model);
+        }
+        self.check_usage(peer, actual);
+    }
+
+    fn check_usage(&self, peer: Did, actual: &Reassembly) {
         let total_usage = (actual.peers(), actual.cost_bytes());
         let expected_total_usage = (self.peers.len(), self.cost_bytes());
         self.auditor.compare("reassembly's usage in peers and bytes", total_usage, expected_total_usage);
@@ -215,22 +244,41 @@ impl ReassemblyModel {
                 return "reassembly-full";
             }
         }
+        let mut model = self.take_peer(peer);
+        let outcome = Self::store(&mut model, envelope);
+        self.put_peer(peer, model);
+        outcome
+    }
+
+    /// Removes the entries of a peer that is about to get another, and makes room for that peer.
+    fn take_peer(&mut self, peer: Did) -> PeerModel {
         let existing = self.peers.extract_if(.., |(other, _)| *other == peer).next();
-        let mut model = existing.map_or(no_entries, |(_, model)| model);
         if self.peers.len() >= MAX_PEERS {
-            self.evict();
-        }
-        let outcome = self.store(&mut model, envelope);
-        while outcome == "complete" && self.tombstones() + model.completed.len() > MAX_TOMBSTONES {
-            if !self.evict() {
-                model.completed.pop_back();
+            let has_only_tombstones = |(peer, model): &mut (Did, PeerModel)| {
+                model.partial.is_empty() && !self.connected.contains(peer)
+            };
+            let evicted = self.peers.extract_if(.., has_only_tombstones).next();
+            if evicted.is_none() {
+                self.evict();
             }
         }
+        existing.map(|(_, model)| model).unwrap_or_default()
+    }
+
+    fn put_peer(&mut self, peer: Did, model: PeerModel) {
         self.next_expiry = model.expiries().chain(self.next_expiry).min();
         if !model.is_empty() {
             self.peers.push((peer, model));
         }
-        outcome
+    }
+
+    /// Drops the tombstones of the first peer that has some and no connection, and returns whether there was one.
+    fn drop_departed_tombstones(&mut self) -> bool {
+        let mut departed = self.peers.iter_mut().filter(|(peer, _)| !self.connected.contains(peer));
+        let Some((_, model)) = departed.find(|(_, model)| !model.completed.is_empty()) else { return false };
+        model.completed.clear();
+        self.peers.retain(|(_, model)| !model.is_empty());
+        true
     }
 
     /// Removes the first peer that has no connection, and returns whether there was one.
@@ -250,7 +298,7 @@ impl ReassemblyModel {
         let existing = model.partial.get(&key);
         let message = existing.unwrap_or(&empty);
         first_unmet([
-            (model.completed.iter().all(|(completed, _)| *completed != key), "already-complete"),
+            (!model.has_tombstone(key), "already-complete"),
             (message.header == empty.header, "chunk-mismatch"),
             (!message.positions.contains(&envelope.chunk.position), "duplicate"),
             (existing.is_some() || model.partial.len() < self.limits.pending_messages, "too-many-messages"),
@@ -258,8 +306,8 @@ impl ReassemblyModel {
         ])
     }
 
-    /// Adds an accepted chunk, and replaces its message with a tombstone if it is now complete.
-    fn store(&self, model: &mut PeerModel, envelope: &Envelope) -> &'static str {
+    /// Adds an accepted chunk, and removes its message if it is now complete.
+    fn store(model: &mut PeerModel, envelope: &Envelope) -> &'static str {
         let key = (envelope.origin, envelope.id);
         let message = model.partial.entry(key).or_insert_with(|| empty_message(envelope));
         message.positions.insert(envelope.chunk.position);
@@ -267,8 +315,6 @@ impl ReassemblyModel {
         if message.positions.len() != envelope.chunk.total as usize {
             return "waits";
         }
-        model.completed.push_front((key, message.header.expires));
-        model.completed.truncate(self.limits.tombstones);
         model.partial.remove(&key);
         "complete"
     }
@@ -325,10 +371,11 @@ mod tests {
             let limits = ReassemblyLimits::DEFAULT;
             let mut engine = Reassembly::new(ReassemblyLimits { tombstones: engine_tombstones, ..limits });
             let mut model = ReassemblyModel::new(limits, auditor);
-            for outcome in ["complete", second_outcome] {
-                engine.take(peer, &envelope, WallMs(10)).unwrap();
-                model.check(peer, &envelope, WallMs(10), outcome, &engine);
-            }
+            model.check(peer, &envelope, WallMs(10), "complete", &engine);
+            engine.take(peer, &envelope, WallMs(10)).unwrap();
+            model.check_admitted(peer, &envelope, &engine);
+            engine.take(peer, &envelope, WallMs(10)).unwrap();
+            model.check(peer, &envelope, WallMs(10), second_outcome, &engine);
         })
     }
 

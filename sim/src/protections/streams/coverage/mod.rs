@@ -9,6 +9,7 @@
 pub(super) mod combined;
 pub(super) mod limits;
 mod restarts;
+pub(super) mod retries;
 mod single_events;
 mod slots;
 mod stalls;
@@ -273,5 +274,6 @@ pub(super) fn monitors() -> Vec<Box<dyn Monitor>> {
         Box::new(stores::Stores::default()),
         Box::new(stalls::Stalls::default()),
         Box::new(combined::Combined::default()),
+        Box::new(retries::Retries::default()),
     ]
 }

@@ -60,9 +60,10 @@ invariants! {
         detects MemoryStoreAfterRestart RequestRunsUnadmitted VolatileWindowForRelayedCopies VolatileWindowForUndeclared
             TombstonesInsteadOfWindow;
     honest::Honest, Outcome, "streams/honest",
-        "An honest sender's transaction is never refused as stale, as a fork or as a replay when it first arrives, however the lanes \
-         are interleaved.",
-        detects OneStreamForAllClasses ClassSpreadOverChannels LaneWindow64 ChunkEnvelopesAdmitted;
+        "A message that no node has acted on is not a duplicate, and mail that a carrier holds arrives. No copy of it is refused as \
+         a replay, as a fork or as stale, dropped silently, or deleted at its carriers, unless its loss was necessary.",
+        detects OneStreamForAllClasses ClassSpreadOverChannels LaneWindow64 ChunkEnvelopesAdmitted DrainPassesRefusedMail
+            TombstoneBeforeAdmission;
     one_digest::OneDigest, Outcome, "streams/one-digest",
         "A sequence number is never used for two different transactions, even after a restart.",
         detects KeyedByDelegatee LeaseWrittenAfterExposure ResumedAtLastUsed;
@@ -187,7 +188,7 @@ invariants! {
     audited::Reassembly, Mechanism, "links/reassembly",
         "A chunk is refused or ignored exactly when it is invalid, repeated or exceeds a limit. Completed and expired messages free \
          all of their memory, and the chunks of departed peers keep no connected peer out.",
-        detects DepartedChunksKept;
+        detects DepartedChunksKept TombstoneBeforeAdmission;
     audited::Framing, Mechanism, "links/framing",
         "A malformed frame, chunk or mail is rejected for its defect before admission. A well-formed frame is never rejected as \
          malformed, a relay never rejects one as misaddressed, and a rejected frame returns its credit.";
@@ -224,8 +225,8 @@ invariants! {
         "A lane takes its next frame without waiting for the disk, so that admissions share a batch. Each admission is attributed \
          to the connection that delivered it. An idle node has released every frame.";
     audited::MailDrain, Mechanism, "streams/mail-drain",
-        "A pass over the relay inbox tries every waiting mail, unless custody is full or the mail is held ahead of the clock. It \
-         deletes exactly the mail that can never be delivered. An idle node has finished every pass and every take.";
+        "A pass over the relay inbox tries every waiting mail, unless custody is full, the mail is held ahead of the clock, or an \
+         earlier one of its stream must wait. It deletes exactly the mail that can never be delivered. An idle node has finished every pass and every take.";
     audited::Defaults, Mechanism, "streams/defaults",
         "The engine's default configuration and its fixed limits have their documented values.";
     directory::Directory, Mechanism, "store/directory",

@@ -58,7 +58,7 @@ macro_rules! deviations {
 deviations! {
     ROLLED_BACK, under LyingFlush,
         "A disk that reports a flush as done, but has not written the data, can lose it in a power failure. The engine cannot prevent that.",
-        from "streams/at-most-once" "streams/one-digest" "streams/honest" "streams/delivered" "streams/namespace-once"
+        from "streams/at-most-once" "streams/one-digest" "streams/honest" "streams/namespace-once"
             "streams/old-or-new" "streams/available" "streams/lease" "streams/refusal-true" "streams/mail" "commit/release"
             "store/markers";
     DAMAGED_RECORD, under Damage,
@@ -73,7 +73,7 @@ deviations! {
         from "streams/available";
     TWO_ALLOCATORS, under PutBack,
         "If two copies of a node run at once, or a sender is restored from a backup, the same sequence numbers are signed twice, so an honest stream looks forked. A receiver that is restored from a backup may dispatch again the transactions that it admitted after the backup.",
-        from "streams/at-most-once" "streams/one-digest" "streams/honest" "streams/delivered" "streams/namespace-once";
+        from "streams/at-most-once" "streams/one-digest" "streams/honest" "streams/namespace-once";
     super::slots::NEWCOMER,
         "A new connection may get a slot whose floor is still filled by the streams of earlier connections. Until those are spent, it can open new streams only within the slot's fair share of the pool.",
         from "streams/slots";
@@ -101,7 +101,7 @@ deviations! {
         from "streams/at-most-once";
     CLEARED_SENDER, under SenderCleared,
         "After an operator clears a sender's record, its stream starts again at sequence 0. Its messages are refused as stale or as forks, and are lost, until their sequence numbers exceed those that the receiver has seen.",
-        from "streams/one-digest" "streams/honest" "streams/delivered";
+        from "streams/one-digest" "streams/honest";
     STORE_REMOVED, under StoreRemoved,
         "If the store is removed while its node runs, every write fails until the node restarts. The node may still refuse replays from memory, although the records behind those verdicts are no longer on disk.",
         from "streams/lease" "streams/refusal-true" "streams/mail" "commit/release" "store/markers" "streams/store-bounds";

@@ -249,7 +249,7 @@ impl Interner {
     }
 
     /// The transaction with this digest, if it has arrived at the node.
-    pub(super) fn transaction_with_digest(
+    pub(crate) fn transaction_with_digest(
         &self,
         node: NodeId,
         digest: &[u8; 32],

@@ -55,6 +55,17 @@ use stores::{BadRecord, Store};
 /// end had no free slot. The world passes it to the model without recording an event.
 pub(crate) struct LacksSlot(pub bool);
 
+/// What a node's drain pass was given, and what it left. The world passes it to the model without an event.
+pub(crate) enum DrainPass {
+    Began {
+        fetched: Vec<Transaction>,
+    },
+    /// `skipped` has the digests of the mail that was due, but did not reach admission.
+    Ended {
+        skipped: Vec<[u8; 32]>,
+    },
+}
+
 /// The state that monitors share.
 pub struct SharedModel {
     /// The plan: limits, links, faults.
@@ -99,6 +110,10 @@ pub struct SharedModel {
     pub(super) due_charges: PerNode<Option<DueCharge>>,
     /// The latest [`LacksSlot`] of each member of the ring.
     pub(super) lacks_slot: PerNode<bool>,
+    /// The mail of each node's latest [`DrainPass::Began`].
+    pub(super) fetched_mail: PerNode<Vec<Transaction>>,
+    /// The mail of each node's latest [`DrainPass::Ended`].
+    pub(super) skipped_mail: PerNode<Vec<[u8; 32]>>,
     /// Bounds on the growth of each node's store.
     pub(super) budget: StoreBudget,
     /// The nodes that have signed in each stream.
@@ -129,6 +144,8 @@ impl SharedModel {
             slots: PerNode::default(),
             due_charges: PerNode::default(),
             lacks_slot: PerNode::default(),
+            fetched_mail: PerNode::default(),
+            skipped_mail: PerNode::default(),
             budget: StoreBudget::default(),
             signers: Signers::default(),
             stores: PerNode::default(),

@@ -26,8 +26,8 @@ impl StreamsWorld<'_> {
         let sequence = signed.transaction.sequence.0 | u64::from(account_number) << u32::BITS;
         let tag = FrameTag {
             intended_at: signed.intended_at,
-            // Only an original that goes directly to its destination is sent in signing order.
-            in_order: copy == 0 && via.is_none() && route == Route::Links,
+            // Only an original is sent in signing order. A relay or a holder resets this.
+            in_order: copy == 0,
             out_of_band: route == Route::OutOfBand,
             // An honest sender builds its frames without defects.
             form: Some(Form::WellFormed),

@@ -2,20 +2,17 @@
 //! run.
 //!
 //! A message is checked if its sender, its destination and any relay are ready when it is sent. It may still
-//! be lost for a cause that is not a fault: a lossy link that dropped its frame, a cancelled request, a
-//! refusal with a stated reason, or later messages that overtook it. `is_permitted` has the full list.
+//! be lost for a cause that is not a fault: a lossy link that dropped its frame, a cancelled request or a
+//! refusal with a stated reason. `is_permitted` has the full list.
 
 mod doomed_batches;
-mod overtaking;
 mod rejections;
 mod routes;
 
-use super::excuses;
 use super::prelude::*;
 use crate::protections::streams::model::deliveries::{DeliveryStatus, STILL_HELD};
 use crate::sorted::{SortedMap, SortedSet};
 use doomed_batches::DoomedBatches;
-use overtaking::Overtaking;
 use rejections::Rejection;
 use routes::Routes;
 
@@ -48,12 +45,8 @@ pub struct Delivered {
     over_budget: SortedSet<MessageId>,
     /// Tracks the batches that met a disk error. Such a batch can fail long after the faults have ended.
     doomed_batches: DoomedBatches,
-    /// Messages that a window refused because a fault had made their sender reuse the sequence, with that
-    /// deviation.
-    reused_sequences: SortedMap<MessageId, &'static str>,
     /// The latest rejection of each message by verification or reassembly.
     rejections: SortedMap<MessageId, Rejection>,
-    overtaking: Overtaking,
     routes: Routes,
     /// The ends of the link that the latest frame was sent on. A link loses a frame as it is sent.
     latest_link: (NodeId, NodeId),
@@ -64,7 +57,7 @@ pub struct Delivered {
 impl Monitor for Delivered {
     reads!(
         World { Quiesced Intended Booted DiskAnswered NotSent FrameSent FrameLost }
-        Seen { Relayed Routed Unverified Arrived Answered ReserveAnswered }
+        Seen { Routed Unverified Answered ReserveAnswered }
     );
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
@@ -73,7 +66,6 @@ impl Monitor for Delivered {
             self.settled_at = Some(now.at.plus_ns(settling_time_ns(&now.plan)));
         }
         let Some(settled_at) = self.settled_at else { return };
-        self.overtaking.observe(event, now);
         self.routes.observe(event, now);
         match event {
             Event::World(World::FrameSent { from, to, .. }) => self.latest_link = (*from, *to),
@@ -109,19 +101,6 @@ impl Monitor for Delivered {
                 if now.budget.may_exceed(*node, now.view) =>
             {
                 self.over_budget.insert(*message);
-            }
-            Event::Seen(Observed::Answered {
-                message: Some(message),
-                transaction,
-                answer: Answer::Verdict(verdict),
-                ..
-            }) if !verdict.dispatches() => {
-                // The window refused the message. A fault in any boot of the sender can excuse that.
-                let since_first_boot = Life(0);
-                let (_sender_record, excuse) = excuses::reused_sequence(transaction, since_first_boot, now);
-                if let Some(deviation) = excuse {
-                    self.reused_sequences.insert(*message, deviation);
-                }
             }
             _ => {}
         }
@@ -166,12 +145,6 @@ impl Delivered {
         {
             return true;
         }
-        if cause == LossCause::VERDICT
-            && let Some(&deviation) = self.reused_sequences.get(&due.message)
-        {
-            findings.tolerated(deviation);
-            return true;
-        }
         self.is_permitted(due, cause, &now.plan)
     }
 
@@ -188,7 +161,8 @@ impl Delivered {
                 self.over_budget.contains(&message) || self.doomed_batches.explains_failure_of(due)
             }
             LossCause::LINK_LOSS => self.dropped_by_lossy_link.contains(&message),
-            LossCause::VERDICT => self.overtaking.explains_refusal_of(message),
+            // `streams/honest` judges every such refusal.
+            LossCause::VERDICT => true,
             LossCause::HOP_BUDGET => self.routes.has_spent_hop_budget(message, plan),
             LossCause::NO_ROUTE => self.routes.has_lacked_slot(message),
             _ => false,

@@ -3,15 +3,14 @@
 use super::{Delivered, SETTLING_NS};
 use crate::plan::{DiskOperation, LinkPlan, Plan as RunPlan};
 use crate::protections::streams::invariants::fake::{
-    Ledger, RECEIVER, SENDER, first_transaction, message, plan_of_a_burst, receiver_record,
+    Ledger, RECEIVER, SENDER, first_transaction, message, plan_of_a_burst,
 };
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::model::LacksSlot;
 use crate::protections::streams::workload::ring::{LinkTemplate, RingPlan};
 use crate::protections::streams::world::SET_UP_BEFORE_MS;
-use crate::protections::streams::{Burst, Config, Own};
+use crate::protections::streams::{Config, Own};
 use groundhog_engine::host::disk::DiskErrorKind;
-use groundhog_engine::units::Sequence;
 
 fn plan() -> RunPlan {
     plan_of_a_burst(SENDER, RECEIVER, 3)
@@ -116,70 +115,6 @@ fn only_the_due_message_is_reported_if_none_is_dispatched() {
         descriptions[0].starts_with("application message 0#1 from node 1 to node 3 was not"),
         "{descriptions:?}"
     );
-}
-
-/// Message `number` reaches admission with this sequence, and gets `verdict`.
-fn judge(ledger: &mut Ledger, number: u32, sequence: u64, verdict: VerdictKind) {
-    let message = Some(message(number));
-    let node = NodeId(RECEIVER);
-    let life = ledger.life(RECEIVER);
-    let transaction = Transaction { sequence: Sequence(sequence), ..first_transaction() };
-    let passage = Passage { honest: false, copy: 0, link: None };
-    let wall = WallMs(0);
-    let introducer = Introducer::Inbox;
-    ledger.event(&Event::Seen(Observed::Arrived {
-        message,
-        node,
-        life,
-        wall,
-        transaction,
-        passage,
-        introducer,
-    }));
-    let record = receiver_record(SENDER, RECEIVER);
-    let answer = Answer::Verdict(verdict);
-    ledger.event(&Event::Seen(Observed::Answered {
-        message,
-        node,
-        life,
-        transaction,
-        record,
-        passage,
-        answer,
-    }));
-}
-
-#[test]
-fn a_window_may_refuse_only_a_message_that_was_overtaken_on_another_route() {
-    // Message 2 arrives first, and then the due message 1 with sequence 0.
-    for (relayed, overtaking_sequence, verdict, expected_violations) in [
-        (Some(1), 32, VerdictKind::Stale, 0),
-        (Some(2), 32, VerdictKind::Stale, 0),
-        (None, 32, VerdictKind::Stale, 1),
-        (Some(1), 31, VerdictKind::Stale, 1),
-        (Some(1), 32, VerdictKind::Fork, 1),
-        (Some(1), 32, VerdictKind::Replay, 1),
-    ] {
-        // A relayed burst in the plan excuses nothing by itself.
-        let mut plan = plan();
-        let burst = Burst { via: Some(NodeId(0)), ..Burst::one(NodeId(RECEIVER), Class::Application) };
-        let mut action = plan.actions[0].clone();
-        action.id.0 = 1;
-        action.act = Act::Send(burst).into();
-        plan.actions.push(action);
-        let mut ledger = ledger_with_due_message(plan);
-        if let Some(number) = relayed {
-            let message = Some(message(number));
-            ledger.event(&Event::Seen(Observed::Relayed { message, node: NodeId(0), life: Life(0) }));
-        }
-        judge(&mut ledger, 2, overtaking_sequence, VerdictKind::First);
-        judge(&mut ledger, 1, 0, verdict);
-        assert_eq!(
-            ledger.finish().len(),
-            expected_violations,
-            "{relayed:?}, {overtaking_sequence}, {verdict:?}"
-        );
-    }
 }
 
 #[test]

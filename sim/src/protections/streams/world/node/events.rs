@@ -11,7 +11,7 @@ use crate::protections::streams::world::prelude::*;
 use crate::protections::streams::world::state::SubmittedTransaction;
 use groundhog_engine::commit::CommitError;
 use groundhog_engine::store::name::record_name;
-use groundhog_engine::streams::chunks::Reassembled;
+use groundhog_engine::streams::chunks::{Envelope, Reassembled};
 use groundhog_engine::streams::key::Table;
 use groundhog_engine::streams::node::{ReceiveError, Step};
 use groundhog_engine::streams::record::storage_key;
@@ -138,7 +138,7 @@ impl Process {
     /// Records the result of a chunk from `peer`, checks it against the model of reassembly, and updates the
     /// gauges.
     pub(super) fn record_chunk(&self, message: Option<MessageId>, peer: NodeId, step: Step<'_>) {
-        let Step::Chunk { envelope, now, result, before: counters_before, reassembly, .. } = step else {
+        let Step::Chunk { envelope, now, result, reassembly, .. } = step else {
             unreachable!("{step:?} is not about a chunk")
         };
         let counters = reassembly.counters();
@@ -150,7 +150,9 @@ impl Process {
             Ok(Reassembled::Complete(_)) => CHUNK_COMPLETES,
             Err(rejected) => rejected.id(),
         };
-        // Other frames remove expired messages too, so `expired` counts all since the previous chunk.
+        // Both counters also rise between chunks.
+        let overflowed_before =
+            self.overflowed_tombstones.swap(counters.tombstones_overflowed, Ordering::Relaxed);
         let expired_before = self.expired_messages.swap(counters.expired, Ordering::Relaxed);
         let event = LinkEvent::Chunk {
             message,
@@ -158,7 +160,7 @@ impl Process {
             cost_bytes: reassembly.cost_bytes() as u64,
             pending: saturate(reassembly.pending_messages() as u64),
             expired: saturate(counters.expired - expired_before),
-            overflowed: saturate(counters.tombstones_overflowed - counters_before.tombstones_overflowed),
+            overflowed: saturate(counters.tombstones_overflowed - overflowed_before),
         };
         self.if_alive(|world| {
             let account = world.account_of(peer);
@@ -184,6 +186,17 @@ impl Process {
             for (gauge, value) in readings {
                 world.sample(gauge, self.node, value as u64);
             }
+        });
+    }
+
+    /// Checks and samples the tombstones of `peer`, after an answer that the window holds its chunked message.
+    pub(super) fn record_tombstone(&self, peer: NodeId, last_chunk: &Envelope) {
+        self.engine.read_reassembly(|reassembly| {
+            self.if_alive(|world| {
+                let account = world.account_of(peer);
+                self.reassembly_model().check_admitted(account, last_chunk, reassembly);
+                world.sample(buffer_gauges::TOMBSTONES, self.node, reassembly.tombstones_of(&account) as u64);
+            })
         });
     }
 }

@@ -70,13 +70,16 @@ async fn drain_mail_with_altered_fields(process: &Process, action: ActionId) {
             let peer = world.streams_mut().hostile_peers.get_mut(&action).expect("the action has run");
             (now, peer.mail_with_odd_field(now))
         });
-        // A mail whose hold time is ahead of the clock is certain to be deferred only if it comes first.
-        // Later in the pass, the clock may have caught up.
+        // A mail whose hold time is ahead of the clock is certain to be deferred only if it is alone.
+        // After another mail, the clock may have caught up.
         let will_be_deferred = inbox.is_empty() && is_held_ahead(&bytes, now);
         if !will_be_deferred && process.oracle().is_valid_mail(&bytes) {
             check_without_admission(process, &bytes, now);
         } else {
             inbox.push((PLACEHOLDER_DIGEST, bytes, ()));
+        }
+        if will_be_deferred {
+            break;
         }
     }
     // No carrier stores this mail, so there is nothing to do when the engine deletes it.

@@ -23,8 +23,6 @@ struct TrackedMail<Tag> {
     tag: Tag,
     /// What the engine has done with the mail so far.
     history: DrainedMail,
-    /// Whether it is the first mail of the pass.
-    is_first: bool,
 }
 
 /// Checks each step of a pass before the application sees it.
@@ -35,6 +33,7 @@ struct CheckedPass<'a, A> {
     started_at: WallMs,
     /// The number of clock adjustments in the run before the pass.
     clock_changes: u64,
+    has_one_mail: bool,
 }
 
 impl<A> CheckedPass<'_, A> {
@@ -67,10 +66,10 @@ impl<'m, Tag: Sync, A: Application<Tag>> Application<&'m mut TrackedMail<Tag>> f
         };
         if let Some(verdict) = verdict {
             // A mail whose hold time is ahead of even the latest possible reading must not be admitted. The
-            // engine read its clock before it spent time on verification. For the first mail, that reading is
-            // the one at the start of the pass. For a later mail, the current time is an upper bound.
+            // engine read its clock before it spent time on verification. For a single mail, that reading is
+            // the one at the start of the pass. Otherwise the current time is an upper bound.
             let latest_clock =
-                if mail.is_first { Some(self.started_at) } else { self.now_if_clock_unadjusted() };
+                if self.has_one_mail { Some(self.started_at) } else { self.now_if_clock_unadjusted() };
             self.process.oracle().check_mail(
                 &mail.history.bytes,
                 verdict,
@@ -84,29 +83,30 @@ impl<'m, Tag: Sync, A: Application<Tag>> Application<&'m mut TrackedMail<Tag>> f
 
 impl Process {
     /// Passes an inbox to the engine. Each mail comes with the digest under which its carrier stores it.
-    /// `discard` is called for each mail that the engine deletes.
+    /// `discard` is called for each mail that the engine deletes. Returns the due mail that the engine has skipped.
     pub(super) async fn drain_checked<Tag: Send + Sync>(
         &self,
         inbox: Vec<(Digest, Bytes, Tag)>,
         application: &impl Application<Tag>,
         mut discard: impl FnMut(&Tag) + Send,
-    ) {
+    ) -> Vec<Digest> {
         let node = self.node;
         let (started_at, clock_changes) =
             self.with_world(|world| (world.wall_now(node), world.clock_changes()));
-        let pass = CheckedPass { process: self, application, started_at, clock_changes };
+        let has_one_mail = inbox.len() == 1;
+        let pass = CheckedPass { process: self, application, started_at, clock_changes, has_one_mail };
         let mut digests = Vec::new();
         let mut mails = Vec::new();
         for (digest, bytes, tag) in inbox {
             // A mail is untaken if an earlier pass dispatched it and the application has not taken it yet.
             let is_untaken = self.untaken_mail().contains(&digest);
             let history = DrainedMail::new(bytes, is_untaken);
-            mails.push(TrackedMail { tag, history, is_first: digests.is_empty() });
+            mails.push(TrackedMail { tag, history });
             digests.push(digest);
         }
         let mut offered = Vec::new();
-        for (digest, mail) in digests.into_iter().zip(&mut mails) {
-            offered.push(Mail::new(digest, mail.history.bytes.clone(), mail));
+        for (digest, mail) in digests.iter().zip(&mut mails) {
+            offered.push(Mail::new(*digest, mail.history.bytes.clone(), mail));
         }
         let delete = |mail: &mut TrackedMail<Tag>| {
             mail.history.is_deleted = true;
@@ -116,12 +116,18 @@ impl Process {
         self.if_alive(|world| world.volatile(node).unfinished_mail_calls += 1);
         self.engine.drain_inbox(offered, &pass, delete).await;
         let is_alive = self.if_alive(|world| world.volatile(node).unfinished_mail_calls -= 1).is_some();
-        if is_alive {
-            // The start of the pass is a lower bound on the engine's readings, unless a clock was adjusted.
-            // A mail that was already due then cannot have been left because of its hold time.
-            let is_clock_unadjusted = pass.now_if_clock_unadjusted().is_some();
-            let earliest_clock = is_clock_unadjusted.then_some(started_at);
-            check_pass(mails.iter().map(|mail| &mail.history), earliest_clock, &self.mail_drain_auditor);
+        if !is_alive {
+            return Vec::new();
         }
+        // The start of the pass is a lower bound on the engine's readings, unless a clock was adjusted.
+        // A mail that was already due then cannot have been left because of its hold time.
+        let is_clock_unadjusted = pass.now_if_clock_unadjusted().is_some();
+        let earliest_clock = is_clock_unadjusted.then_some(started_at);
+        let histories: Vec<_> = mails.iter().map(|mail| &mail.history).collect();
+        check_pass(&histories, earliest_clock, &self.mail_drain_auditor);
+        let all = digests.into_iter().zip(histories);
+        all.filter(|(_, mail)| mail.is_skipped_although_due(earliest_clock))
+            .map(|(digest, _)| digest)
+            .collect()
     }
 }

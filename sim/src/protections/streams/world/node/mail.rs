@@ -13,6 +13,7 @@ use super::events::Admission;
 use crate::plan::Dice;
 use crate::protections::streams::event::transaction::{MailStep, Passage, Transaction};
 use crate::protections::streams::metrics::NO_LATENCY;
+use crate::protections::streams::model::DrainPass;
 use crate::protections::streams::world::mail::{MailId, NextTake};
 use crate::protections::streams::world::prelude::*;
 use futures_util::FutureExt;
@@ -54,14 +55,22 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
         wait_for_pass(&process, every_us.saturating_mul(1_000)).await;
         let mails = process.if_alive(|world| world.read_inbox(node)).unwrap_or_default();
         let has_mail = !mails.is_empty();
+        if has_mail {
+            let fetched = mails.iter().map(|(mail_id, _)| mail_id.transaction).collect();
+            process.if_alive(|world| world.observe(node, &DrainPass::Began { fetched }));
+        }
         let inbox =
             mails.into_iter().map(|(mail_id, bytes)| (mail_id.transaction.digest, bytes, mail_id)).collect();
         let discard = |mail_id: &MailId| {
             process.if_alive(|world| world.delete_mail(node, &mail_id.transaction.digest));
         };
         // Run one pass of the engine over the inbox. It calls `discard` for each mail that it deletes.
-        application.run_until_cancelled(process.drain_checked(inbox, &application, discard)).await;
+        let skipped =
+            application.run_until_cancelled(process.drain_checked(inbox, &application, discard)).await;
         if has_mail {
+            if let Some(skipped) = skipped {
+                process.if_alive(|world| world.observe(node, &DrainPass::Ended { skipped }));
+            }
             let undispatched = application.undispatched.load(Ordering::Relaxed);
             application.auditor.compare("the number of mails admitted but not dispatched", undispatched, 0);
         }
@@ -99,24 +108,26 @@ struct MailApplication<'a> {
 }
 
 impl MailApplication<'_> {
-    async fn run_until_cancelled(&self, pass: impl Future<Output = ()>) {
+    /// Returns `None` if the pass was cancelled.
+    async fn run_until_cancelled<T>(&self, pass: impl Future<Output = T>) -> Option<T> {
         self.is_cancelled.store(false, Ordering::Relaxed);
-        let has_finished = {
+        let result = {
             let mut pass = pin!(pass);
             poll_fn(|context| match pass.as_mut().poll(context) {
-                Poll::Pending if self.is_cancelled.load(Ordering::Relaxed) => Poll::Ready(false),
-                polled => polled.map(|()| true),
+                Poll::Pending if self.is_cancelled.load(Ordering::Relaxed) => Poll::Ready(None),
+                polled => polled.map(Some),
             })
             .await
         };
-        if has_finished {
-            return;
+        if result.is_some() {
+            return result;
         }
         let Process { node, life, .. } = *self.process;
         self.process.if_alive(|world| world.volatile(node).unfinished_mail_calls -= 1);
         if let Some(MailId { message, transaction }) = self.replace_unanswered(None) {
             self.process.record(&Observed::AdmissionAbandoned { message, node, life, transaction });
         }
+        None
     }
 
     fn replace_unanswered(&self, mail_id: Option<MailId>) -> Option<MailId> {

@@ -68,8 +68,9 @@ struct Process {
     namespace: Option<NamespaceApplication>,
     /// The reference model of chunk reassembly.
     reassembly: Mutex<ReassemblyModel>,
-    /// The engine's count of expired incomplete messages at the previous chunk.
+    /// The engine's counts of expired incomplete messages and of evicted tombstones at the previous chunk.
     expired_messages: AtomicU64,
+    overflowed_tombstones: AtomicU64,
     /// An independent implementation of decoding and verification, which predicts the verdict on each frame
     /// and mail.
     oracle: Mutex<Oracle>,
@@ -149,6 +150,7 @@ impl Process {
             namespace,
             reassembly: Mutex::new(ReassemblyModel::new(limits, audit.auditor(Component::Reassembly, node))),
             expired_messages: AtomicU64::new(0),
+            overflowed_tombstones: AtomicU64::new(0),
             oracle: Mutex::new(Oracle::new(signing_domain, config.account)),
             untaken_mail: Mutex::default(),
             framing_auditor: audit.auditor(Component::Framing, node),

@@ -11,6 +11,8 @@ use crate::protections::streams::world::prelude::*;
 use crate::protections::streams::world::workload::is_every_nth;
 use crate::world::Wait;
 use groundhog_engine::store::name::record_name;
+use groundhog_engine::streams::AdmitError;
+use groundhog_engine::streams::chunks::Reassembled;
 use groundhog_engine::streams::key::Table;
 use groundhog_engine::streams::node::{Application, Step};
 use groundhog_engine::streams::record::storage_key;
@@ -69,12 +71,22 @@ impl Application<TrackedFrame> for SimLane<'_> {
         let process = self.process;
         let message = frame.inbound.message;
         self.check_step(frame, &step);
+        if let Step::Answered { result: Ok(_) | Err(AdmitError::Replay { .. }), .. } = step
+            && let Some(last_chunk) = &frame.last_chunk
+        {
+            process.record_tombstone(self.peer, last_chunk);
+        }
         match step {
             Step::Rejected(error) => {
                 self.check_rejection(&frame.inbound, error);
                 process.record_rejection(message, error)
             }
-            Step::Chunk { .. } => process.record_chunk(message, self.peer, step),
+            Step::Chunk { envelope, result, .. } => {
+                if let Ok(Reassembled::Complete(_)) = result {
+                    frame.last_chunk = Some(Box::new(envelope.clone()));
+                }
+                process.record_chunk(message, self.peer, step);
+            }
             Step::Admitting { message: verified, connected, .. } => {
                 frame.admission = Some(self.describe_admission(&frame.inbound, verified, connected));
                 process.record_admission(frame.admission(), step);

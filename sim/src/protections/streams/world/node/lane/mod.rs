@@ -12,6 +12,7 @@ use super::events::Admission;
 use crate::protections::streams::conformance::verification::frames::Expected;
 use crate::protections::streams::world::mail::MailId;
 use crate::protections::streams::world::prelude::*;
+use groundhog_engine::streams::chunks::Envelope;
 use groundhog_engine::streams::node::{Frame as EngineFrame, Route as EngineRoute, Source, Transport};
 use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::units::MonotonicNs;
@@ -58,6 +59,8 @@ struct TrackedFrame {
     position: u64,
     /// When the application's timeout for its admission expires, if it has one.
     deadline: OnceLock<MonotonicNs>,
+    /// Set if it is the chunk that has completed a message.
+    last_chunk: Option<Box<Envelope>>,
     /// Set when its admission starts.
     admission: Option<Admission>,
     /// The oracle's prediction. `None` if the run does not check `streams/verification`.
@@ -107,6 +110,7 @@ impl Transport for SimLane<'_> {
             inbound,
             position,
             deadline: OnceLock::new(),
+            last_chunk: None,
             admission: None,
             expected,
             forwarded: OnceLock::new(),

@@ -1,0 +1,42 @@
+//! The losses that the design of streams cannot avoid. Each is a fact about the lost message itself.
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum NecessaryLoss {
+    /// Its node crashed during its admission or its take, which may have become durable.
+    Crash,
+    /// Its admission or its take failed with a batch, which a later boot may have found on the disk.
+    FailedBatch,
+    /// The caller gave up on its admission or its take, which the engine carries out anyway.
+    Cancelled,
+    /// It was admitted, and the application had no room for it.
+    MailboxFull,
+    /// Its holder admitted it, and had no room to store it.
+    CarrierFull,
+    /// It expired as mail, or one of its proofs was not valid by its holder's clock.
+    Expired,
+    /// Newer mail for its inbox evicted it from every carrier.
+    Evicted,
+    /// A fault removed it from every carrier.
+    LostByCarriers,
+    /// The network or its sender let a whole window overtake it.
+    Overtaken,
+    /// A fault made its sender sign the sequence twice.
+    ReusedSequence,
+}
+
+impl NecessaryLoss {
+    pub const fn id(self) -> &'static str {
+        match self {
+            Self::Crash => "crash-before-dispatch",
+            Self::FailedBatch => "failed-batch-landed",
+            Self::Cancelled => "cancelled-caller",
+            Self::MailboxFull => "mailbox-full",
+            Self::CarrierFull => "carrier-full",
+            Self::Expired => "expired",
+            Self::Evicted => "evicted",
+            Self::LostByCarriers => "lost-at-carriers",
+            Self::Overtaken => "overtaken",
+            Self::ReusedSequence => "reused-sequence",
+        }
+    }
+}

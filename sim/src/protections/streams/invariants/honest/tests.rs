@@ -1,0 +1,140 @@
+//! Tests of `streams/honest`. Each necessary loss has a history that it excuses, and a similar one that it does not.
+
+use super::*;
+use crate::protections::streams::invariants::fake::{
+    HONEST, Ledger, RECEIVER, RETRANSMITTED, SENDER, message, record_of, transaction,
+};
+use crate::protections::streams::model::DrainPass;
+use Step::*;
+use VerdictKind::{Advance, Fork, Replay, Stale};
+
+const INBOX: Passage = Passage::FROM_INBOX;
+const HELD: MailStep = MailStep::Held { owner: NodeId(0), copies: 3, asked: 3 };
+const DELETED: MailStep = MailStep::Gone { why: MailGone::Fetched };
+
+/// The steps without a sequence concern sequence 0.
+#[derive(Clone, Copy)]
+enum Step {
+    Arrive(u8, Passage),
+    Respond(Passage, Answer),
+    /// It arrives and is refused.
+    Refuse(Passage, VerdictKind),
+    /// It arrives and is admitted.
+    Admit(Passage),
+    Dispatch,
+    DropAtMailbox,
+    Abandon,
+    Mail(MailStep),
+    Fetch,
+    Skip,
+    Restart,
+}
+
+fn numbered(sequence: u8) -> Transaction {
+    transaction(SENDER, RECEIVER, sequence.into(), sequence + 1)
+}
+
+fn apply(ledger: &mut Ledger, step: Step) {
+    let message = Some(message(0));
+    let node = NodeId(RECEIVER);
+    let life = ledger.life(RECEIVER);
+    let transaction = numbered(0);
+    let observed = match step {
+        Arrive(sequence, passage) => return ledger.arrived(RECEIVER, &numbered(sequence), passage),
+        Respond(passage, answer) => Observed::Answered {
+            message,
+            node,
+            life,
+            transaction,
+            record: record_of(&transaction),
+            passage,
+            answer,
+        },
+        Refuse(passage, verdict) => {
+            apply(ledger, Arrive(0, passage));
+            return apply(ledger, Respond(passage, Answer::Verdict(verdict)));
+        }
+        Admit(passage) => return apply(ledger, Refuse(passage, Advance)),
+        Dispatch => return ledger.dispatched(RECEIVER, &transaction),
+        DropAtMailbox => Observed::Link { node, life, event: LinkEvent::Dropped { message } },
+        Abandon => Observed::AdmissionAbandoned { message, node, life, transaction },
+        Mail(step) => Observed::Mail { message, node, life, transaction, step },
+        Fetch => return ledger.observe(RECEIVER, &DrainPass::Began { fetched: vec![transaction] }),
+        Skip => return ledger.observe(RECEIVER, &DrainPass::Ended { skipped: vec![transaction.digest] }),
+        Restart => return ledger.restarted(RECEIVER),
+    };
+    ledger.event(&Event::Seen(observed));
+}
+
+fn holds(steps: &[Step]) -> bool {
+    let mut ledger = Ledger::checking(Honest::ID, Ledger::plan());
+    ledger.stop_time();
+    steps.iter().for_each(|step| apply(&mut ledger, *step));
+    ledger.finish().is_empty()
+}
+
+const RETRY_IS_REPLAY: Step = Refuse(RETRANSMITTED, Replay);
+
+#[test]
+fn only_a_message_that_was_acted_on_is_a_duplicate() {
+    for verdict in [Replay, Fork, Stale] {
+        assert!(!holds(&[Refuse(HONEST, verdict)]));
+        assert!(holds(&[Admit(RETRANSMITTED), Dispatch, Refuse(HONEST, verdict)]));
+    }
+    assert!(!holds(&[Arrive(0, HONEST), Respond(HONEST, Answer::Refused("quota")), RETRY_IS_REPLAY]));
+    assert!(!holds(&[Admit(HONEST), RETRY_IS_REPLAY]));
+    assert!(holds(&[Admit(HONEST), DropAtMailbox, RETRY_IS_REPLAY]));
+    assert!(holds(&[Arrive(0, HONEST), Abandon, RETRY_IS_REPLAY]));
+}
+
+#[test]
+fn a_copy_that_is_answered_first_waits_for_the_other() {
+    let first = [Arrive(0, HONEST), RETRY_IS_REPLAY];
+    assert!(holds(&[&first[..], &[Respond(HONEST, Answer::Verdict(Advance)), Dispatch]].concat()));
+    assert!(!holds(&[&first[..], &[Respond(HONEST, Answer::FailedBatch)]].concat()));
+}
+
+#[test]
+fn a_crash_or_a_failed_batch_excuses_only_what_it_can_have_recorded() {
+    assert!(holds(&[Arrive(0, HONEST), Restart, RETRY_IS_REPLAY]));
+    assert!(!holds(&[Arrive(1, HONEST), Restart, RETRY_IS_REPLAY]));
+    let failed = Respond(HONEST, Answer::FailedBatch);
+    assert!(holds(&[Arrive(0, HONEST), failed, Restart, RETRY_IS_REPLAY]));
+    assert!(!holds(&[Arrive(0, HONEST), failed, RETRY_IS_REPLAY]));
+}
+
+#[test]
+fn only_a_whole_window_that_the_protection_did_not_reorder_makes_a_copy_stale() {
+    assert!(holds(&[Arrive(32, RETRANSMITTED), Refuse(HONEST, Stale)]));
+    assert!(holds(&[Arrive(32, HONEST), Refuse(RETRANSMITTED, Stale)]));
+    assert!(!holds(&[Arrive(31, RETRANSMITTED), Refuse(HONEST, Stale)]));
+    assert!(!holds(&[Arrive(32, RETRANSMITTED), Refuse(HONEST, Fork)]));
+    assert!(!holds(&[Arrive(99, HONEST), Refuse(HONEST, Stale)]));
+    assert!(holds(&[Mail(HELD), Arrive(32, INBOX), Fetch, Refuse(INBOX, Stale), Mail(DELETED)]));
+    assert!(!holds(&[Mail(HELD), Fetch, Arrive(32, INBOX), Refuse(INBOX, Stale)]));
+}
+
+#[test]
+fn mail_may_be_deleted_only_once_a_take_has_begun() {
+    let after_dispatch = |steps: &[Step]| holds(&[&[Mail(HELD), Admit(INBOX), Dispatch], steps].concat());
+    assert!(after_dispatch(&[RETRY_IS_REPLAY, Mail(MailStep::Taking), Mail(MailStep::Taken), Mail(DELETED)]));
+    assert!(after_dispatch(&[Mail(MailStep::Taking), Restart, Refuse(INBOX, Replay), Mail(DELETED)]));
+    assert!(!after_dispatch(&[Restart, Refuse(INBOX, Replay)]));
+    assert!(!after_dispatch(&[Mail(DELETED)]));
+    let rejected = |reason| holds(&[Mail(HELD), Mail(MailStep::NotTaken { reason }), Mail(DELETED)]);
+    assert!(rejected("delegation-expired"));
+    assert!(!rejected("expired"));
+}
+
+#[test]
+fn an_eviction_does_not_make_a_retry_a_duplicate() {
+    let evicted = Mail(MailStep::Gone { why: MailGone::PushedOut });
+    assert!(holds(&[Mail(HELD), evicted]));
+    assert!(!holds(&[Mail(HELD), evicted, RETRY_IS_REPLAY]));
+}
+
+#[test]
+fn mail_may_wait_at_the_end_unless_it_is_in_custody() {
+    assert!(holds(&[Mail(HELD), Skip, Mail(MailStep::Stored)]));
+    assert!(!holds(&[Mail(HELD), Admit(INBOX), Dispatch, Restart, Skip, Mail(MailStep::Stored)]));
+}
