@@ -7,8 +7,9 @@ mod client;
 use super::{ELEVENTH_RELEASE, Fixtures, TENTH_RELEASE};
 
 /// The cases that 0.1.10 changed by mistake. In all others, the latest release wins.
-const RESTORED: [&str; 4] = [
+const RESTORED: [&str; 5] = [
     "streams, 60 exempt mails to hold",
+    "streams, a message across a reconnection at full tombstones",
     "receipts, 200 sends to a slow handler",
     "receipts, 300 sends to a slow handler",
     "store, an owner under flock -s",

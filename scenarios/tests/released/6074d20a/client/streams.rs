@@ -1,4 +1,4 @@
-//! A node of streams at the limits of its quota and its window.
+//! A node of streams at the limits of its quota, its window and its tombstones.
 
 use super::{Results, finish, tally};
 use groundhog_engine::host::disk::DiskPath;
@@ -6,6 +6,7 @@ use groundhog_engine::host::memory::MemoryMachine;
 use groundhog_engine::identity::delegation::{Delegation, Signer};
 use groundhog_engine::identity::signing::{Crypto, KeyPair};
 use groundhog_engine::identity::{Did, NetworkId};
+use groundhog_engine::streams::chunks::{CHUNK_DATA_MIN_BYTES, Chunk, cut};
 use groundhog_engine::streams::link_local::{Delegates, Namespace, Namespaces};
 use groundhog_engine::streams::message::MessageKind;
 use groundhog_engine::streams::node::{Application, Frame, Node, Route, Source, Step, Transport};
@@ -152,6 +153,41 @@ fn own_message_after_relayed_mail() -> String {
     tally(receiver.receive(&origin, Route::Local, [sign(&origin, receiver.account, 0, PLAIN_DATA)]))
 }
 
+/// A peer sends one chunk and leaves. It sends the rest after 65 others have completed 1,024 messages each.
+fn reconnection_at_full_tombstones() -> String {
+    let receiver = Receiver::start();
+    let peer = signer(1);
+    let message = sign(&peer, receiver.account, 0, &PLAIN_DATA.repeat(CHUNK_DATA_MIN_BYTES));
+    let chunks = cut(&message, CHUNK_DATA_MIN_BYTES).unwrap();
+    let mut payloads = chunks.map(|chunk| sign(&peer, receiver.account, 0, &chunk.encode()));
+    receiver.receive(&peer, Route::Local, payloads.next());
+
+    // Each message is a single chunk, and each origin stays within its quota.
+    let mut flood = Vec::new();
+    for origin in (100..132).map(signer) {
+        for number in 0..32 {
+            let data = sign(&origin, receiver.account, number, PLAIN_DATA).encoded().clone();
+            flood.push(sign(
+                &origin,
+                receiver.account,
+                number,
+                &Chunk { position: 0, total: 1, data }.encode(),
+            ));
+        }
+    }
+    let mut connections = Vec::new();
+    for other in (2..67).map(signer) {
+        connections.push(receiver.node.connect(other.account()).unwrap());
+        receiver.receive(&other, Route::Local, flood.clone());
+    }
+    let tombstones_of =
+        |peer| receiver.node.read_reassembly(|buffers| buffers.tombstones_of(&signer(peer).account()));
+    let tombstones: usize = (2..67).map(tombstones_of).sum();
+    let outcome = receiver.receive(&peer, Route::Local, payloads).pop().unwrap_or("lost");
+    // 0.1.9 has no limit on the tombstones of all peers.
+    format!("{outcome} among {} tombstones", tombstones.min(65_536))
+}
+
 pub fn results() -> Results {
     let exempt = exempt_namespace();
     vec![
@@ -162,5 +198,6 @@ pub fn results() -> Results {
         ("60 exempt mails to hold from a relay", burst(2, Route::Hold, exempt.prefix())),
         ("a message after a relay has brought its origin's mail", own_message_after_relayed_mail()),
         ("sequences 40, 9, 9, 8", reordered(&[40, 9, 9, 8])),
+        ("a message across a reconnection at full tombstones", reconnection_at_full_tombstones()),
     ]
 }
