@@ -65,7 +65,9 @@ fn sweep_applies_the_downtime_and_the_image_limit() {
     let fixtures = Fixtures::copy_of(FIRST_RELEASE);
     let sweep = "sweep --depth 0 --no-shrink --jobs 1 --out swept";
     fixtures.run(
-        &format!("{sweep} custody-take --node 0 --first --flaw no-custody --laws outcome --down-us 12345"),
+        &format!(
+            "{sweep} custody-take --node 0 --first --flaw custody-needs-replay --laws outcome --down-us 12345"
+        ),
         exit::FAILED,
     );
     assert!(fixtures.text("swept/sweep-1.json").contains("\"down_us\": 12345"));
