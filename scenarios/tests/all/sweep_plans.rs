@@ -148,7 +148,7 @@ fn exhaustive_sweeps_detect_the_other_injected_bugs_of_both_plans() {
     assert_detected(&[
         (RETIRING, "one-flush-for-marker-and-record", "store/markers"),
         (RETIRING, "charges-not-rebuilt-at-restart", "streams/slots"),
-        (TAKING, "no-custody", "streams/honest"),
+        (TAKING, "no-custody", "streams/mail"),
         (TAKING, "custody-needs-replay", "streams/mail"),
         (TAKING, "custody-dropped-on-absent-carrier", "streams/mail"),
         (TAKING, "custody-not-undone", "streams/old-or-new"),
