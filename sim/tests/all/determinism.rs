@@ -146,7 +146,8 @@ fn invariant_selection_and_hashing_change_no_event_or_other_metric() {
     let plan = busy_plan(1);
     let baseline = outcome_of(&plan);
     let depends_on_invariants = |name: &str| {
-        ["deviation", "violation", "figure cases-"].iter().any(|prefix| name.starts_with(prefix))
+        let prefixes = ["deviation", "violation", "figure cases-", "figure necessary-losses"];
+        prefixes.iter().any(|prefix| name.starts_with(prefix))
     };
     let other_values = |outcome: &Outcome| -> BTreeMap<String, String> {
         outcome.values().into_iter().filter(|(name, _)| !depends_on_invariants(name)).collect()

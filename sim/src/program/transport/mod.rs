@@ -74,6 +74,7 @@ pub(super) struct Transport {
     control_counts: SortedMap<(NodeId, NodeId), u64>,
     /// The account of each node. This is a cache, because deriving a key is slow.
     pub accounts: SortedMap<NodeId, Did>,
+    #[cfg_attr(not(any(feature = "guard", feature = "registry", feature = "receipts")), expect(dead_code))]
     pub extra_accounts: ExtraAccounts,
     /// The messages that a node has accepted in an attacker's packet or a network duplicate.
     accepted_as_copy: SortedSet<(NodeId, MessageId)>,
