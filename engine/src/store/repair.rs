@@ -77,11 +77,14 @@ impl FileStore {
     /// Makes the repairs that remain, if any, in the largest groups that fit on the disk.
     pub(super) async fn resume_repair(&mut self) -> Result<(), DiskError> {
         let Some(mut repairs) = self.repairs.take() else { return Ok(()) };
+        let mut replaces_note = !self.note.is_open();
         while let Err(error) = self.repair_groups(&mut repairs).await {
             let group = Vec::from_iter(repairs.next_group().iter().map(|repair| repair.name));
             self.discard_copies(&group).await;
             repairs.group_size = (group.len() / 2).max(1);
-            if error.kind != DiskErrorKind::NoSpace || group.len() <= 1 || !self.note.is_open() {
+            // The old note has held its space until that flush, so the same group may fit now.
+            let needs_less_space = std::mem::take(&mut replaces_note) || group.len() > 1;
+            if error.kind != DiskErrorKind::NoSpace || !needs_less_space || !self.note.is_open() {
                 self.repairs = Some(repairs);
                 return Err(error);
             }
