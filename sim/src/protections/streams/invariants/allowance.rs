@@ -129,7 +129,8 @@ impl Allowance {
 
     pub const fn batch_failed(&mut self) {
         self.uncertain_markers += self.batch.removed;
-        self.may_have_leftovers |= self.batch.new > 0;
+        // A record is new again if a full disk has made the store delete its expired version.
+        self.may_have_leftovers |= self.batch.new > 0 || (self.lacks_space && self.batch.written > 0);
     }
 
     /// Deducts a completed operation. An error is the rest of a sentence that starts with the node's name.
