@@ -1,5 +1,5 @@
-//! `streams/old-or-new`: after a crash, each record is an old version or a new one, but never a partial one.
-//! Nor is it older than what its node had acknowledged.
+//! `streams/old-or-new`: after a crash, each record is an old version or a new one, but never a partial one or
+//! that of another stream. Nor is it older than what its node had acknowledged.
 //!
 //! A sender *acknowledges* a sequence by exposing it. A receiver acknowledges a transaction if its answer
 //! dispatches it or refuses it as a replay.
@@ -172,7 +172,11 @@ impl OldOrNew {
             let decoded = read_record(&image);
             findings.checked();
             let defect = match &decoded {
-                Some(stored) => acknowledged.find_defect(stored, highest_clock, now),
+                Some(stored) => {
+                    let misfiled =
+                        || (!is_in_place(name, &image)).then(|| "belongs to another stream".to_owned());
+                    acknowledged.find_defect(stored, highest_clock, now).or_else(misfiled)
+                }
                 None if image != RecordImage::Absent => Some("is incomplete".to_owned()),
                 None if acknowledged.may_be_retired(highest_clock) => None,
                 None => Some("is missing".to_owned()),

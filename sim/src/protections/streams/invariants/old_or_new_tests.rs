@@ -46,6 +46,14 @@ fn each_defect_of_a_window_is_a_violation() {
         (window_with(&[1]), "would let 2 be dispatched again"),
         (window_with(&[1, 2, 9]), "never arrived"),
         (Image::Lease { generation: 4, ends: (SENDER, RECEIVER), lease_end: 9 }, "the wrong kind"),
+        (
+            Image::Window {
+                generation: 4,
+                ends: (RECEIVER, SENDER),
+                sequences_and_tags: vec![(1, 1), (2, 2)],
+            },
+            "belongs to another stream",
+        ),
     ] {
         let (descriptions, _) = after_power_failure(image);
         assert!(
