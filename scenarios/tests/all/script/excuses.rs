@@ -5,7 +5,6 @@ use crate::common::exit;
 use groundhog_sim::cases::SKIP_REASONS;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunOptions, run, run_sabotaged};
-use groundhog_sim::units::NodeId;
 
 /// Node 0 serves node 1 throughout, so it is the one that is sabotaged.
 const SERVED: &str = "do = 'send', at_us = '100ms', node = 1, to = 0, count = 4, every_us = '100ms'";
@@ -18,9 +17,6 @@ const SEEDS: u64 = 24;
 fn assert_excuses_no_saboteur(reason: &str, keys: &str, entries: &[&str]) {
     let mut plan = Scripted::new(keys, &[&[SERVED], entries].concat()).plan("");
     plan.quiesce_us = 390_000;
-    if reason == "lossy-link" {
-        plan.links.iter_mut().filter(|link| link.b == NodeId(2)).for_each(|link| link.loss_per_mille = 1_000);
-    }
     let outcome = run(&plan, RunOptions::default()).unwrap();
     assert_eq!(outcome.violations, [], "{keys}");
     assert!(outcome.counted(SKIP_REASONS, reason) > 0, "{keys}: {:?}", outcome.figures.get(SKIP_REASONS));
@@ -109,7 +105,7 @@ fn what_is_removed_under_a_running_node_still_fills_its_table_and_budget() {
 }
 
 #[test]
-fn settings_and_links_excuse_only_the_messages_that_they_stop() {
+fn settings_excuse_only_the_messages_that_they_stop() {
     let large = format!("{TROUBLED}, bytes = 2000");
     let quota = "config = { quota_messages_per_s = 100, quota_byte_burst = 1000 }";
     assert_excuses_no_saboteur("impossible-settings", quota, &[&large]);
@@ -117,8 +113,22 @@ fn settings_and_links_excuse_only_the_messages_that_they_stop() {
     let namespace = format!("{}\npeers.namespace_bursts = 1", quota.replace("1000", "100"));
     let small = format!("{TROUBLED}, bytes = 8");
     Scripted::new(&namespace, &[&small]).assert("run test.toml", exit::SUCCESS, "impossible-settings");
+    // A message whose limit is delegated is charged at least 16 KiB.
+    let delegated = format!("{quota}\npeers = {{ namespace_bursts = 1, message_limit_per_mille = 1000 }}");
+    Scripted::new(&delegated, &[&small]).assert("run test.toml", exit::SUCCESS, "impossible-settings");
+}
+
+#[test]
+fn a_link_that_loses_everything_is_healed_for_the_retries() {
     for protection in ["streams", "guard", "registry", "receipts"] {
-        assert_excuses_no_saboteur("lossy-link", &format!("protection = '{protection}'"), &[TROUBLED]);
+        let keys = format!("protection = '{protection}'");
+        let mut plan = Scripted::new(&keys, &[SERVED, TROUBLED]).plan("");
+        plan.quiesce_us = 390_000;
+        plan.links.iter_mut().filter(|link| link.b.0 == 2).for_each(|link| link.loss_per_mille = 1_000);
+        let outcome = run(&plan, RunOptions::default()).unwrap();
+        assert_eq!(outcome.violations, [], "{keys}");
+        assert_eq!(outcome.counted(SKIP_REASONS, "lossy-link"), 0, "{keys}");
+        assert_catches_saboteurs(plan, &keys);
     }
 }
 
@@ -130,7 +140,7 @@ fn peers_that_fill_a_guards_table_excuse_no_saboteur() {
 }
 
 #[test]
-fn a_lossy_link_excuses_a_quarantine_only_if_it_hides_its_end() {
+fn a_quarantine_ends_on_a_lossy_link_but_a_saboteurs_does_not() {
     let keys = "protection = 'guard'\nguard.asks_for_counter = 1\nlinks.loss_per_mille = 990";
     let scenario = Scripted::new(keys, &[SERVED]);
     let outcomes =
@@ -140,7 +150,7 @@ fn a_lossy_link_excuses_a_quarantine_only_if_it_hides_its_end() {
 }
 
 #[test]
-fn a_few_lost_retries_excuse_no_lasting_refusal() {
+fn failed_writes_excuse_no_lasting_refusal() {
     let keys = "protection = 'receipts'\nreceipts.failed_writes_per_mille = 700";
     assert_catches_refusals("introduction-abandoned", keys);
 }

@@ -43,8 +43,11 @@ impl FaultInjector {
         self.peer.random(self.next_purpose.fetch_add(1, Ordering::Relaxed)) % bound
     }
 
+    /// Like the chance faults of links, these end before the retries.
     fn occurs(&self, per_mille: u64) -> bool {
-        per_mille > 0 && self.random_below(1_000) < per_mille
+        per_mille > 0
+            && self.random_below(1_000) < per_mille
+            && self.peer.node.alive(|world| world.is_in_aftermath()) != Some(true)
     }
 
     /// Whether the application sends a message a second time while the first send is waiting.

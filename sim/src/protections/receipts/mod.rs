@@ -146,11 +146,7 @@ impl Program for Receipts {
     }
 
     fn excuse(&self, world: &World, retry: &FailedRetry, refusal: &str) -> Option<Reason> {
-        match refusal {
-            WITHHELD if world.plan.config.number("failed_writes_per_mille") > 0 => Some(Reason::Lossy),
-            "introduction-rate-exhausted" if retry.has_rival(world) => Some(Reason::Full),
-            _ => None,
-        }
+        (refusal == "introduction-rate-exhausted" && retry.has_rival(world)).then_some(Reason::Full)
     }
 
     fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {

@@ -24,10 +24,8 @@ pub enum Reason {
     Full,
     /// The scenario's settings cannot deliver this message, such as one that expires in transit.
     Settings,
-    /// The link or the connection loses messages even without a fault.
-    Lossy,
     /// The program has declared this refusal as expected.
-    Declared,
+    Declared = 6,
     /// True time has not reached a timestamp that a clock has made.
     Clock,
     /// A disk call of an external program has failed since its last start.
@@ -37,7 +35,7 @@ pub enum Reason {
 }
 
 impl Reason {
-    /// In the order of the variants.
+    /// By the number of each variant. They are also the columns of stored results, which can have `lossy-link`.
     pub(super) const IDS: &[&str] = &[
         "stopped",
         "no-space",
@@ -128,9 +126,6 @@ impl World {
 
     /// Why this retry may fail, and the node that has the reason.
     pub(super) fn reason_to_fail(&self, retry: &FailedRetry) -> Option<(NodeId, Reason)> {
-        if retry.symptom == Symptom::Lost(LossCause::LINK_LOSS) {
-            return Some((retry.node, Reason::Lossy));
-        }
         let lacks_space = |node: &NodeId| self.recovery.node(*node).lacks_space_to_start();
         if let Some(node) = [retry.from, retry.to].into_iter().find(lacks_space) {
             return Some((node, Reason::NoSpace));

@@ -1,10 +1,11 @@
 //! Checks `recovery/delivers`, by sending new messages in rounds on each route that has not been served.
 //!
 //! A route that is refused without a [`Reason`] must be served within the first rounds. Any other is retried until
-//! every lifetime has passed, and then the final rounds decide.
+//! every lifetime has passed, and then the final rounds decide. The links are perfect by then, so chance is never a
+//! reason.
 
 use super::routes::Route;
-use super::{CLOCK_MARGIN, FailedRetry, Reason, Symptom, stored_state_subject};
+use super::{FailedRetry, Reason, Symptom, stored_state_subject};
 use crate::invariants::of_world::DELIVERS;
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
@@ -16,7 +17,6 @@ use crate::words::{counted, round_time};
 use crate::world::timeline::QueueEntry;
 use crate::world::{World, drain};
 use std::cell::RefCell;
-use std::ops::Range;
 
 /// A retry repeats the action of its route's latest message, under an ordinal from this one on.
 const FIRST_RETRY: u32 = 3_000_000_000;
@@ -31,9 +31,6 @@ const FIRST_FINAL_ROUND: usize = SHORT_WAITS_NS.len() + 2;
 
 /// A node may notice a past fault only when it next uses its disk, and then refuses that message and the next.
 const DECISIVE_ROUNDS: usize = 3;
-
-/// The final rounds continue up to this one while only a lossy link has kept the retries from their receiver.
-const LAST_ROUND: usize = 200;
 
 /// A retry after a long wait can start a quarantine, which a node forgets if the next comes too late. So the pauses
 /// of the final rounds double this often, unless they reach every lifetime earlier.
@@ -69,7 +66,6 @@ struct Failure {
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Evidence {
     Loss,
-    LossByChance,
     Refusal,
     Explained,
 }
@@ -78,7 +74,6 @@ impl Failure {
     const fn evidence(self) -> Evidence {
         match (self.reason, self.symptom) {
             (None, Symptom::Lost(_)) => Evidence::Loss,
-            (Some(Reason::Lossy), _) => Evidence::LossByChance,
             (None, Symptom::Refused(_)) => Evidence::Refusal,
             (Some(_), _) => Evidence::Explained,
         }
@@ -92,12 +87,8 @@ struct Series {
     refused: SortedSet<MessageId>,
     /// The refusals that had no reason, or only a temporary one.
     unexplained: SortedSet<(MessageId, &'static str)>,
-    /// The retries of the final rounds that were not lost by chance.
-    spared: SortedSet<MessageId>,
-    /// Whether one of the others was.
-    has_lost_by_chance: bool,
-    /// From the first to the latest refusal that should be temporary, but has come after every lifetime.
-    lapsed: Option<Range<SimTime>>,
+    /// Whether a refusal that should be temporary has come after every lifetime.
+    has_lapsed: bool,
     /// What decides the route. The final rounds begin without it.
     failure: Option<Failure>,
 }
@@ -111,20 +102,9 @@ impl Series {
         self.failure?.reason
     }
 
-    /// Whether only a lossy link may have hidden the end of a refusal that a retry has started.
-    fn may_have_missed_end(&self, lifetimes_ns: u64) -> bool {
-        let lifetime_ns = lifetimes_ns / CLOCK_MARGIN;
-        let is_brief = self.lapsed.as_ref().is_some_and(|lapsed| lapsed.end.0 - lapsed.start.0 < lifetime_ns);
-        is_brief && self.has_lost_by_chance && self.refused.is_empty() && self.reason().is_none()
-    }
-
-    fn takes_part_in(&self, round: usize, has_doubled: bool, lifetimes_ns: u64) -> bool {
-        let may_be_quarantined = self.lapsed.is_some() && self.reason().is_none() && has_doubled;
-        let is_left_to_chance =
-            self.reason() == Some(Reason::Lossy) || self.may_have_missed_end(lifetimes_ns);
-        let is_unlucky = is_left_to_chance && round <= LAST_ROUND;
-        !self.is_overdue()
-            && (round < FIRST_FINAL_ROUND + DECISIVE_ROUNDS || is_unlucky || may_be_quarantined)
+    fn takes_part_in(&self, round: usize, has_doubled: bool) -> bool {
+        let may_be_quarantined = self.has_lapsed && self.reason().is_none() && has_doubled;
+        !self.is_overdue() && (round < FIRST_FINAL_ROUND + DECISIVE_ROUNDS || may_be_quarantined)
     }
 }
 
@@ -150,12 +130,6 @@ impl Retries {
         self.sent.get(message.ordinal.checked_sub(FIRST_RETRY)? as usize).copied()
     }
 
-    /// Whether nothing has been seen yet of the final retries on this message's route.
-    fn is_undecided(&self, message: MessageId) -> bool {
-        let series = self.retry_of(message).and_then(|(route, _)| self.unserved.get(&route));
-        self.is_final() && series.is_some_and(|series| series.failure.is_none())
-    }
-
     const fn is_final(&self) -> bool {
         self.next_round > FIRST_FINAL_ROUND
     }
@@ -168,10 +142,8 @@ impl Retries {
             self.serving.clear();
             self.refusals.clear();
         }
-        for (route, series) in self
-            .unserved
-            .iter_mut()
-            .filter(|(_, series)| series.takes_part_in(round, has_doubled, self.lifetimes_ns))
+        for (route, series) in
+            self.unserved.iter_mut().filter(|(_, series)| series.takes_part_in(round, has_doubled))
         {
             if round == FIRST_FINAL_ROUND {
                 series.failure = None;
@@ -208,6 +180,7 @@ impl Retries {
 
 impl World {
     pub(super) fn begin_retries(&mut self) {
+        self.network.make_perfect();
         // The three long waits together give a program as much time as its backlog has had.
         let settle_ns = (self.plan.end_us - self.plan.quiesce_us).saturating_mul(1_000);
         let mut lifetimes_ns = settle_ns.max(drain::MIN_TIMEOUT_NS) / 3;
@@ -230,11 +203,9 @@ impl World {
                     let series = Series {
                         repeats: traffic.latest,
                         sent: 0,
-                        has_lost_by_chance: false,
-                        lapsed: None,
+                        has_lapsed: false,
                         refused: SortedSet::new(),
                         unexplained: SortedSet::new(),
-                        spared: SortedSet::new(),
                         failure: None,
                     };
                     retries.unserved.insert(route, series);
@@ -279,12 +250,7 @@ impl World {
         let Some(retries) = &mut self.liveness.retries else { return };
         match *event {
             Event::Intended { message, .. } if let Some((route, _)) = retries.retry_of(message) => {
-                let is_final = retries.is_final();
-                let series = retries.unserved.get_mut(&route).expect("only an unserved route is retried");
-                series.sent += 1;
-                if is_final {
-                    series.spared.insert(message);
-                }
+                retries.unserved.get_mut(&route).expect("only an unserved route is retried").sent += 1;
             }
             Event::NotSent { message, node, cause: LossCause::REFUSED } => {
                 self.record_failure(message, Some(node), Symptom::Refused(WITHHELD));
@@ -293,10 +259,10 @@ impl World {
             | Event::FrameLost { message: Some(message), cause, .. } => {
                 self.record_failure(message, None, Symptom::Lost(cause));
             }
-            // An overtaken copy may be refused for that alone, so it counts only if nothing else is known.
+            // An overtaken copy may be refused for that alone, so only the first one counts.
             Event::Seen { event }
                 if let Some((message, reason)) = event.refused()
-                    && (!event.is_overtaken() || retries.is_undecided(message)) =>
+                    && !event.is_overtaken() =>
             {
                 self.record_failure(message, event.place().0, Symptom::Refused(reason));
             }
@@ -341,12 +307,9 @@ impl World {
             }
         }
         match failure.evidence() {
-            Evidence::Refusal if has_lapsed => {
-                series.lapsed.get_or_insert(failure.at..failure.at).end = failure.at
-            }
+            Evidence::Refusal if has_lapsed => series.has_lapsed = true,
             Evidence::Refusal => _ = series.refused.insert(message),
             Evidence::Explained => series.refused.clear(),
-            Evidence::LossByChance => series.has_lost_by_chance |= series.spared.remove(&message),
             Evidence::Loss => {}
         }
         // Before the final rounds, the reason of an earlier retry may have lapsed.
@@ -357,19 +320,16 @@ impl World {
     }
 
     fn end_retries(&mut self) {
-        let Retries { unserved, began_at, lifetimes_ns, .. } =
+        let Retries { unserved, began_at, .. } =
             self.liveness.retries.take().expect("the retries are in progress");
-        for (route, mut series) in unserved {
-            // Chance explains nothing if a retry got through.
-            series
-                .failure
-                .take_if(|failure| failure.reason == Some(Reason::Lossy) && !series.spared.is_empty());
+        for (route, series) in unserved {
             match series.failure {
                 // A third-party protection need not implement `send_probe`.
                 _ if series.sent == 0 => self.liveness.count(DELIVERS, Some(Reason::Settings)),
                 Some(Failure { node, reason: Some(reason), .. }) => self.liveness.excuse_route(node, reason),
-                Some(Failure { node, .. }) if series.may_have_missed_end(lifetimes_ns) => {
-                    self.liveness.excuse_route(node, Reason::Lossy);
+                // Mail waits for its receiver to start, so nothing fails.
+                None if self.recovery.node(route.to).lacks_space_to_start() => {
+                    self.liveness.excuse_route(route.to, Reason::NoSpace);
                 }
                 _ => self.report_unserved(route, &series, began_at),
             }

@@ -155,6 +155,15 @@ impl Link {
         Self { plan, generation: LinkGeneration(0), up: false, on_demand: false, directions, faults: vec![] }
     }
 
+    pub fn make_perfect(&mut self) {
+        self.plan.loss_per_mille = 0;
+        self.plan.jitter_us = 0;
+        self.plan.duplicate_per_mille = 0;
+        for side in [0, 1] {
+            self.directions[side].conditions = self.compute_conditions(side);
+        }
+    }
+
     /// Whether it connects a node to itself.
     pub fn is_loop(&self) -> bool {
         self.plan.a == self.plan.b

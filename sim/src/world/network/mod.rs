@@ -64,6 +64,8 @@ pub struct Network {
     /// For each node, the number of active faults on its links. If it is zero, no fault can have cut them, so
     /// they need not be inspected.
     fault_counts: Vec<u32>,
+    /// Whether links that are added get no loss, jitter or duplication.
+    is_perfect: bool,
 }
 
 impl Network {
@@ -78,12 +80,22 @@ impl Network {
             next_frame_number: 0,
             faults: SortedMap::new(),
             fault_counts: vec![0; nodes],
+            is_perfect: false,
         };
         plan.iter().for_each(|link| network.add(Link::new(link.clone())));
         network
     }
 
-    fn add(&mut self, link: Link) {
+    /// Ends the ordinary loss, jitter and duplication of all links. Frames in flight are not affected.
+    pub(in crate::world) fn make_perfect(&mut self) {
+        self.is_perfect = true;
+        self.links.iter_mut().for_each(Link::make_perfect);
+    }
+
+    fn add(&mut self, mut link: Link) {
+        if self.is_perfect {
+            link.make_perfect();
+        }
         let LinkPlan { a, b, number, .. } = link.plan;
         assert!(a <= b, "the ends of a link are in order");
         let index = u32::try_from(self.links.len()).expect("links are bounded by the plan");

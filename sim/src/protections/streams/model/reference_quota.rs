@@ -18,7 +18,7 @@ use groundhog_engine::host::observe::{TransitionNumber, number as append_leb128}
 use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
 
 /// The specified minimum charge of a message whose message limit is delegated.
-const DELEGATED_MIN_CHARGE_BYTES: u64 = 16_384;
+pub(crate) const DELEGATED_MIN_CHARGE_BYTES: u64 = 16_384;
 
 /// Buckets count in billionths of a token, so a rate of one token per second adds one part per nanosecond.
 const PARTS_PER_TOKEN: u128 = 1_000_000_000;

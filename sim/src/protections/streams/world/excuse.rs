@@ -4,6 +4,7 @@ use super::holdings::{Holdings, budgeted_bytes};
 use super::prelude::*;
 use crate::invariants::{EffectKind, FileId, RecordImage, View};
 use crate::metrics::WITHHELD;
+use crate::protections::streams::model::reference_quota::DELEGATED_MIN_CHARGE_BYTES;
 use crate::protections::streams::model::store_budget::MAX_GROWTH_BYTES;
 use crate::protections::streams::model::stored_records::{is_in_place, lease_in, record_name_of};
 use crate::world::liveness::{FailedRetry, Reason, Symptom};
@@ -62,7 +63,10 @@ fn of_refusal(world: &World, retry: &FailedRetry, refusal: &str) -> Option<Reaso
         "quota-table-capacity-exhausted" => (retry.has_rival(world), Reason::Full),
         "storage-unavailable" => (plan.nodes_without_store.contains(&node), Reason::Settings),
         "byte-rate-exhausted" => {
-            (config.quota.is_some_and(|quota| bytes >= quota.byte_burst), Reason::Settings)
+            let is_delegated = is_enveloped
+                && config.links.namespace.is_some_and(|namespace| namespace.delegates_message_limit);
+            let charge = if is_delegated { bytes.max(DELEGATED_MIN_CHARGE_BYTES) } else { bytes };
+            (config.quota.is_some_and(|quota| charge >= quota.byte_burst), Reason::Settings)
         }
         "expired" | "spent" => (retry.age_ms(world) >= config.transaction_lifetime_ms, Reason::Settings),
         "delegation-expired" => (2 * retry.age_ms(world) >= config.delegation_lifetime_ms, Reason::Settings),
