@@ -11,6 +11,7 @@ use crate::report::{Run, ScenarioFacts};
 use crate::sections::{Section, run_coverage_table, scenario_coverage_table, span_table, swarm_table};
 use crate::terminal::{describe_messages, describe_size};
 use crate::totals::{InvariantViolations, Totals};
+use groundhog_sim::invariants::MOST_VIOLATIONS_PER_INVARIANT;
 use groundhog_sim::metrics::FaultEffect;
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Crypto;
@@ -96,12 +97,24 @@ fn overview_facts(totals: &Totals, run: Option<Run<'_>>) -> Markup {
     }
 }
 
+/// A run stops checking an invariant after a number of violations, so a count that high can be a lower bound.
+pub(super) fn lower_bound_prefix<'v>(
+    counts: impl IntoIterator<Item = &'v InvariantViolations>,
+) -> &'static str {
+    // Each of the other seeds has at least one violation.
+    let may_be_capped = |violated: &InvariantViolations| {
+        violated.violations + 1 >= violated.seeds + MOST_VIOLATIONS_PER_INVARIANT as u64
+    };
+    if counts.into_iter().any(may_be_capped) { "at least " } else { "" }
+}
+
 /// The first violation of each invariant and, for a single run, a collapsed list of all violations.
 fn violations_table(totals: &Totals, outcome: Option<&Outcome>) -> Markup {
     let invariant_row = |violated: &InvariantViolations| {
         let InvariantViolations { invariant, violations, first_seed, first, .. } = violated;
         let seed_prefix = if outcome.is_none() { format!("seed {first_seed}, ") } else { String::new() };
-        vec![format!("{invariant}: {}", first.saw), count(*violations), format!("{seed_prefix}{}", first.at)]
+        let times = format!("{}{}", lower_bound_prefix([violated]), count(*violations));
+        vec![format!("{invariant}: {}", first.saw), times, format!("{seed_prefix}{}", first.at)]
     };
     let violation_row = |violation: &Violation| {
         vec![format!("{}: {}", violation.invariant, violation.saw), violation.at.to_string()]
@@ -121,7 +134,7 @@ fn violations_table(totals: &Totals, outcome: Option<&Outcome>) -> Markup {
         @if has_repeated_violations {
             @let rows = violations.iter().map(violation_row).collect();
             details {
-                summary { "all " (count(violations.len() as u64)) " violations in chronological order" }
+                summary { "the " (count(violations.len() as u64)) " recorded violations in chronological order" }
                 (section(&Section::plain(vec!["invariant and violation", "time"], rows)))
             }
         }

@@ -254,7 +254,8 @@ fn explain_run_verdict((plan, outcome): Run<'_>, totals: &Totals) -> String {
         "two runs of the same plan differed".to_owned()
     } else if !outcome.violations.is_empty() {
         let violations = counted(outcome.violations.len() as u64, "violation");
-        format!("{violations} of {}", counted(totals.broken.len() as u64, "invariant"))
+        let prefix = chapters::lower_bound_prefix(totals.broken.values());
+        format!("{prefix}{violations} of {}", counted(totals.broken.len() as u64, "invariant"))
     } else if was_stopped_early {
         "no invariant was violated before the run was stopped".to_owned()
     } else if !totals.checked_traffic() {

@@ -140,6 +140,20 @@ fn equal_outcomes_produce_identical_files() {
 }
 
 #[test]
+fn a_count_of_violations_is_a_lower_bound_once_the_run_has_stopped_counting() {
+    for (count, expected) in [(15, "15 violations of"), (16, "at least 16 violations of")] {
+        let folder = tempfile::tempdir().unwrap();
+        let mut outcome = failing_outcome(7);
+        outcome.violations = vec![outcome.violations[0].clone(); count];
+        let plan = sample_plan("crash-mid-batch", 7);
+        let page = write_run(folder.path(), &plan, &outcome, &[failure(Exit::Broken)]).unwrap();
+        let page = fs::read_to_string(page).unwrap();
+        assert!(page.contains(expected), "{expected}");
+        assert_eq!(page.contains("at least 1"), count == 16);
+    }
+}
+
+#[test]
 fn the_html_report_starts_with_the_failure_and_is_self_contained() {
     let folder = tempfile::tempdir().unwrap();
     let mut plan = sample_plan("crash-mid-batch", 7);
