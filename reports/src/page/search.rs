@@ -78,7 +78,8 @@ pub(crate) fn table_page(report: &TableReport, charts: &mut Charts) -> String {
                 @if let Some(load) = &report.load { p { (load) } }
                 (table(&["key", "exceeded after", "peak after"], &styled(&report.times)))
                 p.note {
-                    "Times count from the start of the traffic, and can be off by " (round_duration(report.slice_ns)) "."
+                    "Times count from the start of the traffic, and can be off by " (round_duration(report.slice_ns)) ". "
+                    "Each assumes that no other limit refuses messages."
                 }
                 @for chart in &report.charts { (charts.add(&plot::sizing_chart(chart))) }
             }

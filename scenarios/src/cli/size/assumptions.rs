@@ -172,7 +172,10 @@ fn describe_log(scenario: &Scenario, log: &Log) -> Vec<String> {
         sentences
             .push(format!("The log names no senders, so {senders} share it at random (traffic.senders). A heavy sender needs higher limits: name the column with traffic.columns=sender=NAME."));
     } else if remembers_senders {
-        sentences.push("If a sender is remembered for longer than the log lasts, only the same senders return; new ones need more room.".to_owned());
+        sentences.push(
+            "Each play of the log has the same senders. Only a value marked ~ allows for new ones."
+                .to_owned(),
+        );
     }
     sentences
 }

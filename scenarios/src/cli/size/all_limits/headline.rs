@@ -7,6 +7,7 @@ use groundhog_reports::{count, duration, measurement, simulated};
 use groundhog_sim::plan::Scenario;
 use groundhog_sim::traffic::log::Log;
 use serde::Serialize;
+use std::cmp::Ordering;
 
 /// What becomes of the messages at the recommended values. The latencies are those of the delivered ones.
 #[derive(Default, Serialize)]
@@ -57,7 +58,7 @@ pub fn describe_limits(rows: &[Row], scenario: &Scenario) -> String {
         let when = when(row.exceeded_at_s, scenario);
         sentences.push(format!("The use of {} is still rising, and would exceed the limit{when}.", row.key));
         if row.recommended < Some(row.peak) {
-            sentences.push("No safe value prevents that.".to_owned());
+            sentences.push("No safe value prevents that, and the simulation ends before it.".to_owned());
         }
     }
     if sentences.is_empty()
@@ -84,8 +85,12 @@ pub fn describe_limits(rows: &[Row], scenario: &Scenario) -> String {
 
 /// The row that is exceeded first, or the first row if no time is known.
 fn earliest<'r>(rows: impl Iterator<Item = &'r Row>) -> Option<&'r Row> {
+    rows.min_by(|left, right| by_time_of_excess(left, right))
+}
+
+pub fn by_time_of_excess(left: &Row, right: &Row) -> Ordering {
     let time_s = |row: &Row| row.exceeded_at_s.unwrap_or(f64::INFINITY);
-    rows.min_by(|left, right| time_s(left).total_cmp(&time_s(right)))
+    time_s(left).total_cmp(&time_s(right))
 }
 
 fn describe_excess(row: &Row, scenario: &Scenario) -> String {
@@ -93,7 +98,8 @@ fn describe_excess(row: &Row, scenario: &Scenario) -> String {
     let excess = if row.lost_share > 0.0 {
         format!("the limit of {present} loses {}% of the messages", measurement(100.0 * row.lost_share))
     } else {
-        format!("its peak is {}, but the limit is {present}", count(row.measured))
+        let rising = if row.basis == Basis::Estimate { " and still rising" } else { "" };
+        format!("its peak is {}{rising}, but the limit is {present}", count(row.measured))
     };
     let mut text = format!("The load exceeds {}: {excess}.", row.key);
     if row.exceeded_at_s.is_some() && Log::of(scenario).is_some() {

@@ -1,12 +1,12 @@
 //! What the HTML report of all limits adds to the terminal: the log, the times of the peaks, and charts.
 
-use super::headline::elapsed;
+use super::headline::{by_time_of_excess, elapsed};
 use super::limit::{Limit, find};
 use super::row::{HEADINGS, Row};
 use super::study::Runs;
 use crate::support::sizing::levels::History;
 use groundhog_reports::sizing::{TableReport, TimeChart};
-use groundhog_reports::{count, counted, measurement};
+use groundhog_reports::{count, counted, duration, measurement};
 use groundhog_sim::traffic::log::Log;
 
 /// A limit has a chart if the load uses this share of it, or if it is the tightest one with a time series.
@@ -19,7 +19,10 @@ pub fn new(rows: &[Row], limits: &[Limit], measured: &Runs) -> TableReport {
     let mut page = TableReport::default();
     page.headings = &HEADINGS;
     page.rows = rows.iter().map(Row::cells).collect();
-    for row in rows.iter().filter(|row| row.peak_at_s.or(row.exceeded_at_s).is_some()) {
+    let mut timed_rows =
+        Vec::from_iter(rows.iter().filter(|row| row.peak_at_s.or(row.exceeded_at_s).is_some()));
+    timed_rows.sort_by(|left, right| by_time_of_excess(left, right));
+    for row in timed_rows {
         let rise = find(limits, row.key).and_then(|limit| limit.rise);
         let describe = |time_s: f64| {
             let mark = if rise.is_some_and(|rise| time_s > rise.from_s) { "~" } else { "" };
@@ -42,7 +45,8 @@ pub fn new(rows: &[Row], limits: &[Limit], measured: &Runs) -> TableReport {
         chart.repeated_from_s = log_length_s.filter(|length_s| length_s + history.slice_s < until_s);
         chart
     };
-    let mut load = new_chart("Offered messages per second", offered, traffic_s);
+    let title = format!("Offered messages per second, as means over {}", duration(page.slice_ns));
+    let mut load = new_chart(&title, offered, traffic_s);
     load.levels.iter_mut().for_each(|(_, messages)| *messages /= offered.slice_s);
     page.charts.push(load);
 
