@@ -156,6 +156,10 @@ impl Failure {
     #[doc(hidden)]
     pub const SCENARIO_FILE: &'static str = "scenario file";
 
+    /// Replaces the verdict of a failure that an older build has too.
+    #[doc(hidden)]
+    pub const KNOWN: &'static str = "KNOWN";
+
     /// Creates a failure without details.
     pub fn new(exit: Exit, what: impl Into<String>, saw: impl Into<String>) -> Self {
         let what = what.into();
@@ -184,11 +188,16 @@ impl Failure {
     /// Renders this failure for a terminal. It wraps to `width` columns, except for quoted output, and for
     /// commands and paths, which must be easy to copy.
     fn render(&self, width: usize, colour: bool) -> String {
+        self.render_as(self.exit.verdict(), &self.exit.coloured(colour), width)
+    }
+
+    /// `styled` is `verdict` with any colours.
+    fn render_as(&self, verdict: &str, styled: &str, width: usize) -> String {
         const GAP: &str = "   ";
-        let heading_width = self.exit.verdict().len() + GAP.len() + self.what.chars().count();
+        let heading_width = verdict.len() + GAP.len() + self.what.chars().count();
         // The description continues the heading's line, and starts with its own gap.
         let description = wrapped_after(heading_width, &self.saw, width, INDENT);
-        let mut text = format!("{}{GAP}{}{description}\n", self.exit.coloured(colour), self.what);
+        let mut text = format!("{styled}{GAP}{}{description}\n", self.what);
         text += &labelled_details(self.shown_details(), width);
         for (label, value) in [("see", &self.see), ("keep", &self.keep), ("repeat", &self.repeat)] {
             if let Some(value) = value {
@@ -241,6 +250,11 @@ pub fn block(failures: &[Failure], width: usize, colour: bool) -> String {
     // Stable, so that equally bad ones keep their order.
     sorted.sort_by_key(|failure| (has_violation && failure.exit == Exit::Slow, failure.exit));
     sorted.into_iter().map(|failure| failure.render(width, colour)).collect()
+}
+
+/// Renders failures that an older build has too.
+pub fn known_block(known: &[Failure], width: usize) -> String {
+    known.iter().map(|failure| failure.render_as(Failure::KNOWN, Failure::KNOWN, width)).collect()
 }
 
 #[cfg(test)]

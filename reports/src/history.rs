@@ -66,6 +66,12 @@ pub struct RecordedFailure {
     pub repeat: Option<String>,
 }
 
+impl From<&Failure> for RecordedFailure {
+    fn from(failure: &Failure) -> Self {
+        Self { what: failure.what.clone(), saw: failure.saw.clone(), repeat: failure.repeat.clone() }
+    }
+}
+
 impl NightlyRun {
     /// The failures of the code under test. Time limits, interruptions and lost shards are left out.
     pub fn findings(&self) -> impl Iterator<Item = &RecordedFailure> {
@@ -80,12 +86,7 @@ impl NightlyRun {
             .filter(|scenario| scenario.totals.seeds > 0)
             .map(|scenario| (scenario.totals.scenario.clone(), ScenarioResults::new(scenario)))
             .collect();
-        let record = |failure: &Failure| RecordedFailure {
-            what: failure.what.clone(),
-            saw: failure.saw.clone(),
-            repeat: failure.repeat.clone(),
-        };
-        let failures = failures.iter().map(record).collect();
+        let failures = failures.iter().map(RecordedFailure::from).collect();
         Self { verdict: exit.verdict().to_owned(), scenarios, coverage, failures, ..self }
     }
 
@@ -100,6 +101,11 @@ impl NightlyRun {
         self.commit
             .as_deref()
             .map_or("an unknown commit", |commit| commit.get(..SHORT_ID_LENGTH).unwrap_or(commit))
+    }
+
+    /// The date and the abbreviated commit id.
+    pub fn date_and_commit(&self) -> String {
+        format!("{}, {}", self.day(), self.short_commit())
     }
 
     /// The date on which the run ended.
@@ -186,6 +192,38 @@ impl<'h> FailurePeriod<'h> {
     }
 }
 
+/// The nightly runs between which a failure was known, because an older build had it too.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct KnownPeriod<'h> {
+    /// The failure, as the last run recorded it.
+    pub failure: &'h RecordedFailure,
+    /// The last run that listed it as known.
+    pub last: &'h NightlyRun,
+    /// The first run that did, or the first of the runs directly before it in which the failure was new.
+    pub since: &'h NightlyRun,
+}
+
+impl<'h> KnownPeriod<'h> {
+    /// Takes each nightly run with its known failures, oldest first. A run without the failure does not end a
+    /// period, because a rare failure is not found every night.
+    pub fn find_all(nights: &[(&'h NightlyRun, &'h [RecordedFailure])]) -> Vec<Self> {
+        let mut periods: BTreeMap<&str, Self> = BTreeMap::new();
+        for (index, (last, known)) in nights.iter().copied().enumerate() {
+            for failure in known {
+                let earlier = nights[..index].iter().rev().map(|(night, _)| *night);
+                let first_as_new = earlier.take_while(|night| night.saw(&failure.what).is_some()).last();
+                let since = periods.get(failure.what.as_str()).map(|period| period.since);
+                periods.insert(
+                    &failure.what,
+                    Self { failure, last, since: since.or(first_as_new).unwrap_or(last) },
+                );
+            }
+        }
+        periods.into_values().collect()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -220,6 +258,17 @@ mod tests {
             assert_eq!(period.since.short_commit(), "c");
             assert_eq!(period.without.map(NightlyRun::short_commit), Some("b"));
         }
+    }
+
+    #[test]
+    fn a_known_failure_dates_from_the_runs_in_which_it_was_still_new() {
+        let nights = nights();
+        let known = &nights[0].failures[..];
+        let mut with_known = Vec::from_iter(nights.iter().map(|night| (night, &known[..0])));
+        with_known[5].1 = known;
+        with_known[6].1 = known;
+        let [period] = KnownPeriod::find_all(&with_known)[..] else { panic!("one failure is known") };
+        assert_eq!((period.since.short_commit(), period.last.short_commit()), ("c", "e"));
     }
 
     #[test]

@@ -4,7 +4,7 @@
 //! and GitHub reporters use `message` as the headline. Each [`Failure`] of the report, called a *cause* here,
 //! is therefore a uniquely named case with self-contained text.
 
-use crate::failure::{Exit, Failure, block, exit};
+use crate::failure::{Exit, Failure, block, exit, known_block};
 use crate::format::reserve_unique_name;
 use crate::report::{Report, ScenarioFacts};
 use crate::text::replace_invalid_xml_characters;
@@ -25,8 +25,8 @@ struct PassedCase {
 }
 
 /// Renders `junit.xml`, with a test case for each scenario and each other group of checks that passed, and
-/// one for each cause of failure.
-pub(crate) fn junit(report: &Report<'_>) -> String {
+/// one for each cause of failure. Each of the `known` failures is a skipped case.
+pub(crate) fn junit(report: &Report<'_>, known: &[Failure]) -> String {
     let unfinished = unfinished_command(report);
     let mut taken_names = BTreeSet::new();
     let passed = passed_cases(report, &mut taken_names);
@@ -39,7 +39,7 @@ pub(crate) fn junit(report: &Report<'_>) -> String {
     let is_failed = |failure: &Failure| failure.exit.is_failed();
     let failures = causes.iter().filter(|(_, failure)| is_failed(failure)).count();
     let errors = causes.len() - failures;
-    let tests = passed.len() + causes.len();
+    let tests = passed.len() + causes.len() + known.len();
 
     // The causes share the real time that the passed cases leave over.
     let elapsed_ms = report.real.as_millis();
@@ -48,7 +48,7 @@ pub(crate) fn junit(report: &Report<'_>) -> String {
     let time_per_cause = seconds((elapsed_ms - passed_ms) / causes.len().max(1) as u128);
     let xml = html! {
         testsuites tests=(tests) failures=(failures) errors=(errors) time=(time) { "\n"
-            testsuite name="groundhog" tests=(tests) failures=(failures) errors=(errors) skipped="0" time=(time) { "\n"
+            testsuite name="groundhog" tests=(tests) failures=(failures) errors=(errors) skipped=(known.len()) time=(time) { "\n"
                 @for case in passed {
                     testcase classname=(case.class) name=(case.name) time=(seconds(case.estimated_ms)) {} "\n"
                 }
@@ -60,6 +60,12 @@ pub(crate) fn junit(report: &Report<'_>) -> String {
                         } @else {
                             error message=(failure.saw) type=(failure.exit.verdict()) { (text) }
                         }
+                    } "\n"
+                }
+                @for failure in known {
+                    @let name = reserve_unique_name(&mut taken_names, format!("known {}", failure.what));
+                    testcase classname="groundhog.known" name=(name) time=(seconds(0)) {
+                        skipped message=(failure.saw) { (known_block(std::slice::from_ref(failure), WIDTH)) }
                     } "\n"
                 }
             } "\n"

@@ -99,18 +99,22 @@ pub use {
     compat::*,
     csv::csv,
     curves::{CurvePoints, Sizing},
-    failure::{labelled_details, worst_first},
+    failure::{known_block, labelled_details, worst_first},
     folder::{EARLIER, PLAN, moved, write_files},
     format::{count, counted, duration, file_stem, first_of, hex, measurement, real, simulated},
     groundhog_sim::latency::{LADDER, percentile},
     page::{Additions, nights_page, sizing_page},
     sections::adjusted::adjustment_lines,
     sequence_diagram::{Mark, Place, SequenceDiagram, Step},
-    terminal::{terminal_about, terminal_nightly},
+    summary::summary_with_known,
+    terminal::{terminal_about, terminal_nightly, terminal_nightly_with_known},
     text::{labelled, one_line, table, wrapped},
     totals::{cut_id, tested},
     untested::not_tested,
-    write::{write_comparison, write_nights, write_sizing, write_with, write_with_timelines},
+    write::{
+        write_comparison, write_nights, write_nights_with_known, write_sizing, write_with,
+        write_with_timelines,
+    },
 };
 
 /// The version of Groundhog.

@@ -27,6 +27,8 @@ struct Summary<'a> {
     groundhog: &'a str,
     real_ms: u64,
     failures: &'a [Failure],
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    known_failures: &'a [Failure],
     verdict: Exit,
     exit_code: u8,
     #[serde(flatten)]
@@ -85,6 +87,11 @@ struct ScenarioSummary<'a> {
 
 /// Renders the JSON summary.
 pub fn summary(report: &Report<'_>) -> String {
+    summary_with_known(report, &[])
+}
+
+/// Like [`summary`], with the failures that an older build has too.
+pub fn summary_with_known(report: &Report<'_>, known_failures: &[Failure]) -> String {
     let Report { command, scenarios, parts, failures, exit, .. } = *report;
     // The report of a single run has exactly one scenario.
     let body = match report.run {
@@ -113,6 +120,7 @@ pub fn summary(report: &Report<'_>) -> String {
         groundhog: VERSION,
         real_ms: u64::try_from(report.real.as_millis()).unwrap_or(u64::MAX),
         failures,
+        known_failures,
         verdict: exit,
         exit_code: exit.code(),
         body,

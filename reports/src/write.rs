@@ -3,11 +3,11 @@
 
 use crate::compare::{Comparison, Side};
 use crate::curves::Sizing;
-use crate::failure::Exit;
+use crate::failure::{Exit, Failure};
 use crate::folder::{CHECKPOINTS, PLAN, ReportError, SUMMARY, write_files};
 use crate::format::hex;
 use crate::histograms::histograms;
-use crate::history::NightlyRun;
+use crate::history::{KnownPeriod, NightlyRun};
 use crate::junit::junit;
 use crate::messages::messages_csv;
 use crate::page::{
@@ -16,7 +16,7 @@ use crate::page::{
 use crate::plot::Charts;
 use crate::report::Report;
 use crate::sizing::{SearchReport, TableReport};
-use crate::summary::summary;
+use crate::summary::summary_with_known;
 use crate::timeline::Timeline;
 use std::path::{Path, PathBuf};
 
@@ -61,7 +61,7 @@ pub fn write_with(
     if !histograms.is_empty() {
         write_files(&folder.join("histograms"), &histograms)?;
     }
-    let mut attachments = machine_readable_files(report);
+    let mut attachments = machine_readable_files(report, additions.known);
     if let Some((log, _)) = additions.messages {
         let description = "what became of each message, and why";
         attachments.push(Attachment { name: "messages.csv", description, content: messages_csv(log) });
@@ -79,7 +79,7 @@ pub fn write_with(
 }
 
 /// The files that accompany the HTML report, each with the description that the report gives for it.
-fn machine_readable_files(report: &Report<'_>) -> Vec<Attachment> {
+fn machine_readable_files(report: &Report<'_>, known: &[Failure]) -> Vec<Attachment> {
     let plan = report.run.map(|(plan, _)| plan.to_json());
     let to_hex_lines =
         |checkpoints: &[[u8; 8]]| checkpoints.iter().map(|digest| hex(digest) + "\n").collect();
@@ -91,8 +91,8 @@ fn machine_readable_files(report: &Report<'_>) -> Vec<Attachment> {
         (PLAN, "all actions and faults of this run; the input of groundhog replay", plan),
         (CHECKPOINTS, checkpoints_note, checkpoints),
         ("trace.json", "all events of the run; open it at ui.perfetto.dev", report.trace.map(str::to_owned)),
-        (SUMMARY, "all results and metrics as JSON", Some(summary(report))),
-        ("junit.xml", "the verdicts as JUnit XML, for CI", Some(junit(report))),
+        (SUMMARY, "all results and metrics as JSON", Some(summary_with_known(report, known))),
+        ("junit.xml", "the verdicts as JUnit XML, for CI", Some(junit(report, known))),
     ];
     let mut attachments = Vec::new();
     for (name, description, content) in candidates {
@@ -134,7 +134,19 @@ pub fn write_sizing(folder: &Path, sizing: &Sizing<'_>, repeat: &str) -> Result<
 /// # Errors
 /// [`ReportError`] if a file cannot be written.
 pub fn write_nights(folder: &Path, nights: &[NightlyRun]) -> Result<PathBuf, ReportError> {
-    write_page(folder, "nightly.html", |charts| history_page(nights, charts))
+    write_nights_with_known(folder, nights, &[])
+}
+
+/// Like [`write_nights`], with a table of the known failures.
+///
+/// # Errors
+/// [`ReportError`] if a file cannot be written.
+pub fn write_nights_with_known(
+    folder: &Path,
+    nights: &[NightlyRun],
+    known: &[KnownPeriod<'_>],
+) -> Result<PathBuf, ReportError> {
+    write_page(folder, "nightly.html", |charts| history_page(nights, known, charts))
 }
 
 /// Writes a comparison as `report.html`, with its charts, and returns its path. `sides` has both sides of each of

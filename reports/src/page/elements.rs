@@ -76,6 +76,22 @@ pub(super) fn failures(failures: &[Failure], timelines: &[Timeline]) -> Markup {
     }
 }
 
+/// The failures that an older build has too.
+pub(super) fn known_failures(known: &[Failure]) -> Markup {
+    html! {
+        h2.part { "Known failures" }
+        p.note { "The older build violates the same invariants on the same plans, so these do not change the verdict." }
+        @for failure in known {
+            div.alarm.incomplete {
+                h2 { (Failure::KNOWN) " " code { (failure.what) } }
+                p { (failure.saw) }
+                @for command in failure.repeat.iter().chain(&failure.keep) { pre { (command) } }
+                (failure_details(failure))
+            }
+        }
+    }
+}
+
 /// The failures that were shrunk, and then the heading of the rest of the report, whose nodes and times differ.
 pub(super) fn minimal_cases(mut shrunk: Vec<Failure>, timelines: &[Timeline], is_single_run: bool) -> Markup {
     for failure in &mut shrunk {

@@ -7,7 +7,9 @@ use super::headline::{self, Headline};
 use super::{baseline_trend, scenarios};
 use crate::failure::Exit;
 use crate::format::{count, counted, simulated};
-use crate::history::{FailurePeriod, NightlyRun, ScenarioResults, figure_words as format_metric};
+use crate::history::{
+    FailurePeriod, KnownPeriod, NightlyRun, ScenarioResults, figure_words as format_metric,
+};
 use crate::plot::{self, Charts, NightlySeries};
 use crate::sections::Section;
 use crate::sections::style::{StyledCell, Tone};
@@ -31,10 +33,10 @@ const AGE_SCRIPT: &str = "const age = document.getElementById('age'), days = (Da
 
 /// Renders the HTML report of these nightly runs, which must be sorted oldest first.
 pub fn nights_page(nights: &[NightlyRun]) -> String {
-    history_page(nights, &mut Charts::default())
+    history_page(nights, &[], &mut Charts::default())
 }
 
-pub(crate) fn history_page(nights: &[NightlyRun], charts: &mut Charts) -> String {
+pub(crate) fn history_page(nights: &[NightlyRun], known: &[KnownPeriod<'_>], charts: &mut Charts) -> String {
     let runs = counted(nights.len() as u64, "nightly run");
     let Some(last) = nights.last() else { return page(&runs, &html! { h1 { (runs) } }) };
     let title = title(last);
@@ -62,6 +64,7 @@ pub(crate) fn history_page(nights: &[NightlyRun], charts: &mut Charts) -> String
         }
         main {
             (unless_empty("Failures", failure_periods(nights)))
+            (unless_empty("Known failures", known_periods(known)))
             @if nights.len() > 1 { h2 { "Trend" } (trends(nights, charts)) }
             h2 { "Scenarios" } (scenario_totals(nights))
             (unless_empty("Largest metric changes", largest_changes(nights)))
@@ -122,6 +125,14 @@ fn failure_periods(nights: &[NightlyRun]) -> Section {
     }
     Section::plain(vec!["failure and repeat command", "last", "first bad commit", "last good"], rows)
         .with_note("The first bad commit is the first one with the failure after the last one without it.")
+}
+
+fn known_periods(known: &[KnownPeriod<'_>]) -> Section {
+    let row = |KnownPeriod { failure, last, since }: &KnownPeriod<'_>| {
+        let repeat = failure.repeat.as_deref().unwrap_or_default();
+        vec![format!("{}: {repeat}", failure.what), last.day().to_owned(), since.date_and_commit()]
+    };
+    Section::plain(vec!["failure and repeat command", "last", "since"], known.iter().map(row).collect())
 }
 
 /// Charts of seeds, failures, coverage points, latency and throughput, with one value for each nightly run.

@@ -31,7 +31,7 @@ use crate::totals::Totals;
 use crate::trace::Trace;
 use chapters::scenario_chapters;
 pub(crate) use comparison::comparison_page;
-use elements::{facts, failures, minimal_cases, page, section, table, verdict_line};
+use elements::{facts, failures, known_failures, minimal_cases, page, section, table, verdict_line};
 use groundhog_sim::metrics::MessageLog;
 pub(crate) use history::history_page;
 pub use history::nights_page;
@@ -60,6 +60,8 @@ pub struct Additions<'a> {
     pub requirements: &'a [RequirementResult],
     /// The invariants whose failures describe a minimal case, and not the run that found them.
     pub shrunk_invariants: &'a [&'a str],
+    /// The failures that an older build has too. The JSON and JUnit files list them as well.
+    pub known: &'a [Failure],
     /// The messages of a single run, and the command that follows one of them.
     pub messages: Option<(&'a MessageLog, messages::FollowCommand<'a>)>,
 }
@@ -85,6 +87,9 @@ pub(crate) fn report_page(
     } else {
         failure_outside_seeds(report).unwrap_or_else(|| explain_verdict(report))
     };
+    if !additions.known.is_empty() {
+        explanation += &format!("; {}", counted(additions.known.len() as u64, "known failure"));
+    }
     // The table of requirements has said all that their failures say.
     let is_listed =
         |failure: &Failure| requirements.iter().any(|requirement| requirement.text == failure.what);
@@ -120,6 +125,7 @@ pub(crate) fn report_page(
                 several => (headline::of_scenarios(several)),
             }
             (failures(&other_failures, timelines))
+            @if !additions.known.is_empty() { (known_failures(additions.known)) }
             @if let [scenario] = report.scenarios { (effects::table(&scenario.totals, report.run)) }
             nav aria-label="Contents" {
                 @for (id, title, _) in &anchored_chapters { a href=(format!("#{id}")) { (title) } }

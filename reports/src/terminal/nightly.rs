@@ -3,13 +3,22 @@
 
 use super::writer::SummaryWriter;
 use super::{TerminalOptions, describe_scenario_seeds, real_time_suffix, scenarios_with_seeds};
-use crate::failure::Exit;
+use crate::failure::{Exit, Failure};
 use crate::format::{count, counted};
 use crate::report::{Report, ScenarioFacts};
 
 /// The summary of a nightly run, which fits on one screen if it passed: a row for each phase and for each
 /// scenario that did not pass. It ends with a verdict only if no failure will follow.
 pub fn terminal_nightly(report: &Report<'_>, options: TerminalOptions) -> String {
+    terminal_nightly_with_known(report, &[], options)
+}
+
+/// Like [`terminal_nightly`], for a run with failures that an older build has too.
+pub fn terminal_nightly_with_known(
+    report: &Report<'_>,
+    known: &[Failure],
+    options: TerminalOptions,
+) -> String {
     let mut writer = SummaryWriter::new(options);
     writer.part_rows(report);
     let verdicts = report.scenarios.iter().map(|scenario| match scenario.totals.seeds {
@@ -25,6 +34,10 @@ pub fn terminal_nightly(report: &Report<'_>, options: TerminalOptions) -> String
             let indented_name = format!("  {}", totals.scenario);
             writer.verdict_row(&indented_name, scenario.exit(), &describe_scenario_seeds(totals));
         }
+    }
+    if !known.is_empty() {
+        let failures = counted(known.len() as u64, "known failure");
+        writer.paragraph(&format!("The runs of {failures} do not count as passed, and change no verdict."));
     }
     let description = format!("nightly run{}; -v prints each scenario", real_time_suffix(report));
     if report.failures.is_empty() {

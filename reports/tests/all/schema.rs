@@ -164,7 +164,7 @@ fn summaries() -> [String; 2] {
         run: None,
         trace: None,
     };
-    [run, summary(&campaign)]
+    [run, groundhog_reports::summary_with_known(&campaign, &failures)]
 }
 
 #[test]

@@ -125,7 +125,14 @@ fn measure(
     let run_settings = RunSettings::stopped_by(&monitor.stop);
     let on_forced_exit = || print_failures(&[interrupted("before completion")], /* json */ false);
     let mut measurements = monitor.enforce_limits(&on_forced_exit, || {
-        slowdowns::measure(targets, seeds_by_target, jobs.threads(), &run_settings, monitor)
+        slowdowns::measure(
+            targets,
+            seeds_by_target,
+            jobs.threads(),
+            &run_settings,
+            monitor,
+            /* triage */ None,
+        )
     });
     if monitor.is_stopped() {
         measurements.failures.push(interrupted("before completion"));

@@ -89,6 +89,7 @@ fn run(arguments: &Run) -> Result<Exit> {
             arguments.jobs.threads(),
             &run_settings,
             /* is_detected */ None,
+            /* triage */ None,
             no_progress_report,
         )
     };

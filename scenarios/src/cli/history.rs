@@ -8,7 +8,9 @@ use crate::runner::results::history_file::History;
 use crate::support::Result;
 use crate::support::print::text;
 use clap::Args;
-use groundhog_reports::history::{FailurePeriod, NightlyRun, RecordedFailure, ScenarioResults, figure_words};
+use groundhog_reports::history::{
+    FailurePeriod, KnownPeriod, NightlyRun, RecordedFailure, ScenarioResults, figure_words,
+};
 use groundhog_reports::{Exit, count, counted, labelled, simulated, table};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -31,7 +33,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let history = History::read(&arguments.file)?;
     let is_truncated = history.ends_truncated;
     let notes = truncation_notes(&history);
-    let runs = history.into_runs();
+    let known = history.known_periods();
+    let runs = history.clone().into_runs();
     let Some(last_run) = runs.last() else {
         let file = arguments.file.display();
         let complete = if is_truncated { "complete " } else { "" };
@@ -41,14 +44,14 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     };
     let is_scenario = |name: &str| runs.iter().any(|run| run.scenarios.contains_key(name));
     let answer = match (&arguments.name, &arguments.figure) {
-        (None, _) => overview(&runs, last_run),
+        (None, _) => overview(&runs, last_run) + &known_table(&known),
         (Some(name), Some(metric)) if is_scenario(name) => trend(&runs, name, metric)?,
         (Some(name), None) if is_scenario(name) => describe_scenario(&runs, name),
         (Some(name), Some(metric)) => {
             let problem = "only scenarios have metrics, and the history has no scenario";
             return Err(format!("`{metric}`: {problem} `{name}`").into());
         }
-        (Some(name), None) => describe_failures(&runs, name)?,
+        (Some(name), None) => describe_failures(&runs, &known, name)?,
     };
     print_answer(&(answer + &notes))
 }
@@ -70,7 +73,7 @@ fn failure_names(runs: &[NightlyRun]) -> BTreeSet<&str> {
 }
 
 /// Describes the failures with this name, including those of runs with an injected bug.
-fn describe_failures(runs: &[NightlyRun], name: &str) -> Result<String> {
+fn describe_failures(runs: &[NightlyRun], known: &[KnownPeriod<'_>], name: &str) -> Result<String> {
     let has_name = |failure: &&RecordedFailure| failure.name() == name || failure.what == name;
     let failures = runs.iter().flat_map(NightlyRun::findings).filter(has_name);
     let full_names: BTreeSet<&str> = failures.map(|failure| failure.what.as_str()).collect();
@@ -80,6 +83,7 @@ fn describe_failures(runs: &[NightlyRun], name: &str) -> Result<String> {
             descriptions.push(describe_failure(full_name, &period, runs.len()));
         }
     }
+    descriptions.extend(known.iter().filter(|period| has_name(&period.failure)).map(describe_known));
     if !descriptions.is_empty() {
         return Ok(descriptions.join("\n"));
     }
@@ -95,18 +99,13 @@ fn labelled_line(label: &str, value: &str) -> String {
     labelled(label, value, LABEL_WIDTH, text::width())
 }
 
-/// The date and commit of a nightly run.
-fn date_and_commit(run: &NightlyRun) -> String {
-    format!("{}, {}", run.day(), run.short_commit())
-}
-
 /// The totals of all runs, and a table of every failure with its first bad commit.
 fn overview(runs: &[NightlyRun], last_run: &NightlyRun) -> String {
     let sum = |field: fn(&ScenarioResults) -> u64| {
         runs.iter().flat_map(|run| run.scenarios.values()).map(field).fold(0, u64::saturating_add)
     };
     let mut lines = format!("{}\n", counted(runs.len() as u64, "nightly run"));
-    lines += &labelled_line("last", &format!("{} on {}", last_run.verdict, date_and_commit(last_run)));
+    lines += &labelled_line("last", &format!("{} on {}", last_run.verdict, last_run.date_and_commit()));
     lines += &labelled_line("seeds run", &count(sum(|scenario| scenario.seeds)));
     lines += &labelled_line("simulated", &simulated(sum(|scenario| scenario.simulated_ms)));
     let is_unfinished = |run: &&NightlyRun| run.failures.iter().any(RecordedFailure::is_unfinished_work);
@@ -134,19 +133,39 @@ fn describe_failure(name: &str, period: &FailurePeriod<'_>, run_count: usize) ->
     let FailurePeriod { last: last_bad, since: first_bad, without: last_good } = *period;
     let failure = last_bad.saw(name).expect("the failure was found in this run");
     let mut lines = format!("{name}\n");
-    lines += &labelled_line("last", &date_and_commit(last_bad));
+    lines += &labelled_line("last", &last_bad.date_and_commit());
     lines += &labelled_line("", &failure.saw);
-    lines += &labelled_line("first bad commit", &date_and_commit(first_bad));
+    lines += &labelled_line("first bad commit", &first_bad.date_and_commit());
     let last_good = match last_good {
-        Some(run) => date_and_commit(run),
+        Some(run) => run.date_and_commit(),
         None => format!("none in {}", counted(run_count as u64, "nightly run")),
     };
     lines += &labelled_line("last good", &last_good);
-    if let Some(repeat) = &failure.repeat {
-        // Commands are not wrapped, so that they can be pasted.
-        lines += &format!("{:<LABEL_WIDTH$}{repeat}\n", "  repeat");
+    lines + &repeat_line(failure)
+}
+
+/// Commands are not wrapped, so that they can be pasted.
+fn repeat_line(failure: &RecordedFailure) -> String {
+    failure.repeat.iter().map(|repeat| format!("{:<LABEL_WIDTH$}{repeat}\n", "  repeat")).collect()
+}
+
+fn known_table(known: &[KnownPeriod<'_>]) -> String {
+    if known.is_empty() {
+        return String::new();
     }
-    lines
+    let row = |KnownPeriod { failure, last, since, .. }: &KnownPeriod<'_>| {
+        vec![failure.what.clone(), last.day().to_owned(), since.date_and_commit()]
+    };
+    let rows = Vec::from_iter(known.iter().map(row));
+    format!("\n{}", table(&["known failure", "last seen", "since"], &rows, text::width()))
+}
+
+fn describe_known(KnownPeriod { failure, last, since, .. }: &KnownPeriod<'_>) -> String {
+    let mut lines = format!("{}\n", failure.what);
+    lines += &labelled_line("known since", &since.date_and_commit());
+    lines += &labelled_line("last", &last.date_and_commit());
+    lines += &labelled_line("", &failure.saw);
+    lines + &repeat_line(failure)
 }
 
 /// A scenario's total seeds, and its metrics in the last nightly run that included it.
@@ -162,7 +181,7 @@ fn describe_scenario(runs: &[NightlyRun], name: &str) -> String {
     let row = |(metric, value): (&String, &u64)| vec![metric.clone(), figure_words(metric, *value)];
     let rows: Vec<_> = last_results.figures.iter().map(row).collect();
     let metrics = table(&["metric", "last"], &rows, text::width());
-    format!("{name}\n{seeds_line}{}\n{metrics}", labelled_line("last", &date_and_commit(last_run)))
+    format!("{name}\n{seeds_line}{}\n{metrics}", labelled_line("last", &last_run.date_and_commit()))
 }
 
 /// One metric of a scenario in each nightly run.

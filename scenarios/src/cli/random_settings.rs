@@ -3,9 +3,10 @@
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::exit::print_with_statistics;
 use crate::runner::options::{Jobs, check_seed_range};
-use crate::runner::random_settings::{PHASE, RandomRuns, RandomTally, allows_scripts};
+use crate::runner::random_settings::{PHASE, RandomRuns, RandomTally, Verdict, allows_scripts};
 use crate::runner::results::Results;
 use crate::runner::seed_list::Shard;
+use crate::runner::triage::Phase;
 use crate::support::Result;
 use crate::support::durations::YEAR;
 use crate::support::external::with_program;
@@ -70,6 +71,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let runs = RandomRuns {
         targets: &targets,
         bugs: &arguments.bug,
+        older: None,
         only_scripts: arguments.scripts,
         jobs: arguments.jobs.threads(),
         // The command has no time limit.
@@ -139,7 +141,8 @@ fn print_results(tally: &RandomTally, monitor: &Monitor, json: bool) -> Exit {
             text::json(tally);
         } else {
             let verdict = exit(&failures).coloured(text::colour());
-            text::out(&format!("{}{verdict}   {runs} with random settings\n", tally.table(text::width())));
+            text::out(&(tally.table(text::width()) + &tally.list_missed_saboteurs(text::width())));
+            text::out(&format!("{verdict}   {runs} with random settings\n"));
         }
     })
 }
@@ -171,6 +174,7 @@ impl NightlyPhase {
         let runs = RandomRuns {
             targets,
             bugs,
+            older: results.older.as_ref(),
             only_scripts: false,
             jobs,
             deadline,
@@ -179,6 +183,9 @@ impl NightlyPhase {
             command: |words| with_program(command(words)),
         };
         runs.run(seeds, |seed, _repeat_command, verdict| {
+            if let Verdict::Violated(run) = &verdict {
+                results.triage(Phase::RandomSettings).record(&run.judgement, &run.plan, run.failure.clone());
+            }
             results.with_random(|tally| tally.record(seed, verdict));
             progress.step(|| results.with_random(|tally| tally.failed_runs()));
             results.announce_new_failures(&progress);

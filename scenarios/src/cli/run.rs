@@ -250,6 +250,7 @@ pub fn main_with_survey(arguments: &Arguments, survey_budget: Option<u64>) -> Re
                 campaign.jobs,
                 &run_settings,
                 /* is_detected */ None,
+                /* triage */ None,
                 || {},
             ));
         }

@@ -93,6 +93,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         out,
         jobs,
         stop: Arc::default(),
+        triage: None,
         on_forced_exit: &on_forced_exit,
     };
     let cases = check_all(bugs, &config, |case| {
@@ -237,7 +238,7 @@ pub fn failures(cases: &[Case], repeat: &dyn Fn(&Case) -> String) -> Vec<Failure
         Failure::new(Exit::Uncovered, format!("injected bug {}", case.bug), failure_reason(case))
             .repeat(repeat(case))
     };
-    cases.iter().filter(|case| !case.is_passed()).map(failure).collect()
+    cases.iter().filter(|case| !case.is_passed() && !case.is_triaged).map(failure).collect()
 }
 
 fn failure_reason(case: &Case) -> String {

@@ -5,13 +5,16 @@
 //! the most severe failure.
 
 use crate::runner::campaign::monitor::{Limits, Monitor, Reason, run_with_watcher};
+use crate::runner::explanation::{KNOWN_SINCE, SAME_CAUSE};
 use crate::runner::shrinking::folder_of;
 use crate::runner::violation_output::{featured_violation, take_case};
 use crate::support::Result;
 use crate::support::invocation::{current_command_line, passed_options};
 use crate::support::print::text;
 use groundhog_reports::timeline::fits;
-use groundhog_reports::{Exit, FORMAT, Failure, RunFolder, SequenceDiagram, block, counted, exit};
+use groundhog_reports::{
+    Exit, FORMAT, Failure, RunFolder, SequenceDiagram, block, counted, exit, known_block,
+};
 use serde_json::{Value, json};
 use std::fmt::Display;
 use std::path::Path;
@@ -23,13 +26,25 @@ const MAX_LISTED: usize = 3;
 /// Prints the failure block and returns the exit status. The block goes to standard error if it would corrupt
 /// JSON output, or if a write to standard output has failed.
 pub fn print_failures(failures: &[Failure], json: bool) -> Exit {
-    let block = block(failures, text::width(), text::colour());
+    print_block(&block(failures, text::width(), text::colour()), json);
+    exit(failures)
+}
+
+/// Prints known failures without their cases, so that the new ones above them stay in view.
+pub fn print_known_failures(known: &[Failure], json: bool) {
+    let mut known = known.to_vec();
+    for failure in &mut known {
+        failure.details.retain(|(label, _)| [SAME_CAUSE, KNOWN_SINCE].contains(label));
+    }
+    print_block(&known_block(&known, text::width()), json);
+}
+
+fn print_block(block: &str, json: bool) {
     if json || text::stdout_failed() {
         text::err(block);
     } else if !block.is_empty() {
         text::out(&format!("\n{block}"));
     }
-    exit(failures)
 }
 
 /// Prints the statistics and then the failures, with a diagram of one violation. With `json`, the failures go to

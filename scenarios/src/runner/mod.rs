@@ -25,4 +25,5 @@ pub mod shrinking;
 pub mod sim_test;
 pub mod slowdowns;
 pub mod timeline;
+pub mod triage;
 mod violation_output;

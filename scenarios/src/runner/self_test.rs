@@ -6,8 +6,11 @@
 
 use crate::runner::campaign::monitor::OnForcedExit;
 use crate::runner::shrinking::{self, Budget};
+use crate::runner::triage::{Judgement, Triage};
 use crate::support::Result;
 use crate::support::catalogue::scenario_of;
+use crate::support::external::with_program;
+use crate::support::invocation::command;
 use crate::support::target::{self, Target};
 use groundhog_engine::bugs::Bug;
 use groundhog_sim::explore::shrink::{ShrinkError, Size};
@@ -68,6 +71,9 @@ pub struct Case {
     pub broken: BTreeSet<&'static str>,
     /// The first seed that fails without the injected bug.
     pub broken_without: Option<u64>,
+    /// Whether the triage has a violation that accounts for the failure of this test.
+    #[serde(skip)]
+    pub is_triaged: bool,
     /// The minimal case, if shrinking was requested.
     pub shrunk: Option<Shrunk>,
     /// Why shrinking failed.
@@ -148,6 +154,8 @@ pub struct SelfTestConfig<'a> {
     pub jobs: usize,
     /// Becomes true when the self-test must stop early.
     pub stop: Arc<AtomicBool>,
+    /// Receives the violations of the controls.
+    pub triage: Option<Triage<'a>>,
     /// Ends the command if a run does not stop.
     pub on_forced_exit: OnForcedExit<'a>,
 }
@@ -158,23 +166,35 @@ impl SelfTestConfig<'_> {
     }
 }
 
-/// Caches whether each scenario and seed passes without an injected bug, so that bugs with the same scenario
-/// do not repeat these runs.
+/// The result of a seed without an injected bug.
+#[derive(Clone)]
+enum Control {
+    Passed,
+    EndedEarly,
+    Violated(Judgement),
+}
+
+/// Caches the control of each scenario and seed, so that bugs with the same scenario do not repeat these runs.
 #[derive(Default)]
 pub struct Controls {
-    passes_by_run: Mutex<BTreeMap<(&'static str, u64), bool>>,
+    by_run: Mutex<BTreeMap<(&'static str, u64), Control>>,
 }
 
 impl Controls {
-    /// Whether the seed passes. `run` is called only if that is not known yet, and without holding the lock.
-    fn passes(&self, scenario: &'static str, seed: u64, run: impl FnOnce() -> Result<bool>) -> Result<bool> {
-        let verdicts = || self.passes_by_run.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(passes) = verdicts().get(&(scenario, seed)) {
-            return Ok(*passes);
+    /// `run` is called only if the result is not cached, and without holding the lock.
+    fn get(
+        &self,
+        scenario: &'static str,
+        seed: u64,
+        run: impl FnOnce() -> Result<Control>,
+    ) -> Result<Control> {
+        let cache = || self.by_run.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(control) = cache().get(&(scenario, seed)) {
+            return Ok(control.clone());
         }
-        let passes = run()?;
-        verdicts().insert((scenario, seed), passes);
-        Ok(passes)
+        let control = run()?;
+        cache().insert((scenario, seed), control.clone());
+        Ok(control)
     }
 }
 
@@ -254,18 +274,54 @@ impl BugTest<'_> {
         Ok(Some(last_seed))
     }
 
-    /// Runs `seeds` without the bug, and records the first one that fails.
+    /// Runs `seeds` without the bug, up to the first failure that is not known.
     fn run_controls(&mut self, seeds: RangeInclusive<u64>, controls: &Controls) -> Result<()> {
-        for seed in seeds {
-            let control = || {
-                let (_, outcome) = self.run_seed(seed, &[], /* needs_fingerprint */ false)?;
-                Ok(outcome.has_passed())
-            };
-            if self.case.broken_without.is_none() && !controls.passes(self.case.scenario, seed, control)? {
-                self.case.broken_without = Some(seed);
+        if self.case.broken_without.is_some() {
+            return Ok(());
+        }
+        for seed in seeds.take_while(|_| !self.config.is_stopped()) {
+            match controls.get(self.case.scenario, seed, || self.run_control(seed))? {
+                Control::Passed => {}
+                Control::Violated(judgement) if judgement.is_known() => {
+                    if self.case.broken_without.is_none() {
+                        self.case.broken_without = Some(seed);
+                        // A known violation does not explain a missed bug, which may be a new gap in the checks.
+                        self.case.is_triaged = self.record(&judgement, seed) && self.case.is_detected();
+                    }
+                }
+                failed => {
+                    self.case.broken_without = Some(seed);
+                    self.case.is_triaged =
+                        matches!(failed, Control::Violated(judgement) if self.record(&judgement, seed));
+                    break;
+                }
             }
         }
         Ok(())
+    }
+
+    fn run_control(&self, seed: u64) -> Result<Control> {
+        let (plan, outcome) = self.run_seed(seed, &[], /* needs_fingerprint */ false)?;
+        let older = self.config.triage.and_then(|triage| triage.older);
+        Ok(match Judgement::of(older, &plan, &outcome, POLL_BUDGET) {
+            Some(judgement) => Control::Violated(judgement),
+            None if outcome.has_passed() => Control::Passed,
+            None => Control::EndedEarly,
+        })
+    }
+
+    /// Passes a failing control to the triage. Returns whether there is one.
+    fn record(&self, judgement: &Judgement, seed: u64) -> bool {
+        let Some(triage) = self.config.triage else { return false };
+        let repeat =
+            command(["run", self.case.scenario, "--seed", &seed.to_string(), "--set", "crypto=keyed-hash"]);
+        triage.record(judgement, &self.plan(seed, &[]), judgement.failure(with_program(repeat)));
+        true
+    }
+
+    /// The keyed hash is faster than signatures.
+    fn plan(&self, seed: u64, bugs: &[Bug]) -> Plan {
+        Plan { crypto: Crypto::KeyedHash, ..self.target.plan(seed, bugs) }
     }
 
     fn run_seed(
@@ -274,8 +330,8 @@ impl BugTest<'_> {
         bugs: &[Bug],
         needs_fingerprint: bool,
     ) -> Result<(Plan, Outcome), RunError> {
-        // The keyed hash is faster than signatures, and skipping the fingerprint saves more time.
-        let plan = Plan { crypto: Crypto::KeyedHash, ..self.target.plan(seed, bugs) };
+        let plan = self.plan(seed, bugs);
+        // Skipping the fingerprint saves time.
         let ledger = LedgerOptions { unhashed: !needs_fingerprint, ..LedgerOptions::default() };
         let stop = Arc::clone(&self.config.stop);
         let outcome = run(&plan, RunOptions { ledger, stop, ..RunOptions::default() })?;

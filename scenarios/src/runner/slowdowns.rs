@@ -4,10 +4,11 @@
 //! baselines.
 
 use crate::runner::baselines::Baselines;
-use crate::runner::campaign::Campaign;
 use crate::runner::campaign::monitor::Monitor;
 use crate::runner::campaign::tally::{Tally, TargetResults};
+use crate::runner::campaign::{Campaign, Repeat};
 use crate::runner::results::{causes, failures};
+use crate::runner::triage::Triage;
 use crate::support::external::with_program;
 use crate::support::invocation::{command, passed_options, quote};
 use crate::support::print::progress::Progress;
@@ -41,23 +42,27 @@ pub struct Measurements {
 }
 
 /// Runs the seeds in `work` in order, without swarm testing or injected bugs, until the stop flag of
-/// `run_settings` is set.
+/// `run_settings` is set. With `triage`, violations go there instead of to the failures.
 pub fn measure(
     targets: &[Target],
     work: &[FixedSeeds],
     jobs: usize,
     run_settings: &RunSettings,
     monitor: &Monitor,
+    triage: Option<Triage<'_>>,
 ) -> Measurements {
-    let by_target = run_seeds(targets, work, jobs, run_settings, monitor);
     let repeat = |target: usize, seed: u64| {
         with_program(command(["run", &targets[target].argument, "--seed", &seed.to_string()]))
     };
+    let by_target =
+        run_seeds(targets, work, jobs, run_settings, monitor, triage.map(|triage| (triage, &repeat as _)));
     let mut measurements = Measurements::default();
-    for cause in causes::group_by_cause(&by_target, None) {
-        measurements
-            .failures
-            .push(failures::violation_failure(&cause.violation, repeat(cause.target, cause.seed)));
+    if triage.is_none() {
+        for cause in causes::group_by_cause(&by_target, None) {
+            measurements
+                .failures
+                .push(failures::violation_failure(&cause.violation, repeat(cause.target, cause.seed)));
+        }
     }
     for (index, seeds) in work {
         let target_results = &by_target[*index];
@@ -84,6 +89,7 @@ fn run_seeds(
     jobs: usize,
     run_settings: &RunSettings,
     monitor: &Monitor,
+    triage: Option<(Triage<'_>, Repeat<'_>)>,
 ) -> Vec<TargetResults> {
     // Unlike in the rest of a nightly run, each seed has the signatures and limits that its scenario specifies.
     let plain_targets = targets
@@ -109,7 +115,7 @@ fn run_seeds(
     let runs: Vec<(u64, usize)> =
         work.iter().flat_map(|(target, seeds)| seeds.iter().map(|seed| (*seed, *target))).collect();
     let progress = Progress::new(Some(runs.len() as u64), "baseline seeds");
-    campaign.run(runs.into_iter(), &tally, monitor, || progress.step(|| 0));
+    campaign.run_with_triage(runs.into_iter(), &tally, monitor, triage, || progress.step(|| 0));
     progress.finish();
     tally.into_inner().expect("the tally's holders do not panic").by_target
 }

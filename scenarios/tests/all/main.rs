@@ -39,6 +39,7 @@ mod key_limits;
 mod manual;
 mod nightly;
 mod nightly_history;
+mod nightly_known;
 mod nightly_recovery;
 mod nightly_usage;
 mod output_errors;

@@ -108,7 +108,7 @@ fn assert_bug_was_shrunk(folder: &Path, output: &Output) {
 }
 
 /// Creates `corpus/` with a case of [`SMALL_SCENARIO`] that has more restarts than the scenario tolerates.
-fn write_failing_corpus(folder: &Path) {
+pub fn write_failing_corpus(folder: &Path) {
     let plan = groundhog_in(
         folder,
         &["plan", SMALL_SCENARIO, "--set", "crashes.at_time=8", "--set", "crypto=keyed-hash"],

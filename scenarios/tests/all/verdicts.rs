@@ -31,7 +31,7 @@ fn random_settings_find_an_injected_bug_and_the_repeat_command_shows_it() {
 }
 
 #[test]
-fn a_nightly_run_prints_failures_when_it_finds_them_and_shrinks_those_of_random_settings() {
+fn a_nightly_run_prints_failures_when_it_finds_them_and_counts_random_runs_under_their_cause() {
     let folder = tempdir().expect("a folder");
     let line = "nightly same-id-everywhere --from 0 --seeds 1 --random-runs 4 --bug no-registry --json";
     let output = run_expecting(folder.path(), line, exit::FAILED);
@@ -40,14 +40,24 @@ fn a_nightly_run_prints_failures_when_it_finds_them_and_shrinks_those_of_random_
     assert!(found.is_some_and(|rest| rest.contains(" run same-id-everywhere --seed 0 ")), "{log}");
 
     let summary = stdout_json(&output);
-    let in_seeds = |failure: &serde_json::Value| failure["details"]["in_seeds"].as_str().map(str::to_owned);
-    let is_random = |failure: &&_| in_seeds(failure).is_some_and(|runs| runs.ends_with("random settings"));
-    let failure =
-        summary["failures"].as_array().expect("failures").iter().find(is_random).expect("a failure");
-    assert!(!in_seeds(failure).expect("a count").contains(" of "), "only the phase's row has a total");
+    let [failure] = &summary["failures"].as_array().expect("failures")[..] else { panic!("{summary:#}") };
+    let runs = failure["details"]["same_cause"].as_str().expect("the runs of each phase");
+    assert!(runs.starts_with("1 new seed, ") && runs.contains(" random run"), "{runs}");
     assert!(failure["details"]["smallest_case"].is_string(), "{failure:#}");
-    let minimal_case = failure["see"].as_str().expect("a path");
-    run_expecting(folder.path(), &format!("replay {minimal_case}"), exit::FAILED);
+}
+
+#[test]
+fn a_mechanism_failure_says_that_the_outcome_invariants_held_only_if_they_were_checked() {
+    let folder = tempdir().expect("a folder");
+    let note = |options: &str| {
+        let line = format!("run --seed 0 --no-shrink --json --set crypto=keyed-hash {options}");
+        let summary = stdout_json(&run_expecting(folder.path(), &line, exit::FAILED));
+        summary["failures"][0]["details"]["mechanism_only"].as_str().map(str::to_owned)
+    };
+    let options = "lane-interleaving --bug lane-window-64";
+    assert!(note(options).is_some_and(|note| note.ends_with("conformance/scheduler.rs")));
+    assert_eq!(note(&format!("{options} --invariants mechanism")), None);
+    assert_eq!(note("crash-mid-batch --bug early-release"), None);
 }
 
 #[test]

@@ -11,6 +11,7 @@ use crate::runner::campaign::monitor::OnForcedExit;
 use crate::runner::corpus::{self, Corpus, CorpusResults};
 use crate::runner::self_test::{Case, Controls, SEEDS_FOR_RAREST_BUG, SelfTestConfig, test_bug};
 use crate::runner::slowdowns::{self, FixedSeeds, Measurements};
+use crate::runner::triage::Phase;
 use crate::support::invocation::command;
 use crate::support::print::progress::Progress;
 use crate::support::simulate::RunSettings;
@@ -76,14 +77,15 @@ impl RegressionCases {
         // The self-test phase may leave the bug of a stale case to another shard or run, so test it here.
         let on_forced_exit = || worker.results.finish_early(worker.monitor);
         let stop = Arc::clone(&run_settings.stop);
-        let config = SelfTestConfig { stop, ..self_test_config(worker, &on_forced_exit) };
+        let triage = Some(worker.results.triage(Phase::RegressionCases));
+        let config = SelfTestConfig { stop, triage, ..self_test_config(worker, &on_forced_exit) };
         let controls = Controls::default();
         let is_detected = |id: &str| {
             let result = parse_bug(id).ok().and_then(|bug| test_bug(bug, &config, &controls).ok()?);
-            result.is_some_and(|result| result.is_passed())
+            result.is_some_and(|result| result.is_passed() || (result.is_detected() && result.is_triaged))
         };
         let check = || {
-            corpus::check_all(&corpus, worker.jobs(), &run_settings, Some(&is_detected), || {
+            corpus::check_all(&corpus, worker.jobs(), &run_settings, Some(&is_detected), triage, || {
                 progress.step(/* failures */ || 0)
             })
         };
@@ -155,7 +157,9 @@ impl BaselineChecks {
         }
         let targets = worker.results.targets;
         let run_settings = RunSettings::default();
-        let measure = || slowdowns::measure(targets, &seeds, worker.jobs(), &run_settings, worker.monitor);
+        let triage = Some(worker.results.triage(Phase::Baselines));
+        let measure =
+            || slowdowns::measure(targets, &seeds, worker.jobs(), &run_settings, worker.monitor, triage);
         let Measurements { finished, trends, violating, failures } =
             worker.run_until(turn.deadline, &run_settings.stop, measure);
         self.measurements.finished.extend(finished);
@@ -172,11 +176,13 @@ impl BaselineChecks {
             return estimate;
         }
         let targets = worker.results.targets;
-        let baselines = slowdowns::baselines_of(&measurements.finished, targets, &worker.baselines);
-        slowdowns::note_noise(&baselines, &measurements.finished);
-        let (within_thresholds, mut failures) = slowdowns::judge(&baselines, &measurements.finished, targets);
-        let passed =
-            within_thresholds.iter().filter(|name| !measurements.violating.contains(name)).count() as u64;
+        // A violation distorts the metrics, and is reported by itself.
+        let mut comparable = measurements.finished.clone();
+        comparable.retain(|measured| !measurements.violating.contains(&measured.scenario));
+        let baselines = slowdowns::baselines_of(&comparable, targets, &worker.baselines);
+        slowdowns::note_noise(&baselines, &comparable);
+        let (within_thresholds, mut failures) = slowdowns::judge(&baselines, &comparable, targets);
+        let passed = within_thresholds.len() as u64;
         failures.extend(measurements.failures);
         // If a missing baseline is a failure, its scenario counts towards the total too.
         let total = missing.as_ref().map_or(items.len(), |(_, all_targets)| *all_targets);
@@ -186,12 +192,12 @@ impl BaselineChecks {
         failures.extend(record_skipped(worker, slowdowns::PART, "baselines", skipped, items.len()));
         worker.results.add_trend_metrics(measurements.trends);
         let part = Part { what: slowdowns::PART, passed, of: total as u64, verdict: exit(&failures) };
-        worker.results.add_part(part, failures);
+        worker.results.add_triaged_part(Phase::Baselines, part, failures);
         estimate
     }
 }
 
-fn self_test_config<'a>(worker: &Worker<'_>, on_forced_exit: OnForcedExit<'a>) -> SelfTestConfig<'a> {
+fn self_test_config<'a>(worker: &Worker<'a>, on_forced_exit: OnForcedExit<'a>) -> SelfTestConfig<'a> {
     SelfTestConfig {
         seeds: SEEDS_FOR_RAREST_BUG,
         from: worker.spec.first_seed,
@@ -201,6 +207,7 @@ fn self_test_config<'a>(worker: &Worker<'_>, on_forced_exit: OnForcedExit<'a>) -
         out: None,
         jobs: worker.jobs(),
         stop: Arc::default(),
+        triage: Some(worker.results.triage(Phase::SelfTest)),
         on_forced_exit,
     }
 }
@@ -263,7 +270,7 @@ impl SelfTest {
         }
         let passed = results.iter().filter(|result| result.is_passed()).count() as u64;
         let part = Part { what: SELF_TEST_PART, passed, of: bugs.len() as u64, verdict: exit(&failures) };
-        worker.results.add_part(part, failures);
+        worker.results.add_triaged_part(Phase::SelfTest, part, failures);
         time_for_all(spent, results.len(), bugs.len())
     }
 }

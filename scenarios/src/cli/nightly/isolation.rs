@@ -1,6 +1,7 @@
 //! The phase of a nightly run that checks that one hostile peer cannot harm the others.
 
-use super::named_checks::{NamedPhase, Stopped};
+use super::named_checks::{Checked, NamedPhase, Stopped};
+use super::phases::Worker;
 use groundhog_engine::bugs::Bugs;
 use groundhog_reports::{Exit, Failure};
 use std::sync::Arc;
@@ -25,10 +26,10 @@ pub const PHASE: NamedPhase = NamedPhase { name: ISOLATION, plural_noun: "protec
 const REPEAT_COMMAND: &str = "cargo test --workspace --lib one_peer_harms_no_other";
 
 /// It is too short to need stopping.
-fn check(protection: &str, _jobs: usize, _stop: &Arc<AtomicBool>) -> Result<Vec<Failure>, Stopped> {
+fn check(protection: &str, _: &Worker<'_>, _stop: &Arc<AtomicBool>) -> Result<Checked, Stopped> {
     let harms = harms(protection, Bugs::NONE).unwrap_or_else(|error| vec![error.to_string()]);
     let failure = |harm: &String| {
         Failure::new(Exit::Broken, format!("isolation of {protection}"), harm).repeat(REPEAT_COMMAND)
     };
-    Ok(Vec::from_iter(harms.first().map(failure)))
+    Ok(Vec::from_iter(harms.first().map(failure)).into())
 }

@@ -22,6 +22,7 @@ use crate::cli::corpus::Folders;
 use crate::cli::run::detection_hints;
 use crate::runner::backlog::Backlog;
 use crate::runner::baselines::Baselines;
+use crate::runner::campaign::check::OlderBuild;
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::corpus::{self, Corpus};
 use crate::runner::exit::claim_folder;
@@ -81,6 +82,10 @@ pub struct Arguments {
     /// A folder of baselines to check for slowdowns, which take precedence over the built-in ones.
     #[arg(long, value_name = "DIR")]
     baselines: Option<PathBuf>,
+    /// An older groundhog executable, such as that of the last run that passed. A failure that it has too is listed as
+    /// known, and does not change the exit code.
+    #[arg(long = "with", value_name = "PROGRAM", conflicts_with = "write_list")]
+    older: Option<PathBuf>,
     /// The commit to record [default: git HEAD]
     #[arg(long, value_name = "ID")]
     commit: Option<String>,
@@ -152,12 +157,16 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 
     let work = select_shard_work(arguments, &targets)?;
 
+    let watchdog = arguments.limits.max_run_time();
+    let older = arguments.older.as_deref().map(|program| OlderBuild::new(program, watchdog)).transpose()?;
+
     let monitor = Monitor::listen(arguments.limits)?;
     let repeat = |target: usize, seed: u64| repeat_command(&targets[target], seed, &bugs);
     let results = Results {
         repeat_all_command: shard_set.whole_command.clone(),
         resume_command: Some(current_command_line()),
         out: Some(out),
+        older,
         summary_options: arguments.summary_options,
         shard_set: Some(shard_set),
         history: arguments.history.clone().map(|file| HistoryTarget { file, skips_duplicate: false }),
@@ -185,7 +194,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let on_forced_exit = || results.finish_early(&monitor);
     monitor.enforce_limits(&on_forced_exit, || worker.run(work));
     let exit = results.finish(monitor.reason().as_ref());
-    if !arguments.summary_options.json && exit == Exit::Passed {
+    if !arguments.summary_options.json && exit == Exit::Passed && !results.has_known_failure() {
         text::out(&detection_hints(&targets, &bugs));
     }
     Ok(exit)

@@ -3,7 +3,7 @@
 use super::checks::{record_skipped, time_for_all};
 use super::phases::{Turn, Worker};
 use crate::support::print::progress::Progress;
-use groundhog_reports::{Failure, Part, exit};
+use groundhog_reports::{Exit, Failure, Part, exit};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -11,8 +11,21 @@ use std::time::{Duration, Instant};
 /// The check was stopped before it had a verdict.
 pub struct Stopped;
 
-/// Takes a name, the number of threads that it may use, and a flag that stops it.
-type Check = fn(&str, usize, &Arc<AtomicBool>) -> Result<Vec<Failure>, Stopped>;
+/// The result of one check.
+pub struct Checked {
+    pub failures: Vec<Failure>,
+    /// The verdict on the violations that went to the triage, if there were any.
+    pub triaged: Option<Exit>,
+}
+
+impl From<Vec<Failure>> for Checked {
+    fn from(failures: Vec<Failure>) -> Self {
+        Self { failures, triaged: None }
+    }
+}
+
+/// Takes a name, and a flag that stops it.
+type Check = fn(&str, &Worker<'_>, &Arc<AtomicBool>) -> Result<Checked, Stopped>;
 
 pub struct NamedPhase {
     pub name: &'static str,
@@ -28,6 +41,7 @@ pub struct NamedChecks {
     skipped: Vec<String>,
     passed: u64,
     failures: Vec<Failure>,
+    triaged: Option<Exit>,
     spent: Duration,
 }
 
@@ -42,6 +56,7 @@ impl NamedChecks {
             skipped: Vec::new(),
             passed: 0,
             failures: Vec::new(),
+            triaged: None,
             spent: Duration::ZERO,
         }
     }
@@ -57,11 +72,13 @@ impl NamedChecks {
         worker.run_until(turn.deadline, &stop, || {
             for name in names {
                 let is_stopped = stop.load(Ordering::Relaxed);
-                let result =
-                    if is_stopped { Err(Stopped) } else { (self.phase.check)(name, worker.jobs(), &stop) };
+                let result = if is_stopped { Err(Stopped) } else { (self.phase.check)(name, worker, &stop) };
                 match result {
-                    Ok(failures) if failures.is_empty() => self.passed += 1,
-                    Ok(failures) => self.failures.extend(failures),
+                    Ok(Checked { failures, triaged: None }) if failures.is_empty() => self.passed += 1,
+                    Ok(Checked { failures, triaged }) => {
+                        self.failures.extend(failures);
+                        self.triaged = self.triaged.max(triaged);
+                    }
                     Err(Stopped) => self.skipped.push(name.to_owned()),
                 }
                 progress.step(/* failures */ || 0);
@@ -73,13 +90,14 @@ impl NamedChecks {
 
     /// Adds the phase's row to the report, and estimates the time that all checks need.
     pub fn report(self, worker: &Worker<'_>) -> Option<Duration> {
-        let Self { phase, total, skipped, passed, mut failures, spent, .. } = self;
+        let Self { phase, total, skipped, passed, mut failures, triaged, spent, .. } = self;
         if total == 0 {
             return Some(Duration::ZERO);
         }
         let finished = total - skipped.len();
         failures.extend(record_skipped(worker, phase.name, phase.plural_noun, skipped, total));
-        let part = Part { what: phase.name, passed, of: total as u64, verdict: exit(&failures) };
+        let verdict = exit(&failures).max(triaged.unwrap_or(Exit::Passed));
+        let part = Part { what: phase.name, passed, of: total as u64, verdict };
         worker.results.add_part(part, failures);
         time_for_all(spent, finished, total)
     }

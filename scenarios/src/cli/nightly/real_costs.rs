@@ -2,7 +2,8 @@
 //!
 //! Each measurement is a child process, because this one has too much free memory for a leak to show.
 
-use super::named_checks::{NamedPhase, Stopped};
+use super::named_checks::{Checked, NamedPhase, Stopped};
+use super::phases::Worker;
 use crate::runner::campaign::executable;
 use crate::support::Result;
 use crate::support::invocation::command;
@@ -37,7 +38,7 @@ struct ExceededLimit {
     saw: String,
 }
 
-fn check(protection: &str, _jobs: usize, stop: &Arc<AtomicBool>) -> Result<Vec<Failure>, Stopped> {
+fn check(protection: &str, _: &Worker<'_>, stop: &Arc<AtomicBool>) -> Result<Checked, Stopped> {
     let arguments = ["bench", "retained", "--protection", protection];
     let failures = match exceeded_twice(|| measure(&arguments, stop)) {
         Ok(limits) => {
@@ -48,7 +49,7 @@ fn check(protection: &str, _jobs: usize, stop: &Arc<AtomicBool>) -> Result<Vec<F
             vec![Failure::new(Exit::Incomplete, format!("real cost of {protection}"), error.to_string())]
         }
     };
-    Ok(failures.into_iter().map(|failure| failure.repeat(command(arguments))).collect())
+    Ok(Vec::from_iter(failures.into_iter().map(|failure| failure.repeat(command(arguments)))).into())
 }
 
 /// The limits that a second measurement exceeds too. Other work on the machine can disturb a single one.

@@ -82,7 +82,7 @@ fn whole_run_command(arguments: &Arguments, spec: &NightlySpec, time: Duration) 
     if arguments.list.is_some() {
         return with_program(
             command(["nightly", "--for", &time])
-                + &passed_options(&["list", "corpus", "baselines", "random-runs"]),
+                + &passed_options(&["list", "corpus", "baselines", "random-runs", "with"]),
         );
     }
     let (option, value) = match spec.seeds {
@@ -96,5 +96,7 @@ fn whole_run_command(arguments: &Arguments, spec: &NightlySpec, time: Duration) 
     // Repeat `--history` only if it changed the shares, which an empty one does not.
     let is_weighted = unweighted_shares(arguments).is_ok_and(|shares| shares != spec.shares);
     let options: &[&str] = if is_weighted { &["bug", "corpus", "history"] } else { &["bug", "corpus"] };
-    with_program(base_command + &passed_options(options) + &passed_options(&["baselines", "random-runs"]))
+    with_program(
+        base_command + &passed_options(options) + &passed_options(&["baselines", "random-runs", "with"]),
+    )
 }

@@ -11,6 +11,7 @@ use super::phases::{Turn, Worker};
 use crate::cli::random_settings::NightlyPhase;
 use crate::runner::campaign::Campaign;
 use crate::runner::shrinking::Budget;
+use crate::runner::triage::Phase;
 use crate::support::print::progress::Progress;
 use crate::support::simulate::RunSettings;
 use crate::support::target::Target;
@@ -114,9 +115,10 @@ impl Worker<'_> {
             run_settings: RunSettings::default(),
             check_every: Some(CHECKED_EVERY),
         };
+        let triage = Some((results.triage(Phase::NewSeeds), results.repeat));
         self.run_until(deadline, &campaign.run_settings.stop, || {
             // The result is not needed, because the monitor reports why runs were skipped or stopped.
-            campaign.run(runs, &results.tally, self.monitor, || {
+            campaign.run_with_triage(runs, &results.tally, self.monitor, triage, || {
                 progress.step(|| results.tally().failed_runs());
                 results.announce_new_failures(progress);
                 results.write_so_far();
@@ -132,13 +134,9 @@ impl Worker<'_> {
         let phase =
             NightlyPhase { requested, first_seed, shard: self.arguments.shard, jobs: self.jobs(), deadline };
         phase.run(self.results, self.monitor);
-        if !self.monitor.is_stopped() {
-            let on_forced_exit = || self.results.finish_early(self.monitor);
-            self.results.shrink_random_failures(
-                shrink_deadline,
-                &self.arguments.jobs.budget(),
-                &on_forced_exit,
-            );
+        // With `--seeds`, shrinking waits for all runs.
+        if !self.has_seed_count() {
+            self.shrink_failures(shrink_deadline, &self.arguments.jobs.budget());
         }
     }
 
@@ -230,6 +228,7 @@ impl Worker<'_> {
             // Write the results so far if the process must exit in the middle of shrinking.
             let on_forced_exit = || self.results.finish_early(self.monitor);
             self.results.shrink_causes(Some(deadline), budget, &on_forced_exit);
+            self.results.shrink_findings(deadline, budget, &on_forced_exit);
         }
     }
 }

@@ -1,15 +1,18 @@
 //! The phase of a nightly run that sweeps the smallest plans of the stores with one disk error.
 
-use super::named_checks::{NamedPhase, Stopped};
+use super::named_checks::{Checked, NamedPhase, Stopped};
+use super::phases::Worker;
 use crate::runner::campaign::pool;
+use crate::runner::triage::{Judgement, Phase};
 use crate::support::invocation::command;
 use crate::support::target::read_plan;
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::explore::sweep::errors::{ErrorJob, ErrorSweep};
 use groundhog_sim::explore::sweep::history::Findings;
-use groundhog_sim::explore::sweep::{Settings, Survey, SweepError};
+use groundhog_sim::explore::sweep::{Settings, Survey};
 use groundhog_sim::ledger::LedgerOptions;
-use groundhog_sim::run::RunOptions;
+use groundhog_sim::outcome::Outcome;
+use groundhog_sim::run::{POLL_BUDGET, RunOptions};
 use groundhog_sim::units::NodeId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,12 +28,9 @@ const RECEIVER: NodeId = NodeId(1);
 
 pub const PHASE: NamedPhase = NamedPhase { name: SWEEPS, plural_noun: "plans", check };
 
-fn check(name: &str, threads: usize, stop: &Arc<AtomicBool>) -> Result<Vec<Failure>, Stopped> {
-    let findings = sweep(name, threads, stop).map_err(|_| Stopped)?;
-    Ok(Vec::from_iter(first_failure(name, &findings)))
-}
-
-fn sweep(name: &str, threads: usize, stop: &Arc<AtomicBool>) -> Result<Findings, SweepError> {
+fn check(name: &str, worker: &Worker<'_>, stop: &Arc<AtomicBool>) -> Result<Checked, Stopped> {
+    let triage = worker.results.triage(Phase::Sweeps);
+    let repeat = command(["sweep", name, "--errors", "1", "--node", &RECEIVER.0.to_string(), "--first"]);
     let plan = read_plan(name).expect("a built-in plan is valid");
     let settings = Settings { depth: 1, ..Settings::default() };
     // With an empty survey, a violation of the plan itself counts too.
@@ -38,25 +38,37 @@ fn sweep(name: &str, threads: usize, stop: &Arc<AtomicBool>) -> Result<Findings,
     let run = |_, job: &ErrorJob| {
         let ledger = LedgerOptions { unhashed: true, ..LedgerOptions::default() };
         let options = RunOptions { ledger, stop: Arc::clone(stop), ..RunOptions::default() };
-        job.run(options).map(|(finished, _)| finished)
+        let result = job.run(options).map(|(finished, _)| finished);
+        let judgement = result.as_ref().ok().and_then(|finished| {
+            let violations = finished.result.violations.clone();
+            let outcome = Outcome { violations, cut: finished.result.cut.clone(), ..Outcome::default() };
+            Judgement::of(triage.older, &job.plan, &outcome, POLL_BUDGET)
+        });
+        (result, judgement)
     };
+    let mut triaged = None;
     let mut runner = |jobs: Vec<ErrorJob>| {
         let mut results = Vec::new();
-        pool::run(threads, jobs.into_iter(), run, |_, result| results.push(result));
+        let jobs = jobs.into_iter().take_while(|_| !stop.load(Ordering::Relaxed));
+        pool::run(worker.jobs(), jobs, run, |job, (result, judgement)| {
+            if let Some(judgement) = judgement {
+                triage.record(&judgement, &job.plan, judgement.failure(&repeat));
+                triaged = triaged.max(Some(if judgement.is_new() { Exit::Broken } else { Exit::Passed }));
+            }
+            results.push(result);
+        });
         (!stop.load(Ordering::Relaxed)).then_some(results)
     };
     let mut sweep = ErrorSweep::new(&plan, &survey, &settings, /* errors */ 1);
-    sweep.explore(RECEIVER, &mut runner, &mut |_| {})?;
-    Ok(sweep.tally.findings)
+    sweep.explore(RECEIVER, &mut runner, &mut |_| {}).map_err(|_| Stopped)?;
+    let unfinished = unfinished_run(name, &sweep.tally.findings).map(|failure| failure.repeat(&repeat));
+    // A violation may be the reason why a run did not go as predicted.
+    let failures = if triaged == Some(Exit::Broken) { Vec::new() } else { Vec::from_iter(unfinished) };
+    Ok(Checked { failures, triaged })
 }
 
-fn first_failure(name: &str, findings: &Findings) -> Option<Failure> {
-    let violation = findings.broken.iter().next();
-    let violation = violation.map(|(invariant, example)| (Exit::Broken, invariant.as_str(), example));
-    let unfinished = findings.failed.as_ref().or(findings.cut.as_ref());
+fn unfinished_run(name: &str, findings: &Findings) -> Option<Failure> {
+    let example = findings.failed.as_ref().or(findings.cut.as_ref())?;
     // Unlike skipped work, a run that cannot finish is a finding, so it must not have the phase's name.
-    let unfinished = unfinished.map(|example| (Exit::Incomplete, "error sweep", example));
-    let (verdict, subject, example) = violation.or(unfinished)?;
-    let repeat = command(["sweep", name, "--errors", "1", "--node", &RECEIVER.0.to_string(), "--first"]);
-    Some(Failure::new(verdict, subject, format!("{name}: {}", example.saw)).repeat(repeat))
+    Some(Failure::new(Exit::Incomplete, "error sweep", format!("{name}: {}", example.saw)))
 }

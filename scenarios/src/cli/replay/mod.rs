@@ -17,7 +17,7 @@ use crate::cli::run::failures_of_run;
 use crate::runner::campaign::monitor::mebibytes_parser;
 use crate::runner::diagnosis;
 use crate::runner::exit::{exit_on_interrupt_within, print_with_diagram};
-use crate::runner::explanation::Explanation;
+use crate::runner::explanation::{Explanation, mechanism};
 use crate::runner::options::Polls;
 use crate::runner::recording::{Explanations, gather_and_explain};
 use crate::runner::results::causes::Cause;
@@ -212,7 +212,13 @@ fn replay(
         print_listing(arguments, plan, run_settings, printer)?
     };
     let failures = failures_of_run(plan, &outcome, &repeat, |failure, cause| {
-        with_details(failure, cause, plan, &explanations, run_settings)
+        let failure = with_details(failure, cause, plan, &explanations, run_settings);
+        let violated = outcome.violations.iter().map(|violation| violation.invariant);
+        if outcome.cut.is_none() && mechanism::are_all(violated) {
+            mechanism::add_note(failure)
+        } else {
+            failure
+        }
     });
     Ok((failures, unprinted_diagram))
 }

@@ -18,6 +18,7 @@ pub mod tally;
 
 use crate::runner::diagnosis;
 use crate::runner::recording::{Recording, simulate_or_record};
+use crate::runner::triage::{Judgement, Novelty, Triage};
 use crate::support::external;
 use crate::support::registration::REGISTERED;
 use crate::support::simulate::{RunSettings, simulate_unchecked};
@@ -52,6 +53,9 @@ pub struct Campaign {
     /// One seed in this many is checked for determinism.
     pub check_every: Option<u64>,
 }
+
+/// Takes the index of a target and a seed, and returns the command that repeats that run.
+pub type Repeat<'a> = &'a (dyn Fn(usize, u64) -> String + Sync);
 
 /// An outcome with any determinism failure, or the reason why the plan could not run.
 pub type RunResult = Result<(Outcome, Option<Failure>), Box<Failure>>;
@@ -116,6 +120,19 @@ impl Campaign {
         monitor: &Monitor,
         progress: impl Fn() + Sync,
     ) -> bool {
+        self.run_with_triage(runs, tally, monitor, None, progress)
+    }
+
+    /// Like [`Self::run`]. With `triage`, each violating run is judged and recorded there, and only its new
+    /// violations count as causes in the tally.
+    pub fn run_with_triage(
+        &self,
+        runs: impl Iterator<Item = (u64, usize)> + Send,
+        tally: &Mutex<Tally>,
+        monitor: &Monitor,
+        triage: Option<(Triage<'_>, Repeat<'_>)>,
+        progress: impl Fn() + Sync,
+    ) -> bool {
         let cut_short = AtomicBool::new(false);
         // Whether a stop was requested. If so, records that it prevented a run.
         let must_skip_run = || {
@@ -131,8 +148,18 @@ impl Campaign {
                 }
                 let plan = self.targets[target].plan(seed, &self.bugs);
                 let (result, recording) = self.run_monitored(worker, target, &plan, monitor, &cut_short)?;
+                let judgement = match (triage, &result) {
+                    (Some((triage, _)), Ok((outcome, _))) => {
+                        Judgement::of(triage.older, &plan, outcome, self.run_settings.max_polls)
+                    }
+                    _ => None,
+                };
+                if judgement.as_ref().is_some_and(|judgement| judgement.novelty == Novelty::Interrupted) {
+                    return None;
+                }
+                let judged = judgement.map(|judgement| (judgement, plan.clone()));
                 // A fixed plan has its own seed, which can differ from `seed`.
-                Some((plan.seed, RunSummary::new(plan, result, recording, keep_run)))
+                Some((plan.seed, RunSummary::new(plan, result, recording, keep_run), judged))
             }))
         };
         let is_decided = || tally.lock().is_ok_and(|tally| needs_no_more_seeds(&tally));
@@ -145,7 +172,15 @@ impl Campaign {
                 match result {
                     // Which later seeds have finished depends on the number of cores, so none counts.
                     _ if has_first_violation(&tally) => {}
-                    Ok(Some((plan_seed, summary))) => tally.add_summary(target, plan_seed, summary),
+                    Ok(Some((plan_seed, mut summary, judged))) => {
+                        if let (Some((triage, repeat)), Some((judgement, plan)), Ok(summary)) =
+                            (triage, judged, &mut summary)
+                        {
+                            triage.record(&judgement, &plan, judgement.failure(repeat(target, plan_seed)));
+                            summary.keep_new_causes(&judgement);
+                        }
+                        tally.add_summary(target, plan_seed, summary);
+                    }
                     // The run was skipped or discarded, so leave its seed for a resumed campaign.
                     Ok(None) => tally.by_target[target].postpone(seed),
                     Err(panic) => {

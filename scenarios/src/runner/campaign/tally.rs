@@ -5,8 +5,9 @@
 
 use super::RunResult;
 use crate::runner::recording::Recording;
+use crate::runner::triage::Judgement;
 use crate::support::external;
-use groundhog_reports::{Failure, Totals};
+use groundhog_reports::{Cause, Failure, Totals};
 use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::plan::Plan;
 use serde::{Deserialize, Serialize};
@@ -71,6 +72,17 @@ impl RunSummary {
             is_inconclusive: outcome.cut == Some(Cut::Interrupted) && outcome.violations.is_empty(),
             run: keep_run.then_some((plan, outcome)),
         })
+    }
+
+    /// Removes known violations from the causes, which decide the verdict. The run still has not passed, and its
+    /// other totals list every violation.
+    pub(super) fn keep_new_causes(&mut self, judgement: &Judgement) {
+        self.totals.causes.clear();
+        if judgement.is_new() {
+            let mut broken = self.totals.broken.clone();
+            broken.retain(|invariant, _| judgement.invariants().any(|new| new == *invariant));
+            self.totals.causes.insert(judgement.violations[0].invariant, Cause { seeds: 1, broken });
+        }
     }
 }
 

@@ -13,13 +13,13 @@ use crate::runner::diagnosis;
 use crate::runner::explanation::explained;
 use crate::runner::recording::{Recording, simulate_or_record};
 use crate::runner::self_test::SEEDS_FOR_RAREST_BUG;
+use crate::runner::triage::{Judgement, Triage};
 use crate::support::external::with_program;
 use crate::support::invocation::command;
 use crate::support::print::text;
 use crate::support::simulate::RunSettings;
 use groundhog_reports::{Exit, Failure, Part, counted, exit, file_stem};
 use groundhog_sim::explore::{SCHEDULE_SEEDS, schedule_seeds};
-use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::Plan;
 use std::sync::atomic::Ordering;
 
@@ -91,16 +91,17 @@ pub fn skipped_failure(cases: u64, why: &str) -> Failure {
 }
 
 /// Runs every case, calling `progress` after each. A stale case fails unless `is_detected` vouches for all its
-/// injected bugs.
+/// injected bugs. With `triage`, violations go there instead of to the failures.
 pub fn check_all(
     corpus: &Corpus,
     jobs: usize,
     run_settings: &RunSettings,
     is_detected: Option<IsDetected<'_>>,
+    triage: Option<Triage<'_>>,
     progress: impl Fn() + Sync,
 ) -> CorpusResults {
     let mut results = CorpusResults { total: corpus.cases.len() as u64, ..CorpusResults::default() };
-    let work = |_, case: &&RegressionCase| check_case(case, run_settings, is_detected);
+    let work = |_, case: &&RegressionCase| check_case(case, run_settings, is_detected, triage);
     pool::run(jobs, corpus.cases.iter(), work, |case, checked| {
         match checked.verdict {
             Ok(note) => {
@@ -111,6 +112,10 @@ pub fn check_all(
                 results.runs += checked.runs;
                 results.failed += 1;
                 results.failures.push(*failure);
+            }
+            Err(NotPassed::Triaged) => {
+                results.runs += checked.runs;
+                results.failed += 1;
             }
             Err(NotPassed::Stopped) => results.skipped.push(case.name.clone()),
         }
@@ -146,6 +151,8 @@ enum Shown {
 /// Why a case did not pass.
 enum NotPassed {
     Failed(Box<Failure>),
+    /// The triage has its violation.
+    Triaged,
     /// The command was asked to stop before the case had a verdict.
     Stopped,
 }
@@ -167,8 +174,11 @@ fn check_case(
     case: &RegressionCase,
     run_settings: &RunSettings,
     is_detected: Option<IsDetected<'_>>,
+    triage: Option<Triage<'_>>,
 ) -> CaseResult {
-    let mut checker = CaseChecker { case, run_settings, repeat_command: repeat_command(case), runs: 0 };
+    let repeat_command = repeat_command(case);
+    let mut checker =
+        CaseChecker { case, run_settings, triage, repeat_command, runs: 0, has_known_violation: false };
     let verdict = checker.check(is_detected);
     CaseResult { runs: checker.runs, verdict }
 }
@@ -198,8 +208,10 @@ fn corpus_command(case: &RegressionCase, arguments: &[&str]) -> String {
 struct CaseChecker<'a> {
     case: &'a RegressionCase,
     run_settings: &'a RunSettings,
+    triage: Option<Triage<'a>>,
     repeat_command: String,
     runs: u64,
+    has_known_violation: bool,
 }
 
 impl CaseChecker<'_> {
@@ -213,6 +225,9 @@ impl CaseChecker<'_> {
             self.run_schedule(&without_bugs, schedule_seed, Expectation::NoViolation)?;
         }
         self.check_not_stopped()?;
+        if self.has_known_violation {
+            return Err(NotPassed::Triaged);
+        }
         match shown {
             None | Some(Shown::OwnInvariant) => Ok(None),
             Some(Shown::OtherInvariant(other)) => {
@@ -284,9 +299,25 @@ impl CaseChecker<'_> {
         if expectation == Expectation::NoViolation
             && let Some(violation) = violation
         {
-            return Err(self
-                .unexpected_violation(violation, &scheduled, recording.as_ref(), &run_name)
-                .into());
+            let Some(triage) = self.triage else {
+                let failure = self.failure(Exit::Broken, violation.invariant, violation.saw.clone());
+                return Err(self.explain(failure, &scheduled, recording.as_ref(), &run_name).into());
+            };
+            let judgement = Judgement::of(triage.older, &scheduled, &outcome, self.run_settings.max_polls)
+                .expect("the run has a violation");
+            // A case counts once as known. Its other schedules may still show a new failure.
+            if !(judgement.is_known() && self.has_known_violation) {
+                let failure = judgement.failure(&self.repeat_command);
+                triage.record(
+                    &judgement,
+                    &scheduled,
+                    self.explain(failure, &scheduled, recording.as_ref(), &run_name),
+                );
+            }
+            if !judgement.is_known() {
+                return Err(NotPassed::Triaged);
+            }
+            self.has_known_violation = true;
         }
         // Unless the run was interrupted, it exceeded a limit.
         if let Some(cut) = &outcome.cut {
@@ -297,14 +328,13 @@ impl CaseChecker<'_> {
         Ok(violation.map(|violation| violation.invariant))
     }
 
-    fn unexpected_violation(
+    fn explain(
         &self,
-        violation: &Violation,
+        failure: Failure,
         plan: &Plan,
         recording: Option<&Recording>,
         run_name: &str,
     ) -> Failure {
-        let failure = self.failure(Exit::Broken, violation.invariant, violation.saw.clone());
         let failure = explained(failure, plan, self.run_settings, recording);
         let description = format!("regression case {run_name}: {}", failure.saw);
         Failure { saw: description, ..failure }
@@ -326,7 +356,7 @@ mod tests {
     #[test]
     fn without_any_case_nothing_was_checked() {
         let empty_corpus = Corpus { cases: Vec::new(), empty: Vec::new() };
-        let results = check_all(&empty_corpus, 1, &RunSettings::default(), None, || {});
+        let results = check_all(&empty_corpus, 1, &RunSettings::default(), None, None, || {});
         assert_eq!(
             (results.part().verdict, exit(&results.failures)),
             (Exit::NothingChecked, Exit::NothingChecked)
@@ -339,7 +369,7 @@ mod tests {
         corpus.cases.retain(|case| case.name == "panic-keeps-id");
         corpus.cases[0].plan.bugs = vec!["evicts-oldest".to_owned()];
         for (is_detected, verdict) in [(true, Exit::Passed), (false, Exit::Broken)] {
-            let results = check_all(&corpus, 1, &RunSettings::default(), Some(&|_| is_detected), || {});
+            let results = check_all(&corpus, 1, &RunSettings::default(), Some(&|_| is_detected), None, || {});
             assert_eq!(results.part().verdict, verdict);
         }
     }

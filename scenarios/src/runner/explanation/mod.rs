@@ -6,6 +6,7 @@
 //! its `Diagnosis` can give a more precise cause.
 
 mod faults;
+pub mod mechanism;
 mod settings;
 mod sources;
 
@@ -35,6 +36,8 @@ pub const TEXT_COLUMNS: usize = 80;
 // Labels of a failure's details.
 pub const SETTINGS: &str = "settings";
 pub const MINIMAL_CASE: &str = "minimal case";
+pub const SAME_CAUSE: &str = "same cause";
+pub const KNOWN_SINCE: &str = "known since";
 const FIRST_VIOLATED: &str = "first violated";
 const READ_FIRST: &str = "read first";
 

@@ -11,12 +11,14 @@ mod sample;
 mod script;
 mod tally;
 
-pub use tally::{RandomTally, Verdict};
+pub use tally::{RandomTally, Verdict, ViolatingRun};
 
+use crate::runner::campaign::check::OlderBuild;
 use crate::runner::campaign::monitor::{Monitor, OnForcedExit};
-use crate::runner::campaign::pool;
-use crate::runner::explanation::{describe_violation, explained, severity};
+use crate::runner::campaign::{pool, signals};
+use crate::runner::explanation::explained;
 use crate::runner::recording::simulate_or_record;
+use crate::runner::triage::{Judgement, Novelty};
 use crate::support::registration::REGISTERED;
 use crate::support::scenario_file::Setting;
 use crate::support::simulate::{RunSettings, run_options};
@@ -58,6 +60,8 @@ pub struct RandomRuns<'a> {
     pub targets: &'a [Target],
     /// Injected bugs to enable.
     pub bugs: &'a [Bug],
+    /// The build that decides which violations are known.
+    pub older: Option<&'a OlderBuild>,
     /// Whether every run has a random script, instead of half of them.
     pub only_scripts: bool,
     /// Number of parallel runs.
@@ -101,7 +105,7 @@ impl RandomRuns<'_> {
     }
 
     fn is_stopped(&self) -> bool {
-        self.monitor.is_stopped() || Instant::now() >= self.deadline
+        signals::is_interrupted() || self.monitor.is_stopped() || Instant::now() >= self.deadline
     }
 
     /// Chooses a scenario and settings for `seed` and runs them. Returns how to repeat that, and the verdict.
@@ -120,7 +124,7 @@ impl RandomRuns<'_> {
             Err(_) => incomplete("groundhog itself", "generating the plan panicked"),
         };
         let repeat = self.repeat_command(base_target, seed, &input);
-        if let Verdict::Failed(failure) = &mut verdict {
+        if let Some(failure) = verdict.failure_mut() {
             failure.repeat = Some(repeat.clone());
             if let RandomInput::Script(file) = &input {
                 failure.details.push((Failure::SCENARIO_FILE, file.to_string()));
@@ -147,12 +151,14 @@ impl RandomRuns<'_> {
                 Err(RunError::Plan(error)) => return Verdict::Contradictory(error.to_string()),
                 Err(error) => return incomplete("groundhog itself", &error.to_string()),
             };
-        // Report the most severe violation, as the repeat command will.
-        if let Some(worst) = outcome.violations.iter().min_by_key(|violation| severity(violation.invariant)) {
-            let failure = Failure::new(Exit::Broken, worst.invariant, describe_violation(worst));
+        if let Some(judgement) = Judgement::of(self.older, plan, &outcome, max_polls) {
+            if judgement.novelty == Novelty::Interrupted {
+                return Verdict::TooLong;
+            }
+            // The caller adds the repeat command, which also reports the most severe violation.
             let run_settings = RunSettings { max_polls, ..RunSettings::stopped_by(&self.monitor.stop) };
-            let failure = explained(failure, plan, &run_settings, recording.as_ref());
-            return Verdict::Failed(Box::new(failure));
+            let failure = explained(judgement.failure(""), plan, &run_settings, recording.as_ref());
+            return Verdict::Violated(Box::new(ViolatingRun { failure, judgement, plan: plan.clone() }));
         }
         match outcome.cut {
             Some(Cut::Livelock { .. }) => {
@@ -183,7 +189,7 @@ impl RandomRuns<'_> {
             Ok(Some((_, outcome))) if !outcome.violations.is_empty() => Verdict::CaughtSaboteur,
             Ok(Some((saboteur, outcome))) if outcome.has_passed() => {
                 let description = format!("the checks of liveness passed although {saboteur}");
-                Verdict::Failed(Box::new(Failure::new(Exit::Broken, MISSED_SABOTEUR, description)))
+                Verdict::MissedSaboteur(Box::new(Failure::new(Exit::Broken, MISSED_SABOTEUR, description)))
             }
             Ok(Some(_)) => Verdict::TooLong,
             Ok(None) => Verdict::Passed,
@@ -274,14 +280,6 @@ impl RandomInput {
         };
         Ok(target.plan(seed, bugs))
     }
-}
-
-/// The plan that a nightly run has for `seed`, which has no ceilings on deviations.
-pub fn plan_of_run(targets: &[Target], bugs: &[Bug], seed: u64) -> Result<Plan, String> {
-    let mut input = RandomInput::new(seed, /* only_scripts */ false);
-    let mut plan = input.generate(choose_target(targets, seed), bugs, seed)?;
-    plan.deviations.clear();
-    Ok(plan)
 }
 
 fn incomplete(subject: &str, description: &str) -> Verdict {

@@ -3,16 +3,29 @@
 //! Some settings contradict each other or leave nothing to check, so a run has more possible results than
 //! passing and failing.
 
-use crate::runner::explanation::MINIMAL_CASE;
-use groundhog_reports::{Exit, Failure, Part, count, counted, exit, table};
+use crate::runner::triage::Judgement;
+use groundhog_reports::{Exit, Failure, Part, count, counted, exit, labelled_details, table};
+use groundhog_sim::plan::Plan;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+
+/// A missed saboteur is a gap in the checks, and no regression. The runs fail only if more than one is missed, and
+/// more than this share.
+const TOLERATED_MISSES_PERCENT: u64 = 2;
+
+pub struct ViolatingRun {
+    pub failure: Failure,
+    pub judgement: Judgement,
+    pub plan: Plan,
+}
 
 /// The result of one run.
 pub enum Verdict {
     Passed,
     /// It passed, and rightly failed when it was repeated with a saboteur.
     CaughtSaboteur,
+    /// It passed, and also passed with a saboteur.
+    MissedSaboteur(Box<Failure>),
     /// No invariant was violated, but there was nothing to check, for example because no message was
     /// delivered.
     NothingChecked,
@@ -22,7 +35,19 @@ pub enum Verdict {
     TooLong,
     /// Every invariant held, but this tolerated deviation occurred more often than the scenario allows.
     ExceedsGuarantee(&'static str),
+    Violated(Box<ViolatingRun>),
+    /// It could not be run to its end.
     Failed(Box<Failure>),
+}
+
+impl Verdict {
+    pub fn failure_mut(&mut self) -> Option<&mut Failure> {
+        match self {
+            Self::Violated(run) => Some(&mut run.failure),
+            Self::MissedSaboteur(failure) | Self::Failed(failure) => Some(failure),
+            _ => None,
+        }
+    }
 }
 
 impl std::fmt::Display for Verdict {
@@ -34,10 +59,9 @@ impl std::fmt::Display for Verdict {
             Self::Contradictory(error) => write!(formatter, "refused as contradictory: {error}"),
             Self::TooLong => write!(formatter, "stopped at the work limit"),
             Self::ExceedsGuarantee(deviation) => write!(formatter, "exceeds deviations.{deviation}"),
-            Self::Failed(failure) => {
-                let Failure { what: subject, saw: description, .. } = &**failure;
-                write!(formatter, "failed {subject}: {description}")
-            }
+            Self::MissedSaboteur(failure) => write!(formatter, "missed a saboteur: {}", failure.saw),
+            Self::Violated(run) => write!(formatter, "failed {}: {}", run.failure.what, run.failure.saw),
+            Self::Failed(failure) => write!(formatter, "failed {}: {}", failure.what, failure.saw),
         }
     }
 }
@@ -62,6 +86,12 @@ pub struct RandomTally {
     /// These are among the passed runs.
     #[serde(default)]
     caught_saboteurs: u64,
+    /// By seed. These count neither as passed nor as failed.
+    #[serde(default)]
+    missed_saboteurs: BTreeMap<u64, Failure>,
+    /// Runs whose violations the older build has too.
+    #[serde(default)]
+    known: u64,
 }
 
 impl RandomTally {
@@ -79,25 +109,23 @@ impl RandomTally {
             Verdict::Contradictory(_) => self.contradictory += 1,
             Verdict::TooLong => self.stopped_at_work_limit += 1,
             Verdict::ExceedsGuarantee(id) => *self.exceeds_guarantee.entry(id).or_default() += 1,
+            Verdict::MissedSaboteur(failure) => {
+                self.missed_saboteurs.insert(seed, *failure);
+            }
+            Verdict::Violated(run) if run.judgement.is_known() => self.known += 1,
+            Verdict::Violated(run) => self.set_failure(seed, run.failure),
             Verdict::Failed(failure) => self.set_failure(seed, *failure),
         }
     }
 
-    /// Stores or replaces the failure of a run.
-    pub fn set_failure(&mut self, seed: u64, failure: Failure) {
+    fn set_failure(&mut self, seed: u64, failure: Failure) {
         self.failed.entry(failure.what.clone()).or_default().insert(seed, failure);
     }
 
-    /// The violations among [`Self::failures`] that shrinking has not been tried on, each with its seed.
-    pub fn unshrunk_violations(&self) -> Vec<(u64, Failure)> {
-        let is_unshrunk = |failure: &Failure| failure.details.iter().all(|(label, _)| *label != MINIMAL_CASE);
-        let reported = self.failed.values().filter_map(BTreeMap::first_key_value);
-        reported
-            .filter(|(_, failure)| {
-                failure.exit == Exit::Broken && failure.what != super::MISSED_SABOTEUR && is_unshrunk(failure)
-            })
-            .map(|(seed, failure)| (*seed, failure.clone()))
-            .collect()
+    /// The seed and the failure of each run that violated an invariant.
+    pub fn violations(&self) -> impl Iterator<Item = (u64, &Failure)> {
+        let failures = self.failed.values().flatten().map(|(seed, failure)| (*seed, failure));
+        failures.filter(|(_, failure)| failure.exit == Exit::Broken)
     }
 
     /// Adds the tally of another shard.
@@ -106,6 +134,8 @@ impl RandomTally {
         self.not_run += other.not_run;
         self.passed += other.passed;
         self.caught_saboteurs += other.caught_saboteurs;
+        self.missed_saboteurs.extend(other.missed_saboteurs);
+        self.known += other.known;
         self.nothing_checked += other.nothing_checked;
         self.contradictory += other.contradictory;
         self.stopped_at_work_limit += other.stopped_at_work_limit;
@@ -127,15 +157,50 @@ impl RandomTally {
         self.runs > self.nothing_checked + self.contradictory + self.stopped_at_work_limit
     }
 
-    /// The failure with the lowest seed for each violated invariant, and one more if some runs were not done.
-    /// They give no total, because that of [`Self::part`] leaves out the runs that tested nothing.
+    /// The failure with the lowest seed for each violated invariant, and all others.
     pub fn failures(&self) -> Vec<Failure> {
-        let first_failure = |by_seed: &BTreeMap<u64, Failure>| {
+        let violations = self.first_failures().filter(|failure| failure.exit == Exit::Broken);
+        violations.chain(self.failures_other_than_violations()).collect()
+    }
+
+    /// They give no total, because that of [`Self::part`] leaves out the runs that tested nothing.
+    fn first_failures(&self) -> impl Iterator<Item = Failure> {
+        self.failed.values().filter_map(|by_seed| {
             let runs = format!("{} with random settings", counted(by_seed.len() as u64, "run"));
-            let first = by_seed.values().next()?;
-            Some(first.clone().detail("in seeds", runs))
-        };
-        let mut failures: Vec<Failure> = self.failed.values().filter_map(first_failure).collect();
+            Some(by_seed.values().next()?.clone().detail("in seeds", runs))
+        })
+    }
+
+    fn saboteur_failure(&self) -> Option<Failure> {
+        let missed = self.missed_saboteurs.len() as u64;
+        let saboteurs = missed + self.caught_saboteurs;
+        if missed <= 1 || missed * 100 <= saboteurs * TOLERATED_MISSES_PERCENT {
+            return None;
+        }
+        let share = format!("{} of {} saboteurs were missed", count(missed), count(saboteurs));
+        let first = self.missed_saboteurs.values().next()?.clone();
+        Some(first.detail("in seeds", format!("{share}, which is more than {TOLERATED_MISSES_PERCENT} %")))
+    }
+
+    /// The first missed saboteurs, each with its repeat command.
+    pub fn list_missed_saboteurs(&self, width: usize) -> String {
+        const MAX_LISTED: usize = 5;
+        let mut text = String::new();
+        for Failure { saw, repeat, .. } in self.missed_saboteurs.values().take(MAX_LISTED) {
+            text += &labelled_details(&[("missed saboteur", saw.clone())], width);
+            text.extend(repeat.iter().map(|repeat| format!("    {repeat}\n")));
+        }
+        if self.missed_saboteurs.len() > MAX_LISTED {
+            text += &format!("  and {} more missed saboteurs\n", self.missed_saboteurs.len() - MAX_LISTED);
+        }
+        text
+    }
+
+    /// Runs that could not finish or were not done, and too many missed saboteurs.
+    pub fn failures_other_than_violations(&self) -> Vec<Failure> {
+        let mut failures =
+            Vec::from_iter(self.first_failures().filter(|failure| failure.exit != Exit::Broken));
+        failures.extend(self.saboteur_failure());
         if self.not_run > 0 {
             let description = format!("stopped with {} left", counted(self.not_run, "run"));
             failures.push(Failure::new(Exit::Incomplete, super::PHASE, description));
@@ -146,7 +211,8 @@ impl RandomTally {
     /// The phase's row in a nightly report, unless it did not run. Runs that neither passed nor failed, such
     /// as those with contradictory settings, are not counted.
     pub fn part(&self) -> Option<Part> {
-        let total = self.passed + self.failed_runs() + self.not_run;
+        let missed = if self.saboteur_failure().is_some() { self.missed_saboteurs.len() as u64 } else { 0 };
+        let total = self.passed + self.failed_runs() + self.known + missed + self.not_run;
         if total == 0 {
             return None;
         }
@@ -166,6 +232,12 @@ impl RandomTally {
             row("refused as contradictory", self.contradictory),
             row("stopped at the work limit", self.stopped_at_work_limit),
         ];
+        if !self.missed_saboteurs.is_empty() {
+            rows.push(row("missed a saboteur", self.missed_saboteurs.len() as u64));
+        }
+        if self.known > 0 {
+            rows.push(row("known failure", self.known));
+        }
         for (deviation, runs) in &self.exceeds_guarantee {
             rows.push(row(&format!("exceeds deviations.{deviation}"), *runs));
         }
@@ -179,6 +251,20 @@ impl RandomTally {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn missed_saboteurs_are_listed_and_fail_only_above_two_percent() {
+        for (missed, caught, verdict) in [(1, 0, Exit::Passed), (2, 98, Exit::Passed), (2, 97, Exit::Broken)]
+        {
+            let mut tally = RandomTally { caught_saboteurs: caught, ..RandomTally::default() };
+            for seed in 0..missed {
+                let failure = Failure::new(Exit::Broken, "saboteur", "unnoticed").repeat("the command");
+                tally.record(seed, Verdict::MissedSaboteur(Box::new(failure)));
+            }
+            assert_eq!(exit(&tally.failures()), verdict);
+            assert_eq!(tally.list_missed_saboteurs(80).matches("the command").count() as u64, missed);
+        }
+    }
 
     #[test]
     fn only_runs_that_passed_are_reported_as_passed() {

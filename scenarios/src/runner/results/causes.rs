@@ -23,6 +23,8 @@ pub struct Cause {
     pub seed: u64,
     pub violation: Violation,
     pub failing_runs: u64,
+    /// How many of the failing runs violated `invariant`.
+    pub violating_runs: u64,
     /// The other invariants that these runs violated.
     pub other_invariants: Vec<&'static str>,
 }
@@ -32,6 +34,11 @@ impl Cause {
     /// violation, so that the cause is shrunk again.
     pub const fn key(&self) -> (&'static str, &'static str) {
         (self.first_invariant, self.invariant)
+    }
+
+    /// All invariants that these runs violated.
+    pub fn invariants(&self) -> impl Iterator<Item = &'static str> {
+        self.other_invariants.iter().copied().chain([self.invariant])
     }
 }
 
@@ -71,6 +78,7 @@ fn merge(groups: &[RunGroup<'_>], preferred: Option<&str>) -> Cause {
     let violated = || groups.iter().flat_map(|group| group.runs.broken.keys().copied());
     let invariant = violated().min_by_key(|id| rank(id, preferred)).expect("a failing run has a violation");
     let candidates = groups.iter().filter_map(|group| Some((group, group.runs.broken.get(invariant)?)));
+    let violating_runs = candidates.clone().map(|(_, violations)| violations.seeds).sum();
     let reported = candidates.min_by_key(|(group, violations)| (group.target, violations.first_seed));
     let (group, violations) = reported.expect("some run violates the invariant");
     let mut other_invariants: Vec<&str> = violated().filter(|id| *id != invariant).collect();
@@ -83,6 +91,7 @@ fn merge(groups: &[RunGroup<'_>], preferred: Option<&str>) -> Cause {
         seed: violations.first_seed,
         violation: violations.first.clone(),
         failing_runs: groups.iter().map(|group| group.runs.seeds).sum(),
+        violating_runs,
         other_invariants,
     }
 }
@@ -141,6 +150,7 @@ mod tests {
             (merged[1].first_invariant, &merged[1].other_invariants),
             (release, &vec![release, lease])
         );
+        assert_eq!(merged[1].violating_runs, 1);
         assert_eq!(merged[1].violation.saw, "streams/at-most-once in seed 1");
         // A preferred invariant is reported instead of a more severe one.
         assert_eq!(causes(&runs[1..2], Some(lease))[0].invariant, lease);

@@ -108,6 +108,23 @@ pub fn coverage_failures(scenario: &ScenarioFacts, repeat_command: &str) -> Vec<
     scenario.missed().iter().map(failure).collect()
 }
 
+/// The file of a case is named after its invariant: `at-most-once` for `streams/at-most-once`.
+pub fn case_name(invariant: &str) -> &str {
+    invariant.rsplit('/').next().unwrap_or_default()
+}
+
+/// The command that makes a regression case of a plan file.
+pub fn keep_command(plan: &Path) -> String {
+    let add = command(["corpus", "add", &plan.to_string_lossy(), "--reason", "WHAT IT SHOWS"]);
+    // Outside Groundhog's repository, the command needs a folder.
+    let corpus = if repository_folder().is_none() { " --corpus corpus" } else { "" };
+    with_program(add + corpus)
+}
+
+pub fn replay_command(plan: &Path) -> String {
+    with_program(command(["replay", &plan.to_string_lossy()]))
+}
+
 /// The result of shrinking a failing run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound(deserialize = "'de: 'static"))]
@@ -138,9 +155,7 @@ impl ShrinkResult {
             // The plan failed once during shrinking and never again.
             Ok(minimal) if minimal.never_reproduces() => Self::No(minimal.summary()),
             Ok(minimal) => {
-                // The file is named after the invariant: `at-most-once.json` for `streams/at-most-once`.
-                let name = minimal.shrunk.violation.invariant.rsplit('/').next().unwrap_or_default();
-                let file = folder.join(name).with_extension("json");
+                let file = folder.join(case_name(minimal.shrunk.violation.invariant)).with_extension("json");
                 let explanation = minimal.explain().map(Box::new);
                 let (path, write_note) = match minimal.write(&file, explanation.as_deref()) {
                     Ok(()) => (Some(file), String::new()),
@@ -170,14 +185,10 @@ impl ShrinkResult {
                     failure = explanation.add_to(failure);
                 }
                 if let Some(path) = path {
-                    let path = path.display().to_string();
                     if is_new {
-                        // Outside Groundhog's repository, the command needs a folder.
-                        let add = command(["corpus", "add", &path, "--reason", "WHAT IT SHOWS"]);
-                        let corpus = if repository_folder().is_none() { " --corpus corpus" } else { "" };
-                        failure.keep = Some(with_program(add + corpus));
+                        failure.keep = Some(keep_command(path));
                     }
-                    failure.repeat = Some(with_program(command(["replay", &path])));
+                    failure.repeat = Some(replay_command(path));
                 }
                 failure
             }

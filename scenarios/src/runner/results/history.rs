@@ -3,10 +3,11 @@
 use super::history_file::{Entry, History, HistoryWriter};
 use super::{Results, State, report::ReportContents};
 use crate::runner::exit::{WriteErrors, is_within};
+use crate::runner::explanation::KNOWN_SINCE;
 use crate::runner::shrinking::folder_of;
 use crate::support::Result;
-use groundhog_reports::history::NightlyRun;
-use groundhog_reports::{exit, write_nights};
+use groundhog_reports::history::{NightlyRun, RecordedFailure};
+use groundhog_reports::{Failure, exit, write_nights_with_known};
 use std::path::{Path, PathBuf};
 
 /// The file name of the trend report in the run's output folder.
@@ -47,16 +48,35 @@ impl Results<'_> {
         if !self.is_nightly() {
             return Vec::new();
         }
+        self.history_with_this_run(contents).into_runs()
+    }
+
+    /// Adds to each known failure when the history first had it.
+    pub(super) fn add_known_since(&self, contents: &mut ReportContents) {
+        if contents.known.is_empty() || self.history.is_none() {
+            return;
+        }
+        let history = self.history_with_this_run(contents);
+        let periods = history.known_periods();
+        for failure in &mut contents.known {
+            let name = self.recorded(failure).what;
+            if let Some(period) = periods.iter().find(|period| period.failure.what == name) {
+                failure.details.push((KNOWN_SINCE, period.since.date_and_commit()));
+            }
+        }
+    }
+
+    fn history_with_this_run(&self, contents: &ReportContents) -> History {
         let entry = self.history_entry(contents);
-        let Some(target) = &self.history else { return vec![entry.night] };
         // `append_to_history` reports a history that cannot be read.
-        let mut history = History::read(&target.file).unwrap_or_default();
+        let mut history =
+            self.history.as_ref().and_then(|target| History::read(&target.file).ok()).unwrap_or_default();
         // The report is about this run, so it comes last even if the history already has its results.
-        if target.skips_duplicate {
+        if self.history.as_ref().is_some_and(|target| target.skips_duplicate) {
             history.remove(&entry.night);
         }
         history.push(entry);
-        history.into_runs()
+        history
     }
 
     /// Writes the HTML report of all nightly runs, then appends this run to the history. The entry comes last
@@ -81,7 +101,8 @@ impl Results<'_> {
             if let Some(entry) = new_entry(write_errors) {
                 history.push(entry);
             }
-            write_errors.record(write_nights(folder.path(), &history.into_runs()));
+            let runs = history.clone().into_runs();
+            write_errors.record(write_nights_with_known(folder.path(), &runs, &history.known_periods()));
         }
         let Some(entry) = new_entry(write_errors) else { return };
         let append_failed = write_errors.record(writer.append(&entry)).is_none();
@@ -104,7 +125,7 @@ impl Results<'_> {
         }
     }
 
-    fn history_entry(&self, ReportContents { scenarios, failures, .. }: &ReportContents) -> Entry {
+    fn history_entry(&self, ReportContents { scenarios, failures, known, .. }: &ReportContents) -> Entry {
         let after_scenarios =
             self.tally().by_target.iter().map(|results| results.next_seed).max().unwrap_or(0);
         let other_results = self.other_results();
@@ -129,10 +150,15 @@ impl Results<'_> {
                 results.figures.extend(metrics);
             }
         }
-        // Mark each failure with the enabled injected bugs.
-        for bug in self.bugs {
-            night.failures.iter_mut().for_each(|failure| failure.add_bug(bug.id()));
-        }
-        Entry { night, run_id: self.shard_set.as_ref().map(|shard_set| shard_set.run_id()), backlog }
+        night.failures = failures.iter().map(|failure| self.recorded(failure)).collect();
+        let known = known.iter().map(|failure| self.recorded(failure)).collect();
+        Entry { night, known, run_id: self.shard_set.as_ref().map(|shard_set| shard_set.run_id()), backlog }
+    }
+
+    /// The failure as the history stores it, marked with the enabled injected bugs.
+    fn recorded(&self, failure: &Failure) -> RecordedFailure {
+        let mut recorded = RecordedFailure::from(failure);
+        self.bugs.iter().for_each(|bug| recorded.add_bug(bug.id()));
+        recorded
     }
 }

@@ -10,7 +10,7 @@ use crate::runner::backlog::Backlog;
 use crate::support::print::text;
 use crate::support::target::error_with_path;
 use groundhog_reports::Exit;
-use groundhog_reports::history::NightlyRun;
+use groundhog_reports::history::{KnownPeriod, NightlyRun, RecordedFailure};
 use groundhog_reports::input::{self, TextFormat};
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File, OpenOptions};
@@ -26,6 +26,9 @@ pub struct Entry {
     /// The results of the nightly run.
     #[serde(flatten)]
     pub night: NightlyRun,
+    /// The failures that the older build had too. They are not among those of `night`.
+    #[serde(default, rename = "known_failures", skip_serializing_if = "Vec::is_empty")]
+    pub known: Vec<RecordedFailure>,
     /// Shared by all attempts at the same nightly run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run_id: Option<String>,
@@ -129,6 +132,12 @@ impl History {
         self.entries.last().map(|entry| entry.backlog.clone()).unwrap_or_default()
     }
 
+    pub fn known_periods(&self) -> Vec<KnownPeriod<'_>> {
+        KnownPeriod::find_all(&Vec::from_iter(
+            self.entries.iter().map(|entry| (&entry.night, &entry.known[..])),
+        ))
+    }
+
     /// The nightly runs, oldest first.
     pub fn into_runs(self) -> Vec<NightlyRun> {
         self.entries.into_iter().map(|entry| entry.night).collect()
@@ -215,7 +224,7 @@ mod tests {
             next_seed,
             ..NightlyRun::default()
         };
-        Entry { night, run_id: Some("run".into()), backlog: Backlog::default() }
+        Entry { night, known: Vec::new(), run_id: Some("run".into()), backlog: Backlog::default() }
     }
 
     fn next_seeds(history: History) -> Vec<u64> {

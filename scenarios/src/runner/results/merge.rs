@@ -3,8 +3,10 @@
 
 use super::Results;
 use super::failures::ShrinkResult;
+use super::finding_cases::plan_of;
 use super::saved::{MinimalCases, Saved};
 use crate::runner::explanation::Explanation;
+use crate::runner::triage::{FailingRuns, Phase};
 use crate::support::Result;
 use crate::support::invocation::quote;
 use crate::support::simulate::RunSettings;
@@ -26,6 +28,11 @@ impl Results<'_> {
             saved.parts.clear();
             saved.failures.clear();
         }
+        // Any other phase that has a failing run is repeated, and would count it twice.
+        if let Some(failing_runs) = &mut saved.failing_runs {
+            let continued = [Phase::NewSeeds, Phase::RandomSettings, Phase::Shrinking];
+            failing_runs.buckets.retain(|bucket| continued.contains(&bucket.phase));
+        }
         let saved_run_time = saved.ran;
         // Marking it as over keeps it from being reported as a killed shard.
         self.add_saved(Saved { is_over: true, ..saved }, folder);
@@ -37,7 +44,8 @@ impl Results<'_> {
     }
 
     /// Adds what another process saved in `folder`.
-    pub fn add_saved(&self, saved: Saved, folder: &Path) {
+    pub fn add_saved(&self, mut saved: Saved, folder: &Path) {
+        self.add_failing_runs(saved.take_failing_runs(), folder);
         self.tally()
             .by_target
             .iter_mut()
@@ -62,6 +70,24 @@ impl Results<'_> {
         self.add_minimal_cases(saved.minimal, folder);
     }
 
+    fn add_failing_runs(&self, mut saved: FailingRuns, folder: &Path) {
+        for bucket in &mut saved.buckets {
+            let is_kept = self.failing_runs().would_keep_example_of(bucket);
+            if is_kept
+                && let Ok(plan) = plan_of(&bucket.example)
+                && let Some(case) = bucket.example.minimal.take()
+            {
+                let destination = (bucket.folder_prefix(), &plan);
+                let imported = self.import_case(case, destination, bucket.invariant, folder);
+                // If the file is gone, the saved plan is shrunk again or written instead.
+                if !matches!(imported, ShrinkResult::Case { path: None, .. }) {
+                    bucket.example.minimal = Some(imported);
+                }
+            }
+        }
+        self.failing_runs().merge(saved);
+    }
+
     /// Adds the minimal cases that another process saved in `folder`.
     fn add_minimal_cases(&self, cases: MinimalCases, folder: &Path) {
         for (key, (target, seed, saved_case)) in cases {
@@ -70,7 +96,8 @@ impl Results<'_> {
             if existing.is_none_or(|existing| (target, seed) < existing) {
                 let plan = self.targets[target].plan(seed, self.bugs);
                 let (_, preserved_invariant) = key;
-                let imported_case = self.import_case(saved_case, &plan, preserved_invariant, folder);
+                let imported_case =
+                    self.import_case(saved_case, (String::new(), &plan), preserved_invariant, folder);
                 self.other_results().minimal.insert(key, (target, seed, imported_case));
             }
         }
@@ -96,18 +123,19 @@ impl Results<'_> {
     }
 
     /// Copies a minimal case from a shard's folder to this output folder, and rebuilds its explanation, which
-    /// is not saved. `plan` is the original plan.
+    /// is not saved. `destination` is the prefix and the original plan that name its new folder.
     fn import_case(
         &self,
         minimal: ShrinkResult,
-        plan: &Plan,
+        destination: (String, &Plan),
         invariant: &str,
         shard_folder: &Path,
     ) -> ShrinkResult {
         let ShrinkResult::Case { words: summary, violation, path: Some(path), .. } = minimal else {
             return minimal;
         };
-        let (path, explanation, copy_note) = match self.copy_case(&path, shard_folder, plan, invariant) {
+        let (path, explanation, copy_note) = match self.copy_case(&path, shard_folder, destination, invariant)
+        {
             Ok((path, explanation)) => (Some(path), explanation.map(Box::new), String::new()),
             Err(error) => (None, None, format!(", not copied: {error}")),
         };
@@ -120,7 +148,7 @@ impl Results<'_> {
         &self,
         saved_path: &Path,
         shard_folder: &Path,
-        original_plan: &Plan,
+        (prefix, original_plan): (String, &Plan),
         invariant: &str,
     ) -> Result<(PathBuf, Option<Explanation>)> {
         // The shard's folder may have moved, so only the last two components of the saved path are used.
@@ -135,9 +163,9 @@ impl Results<'_> {
         }
         let (_, plan_json) = &files[0];
         let minimal_plan = Plan::from_json(plan_json)?;
-        // The first call of `self.folder` for a plan archives the files that are already in that plan's
-        // output folder. Those can be the files being copied, so they had to be read first.
-        let output_folder = self.folder(original_plan)?;
+        // The first use of a plan's output folder archives the files that are already in it.
+        // Those can be the files being copied, so they had to be read first.
+        let output_folder = self.folder_with_prefix(&prefix, original_plan)?;
         // The paths are returned in the order of `files`, so the plan's is the first.
         let plan_path = write_files(&output_folder, &files)?.swap_remove(0);
         Ok((plan_path, Explanation::best_effort(&minimal_plan, invariant, &RunSettings::default())))

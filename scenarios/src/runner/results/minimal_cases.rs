@@ -41,7 +41,14 @@ impl Results<'_> {
                 Err(error) => ShrinkResult::No(error.to_string()),
                 Ok(folder) => {
                     let budget = Budget { time: budget.time.min(available_time), ..*budget };
-                    let shrunk = shrink_from(&plan, cause.invariant, first_run, &budget, on_forced_exit);
+                    let shrunk = shrink_from(
+                        &plan,
+                        cause.invariant,
+                        first_run,
+                        self.older.as_ref(),
+                        &budget,
+                        on_forced_exit,
+                    );
                     ShrinkResult::of(shrunk, &folder)
                 }
             };
@@ -53,11 +60,17 @@ impl Results<'_> {
 
     /// The invariants that have a minimal case.
     pub(super) fn shrunk_invariants(&self) -> Vec<&'static str> {
-        let invariant = |(.., result): &(_, _, ShrinkResult)| match result {
+        let invariant = |result: &ShrinkResult| match result {
             ShrinkResult::Case { violation, .. } => Some(violation.invariant),
             ShrinkResult::Flaky(_) | ShrinkResult::No(_) => None,
         };
-        self.other_results().minimal.values().filter_map(invariant).collect()
+        let mut invariants = Vec::from_iter(
+            self.other_results().minimal.values().filter_map(|(.., result)| invariant(result)),
+        );
+        for bucket in self.failing_runs().buckets.iter().filter(|bucket| !bucket.is_known) {
+            invariants.extend(bucket.example.minimal.as_ref().and_then(invariant));
+        }
+        invariants
     }
 
     /// What is known about the original run of `cause`. Its fingerprint is known only if the command had a

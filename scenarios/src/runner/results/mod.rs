@@ -10,6 +10,8 @@
 mod announcements;
 pub mod causes;
 pub mod failures;
+mod finding_cases;
+mod findings;
 mod first_violation;
 pub mod history;
 pub mod history_file;
@@ -29,6 +31,8 @@ mod unfinished;
 mod unmatched;
 
 use crate::runner::backlog::Backlog;
+use crate::runner::campaign::Repeat;
+use crate::runner::campaign::check::OlderBuild;
 use crate::runner::campaign::monitor::Reason;
 use crate::runner::campaign::signals;
 use crate::runner::campaign::tally::Tally;
@@ -38,6 +42,7 @@ use crate::runner::exit::WriteErrors;
 use crate::runner::explanation::Explanation;
 use crate::runner::random_settings::RandomTally;
 use crate::runner::recording::Recording;
+use crate::runner::triage::{FailingRuns, Phase, Triage};
 use crate::support::invocation::{current_command_line, elapsed};
 use crate::support::simulate::Invariants;
 use crate::support::target::{Source, Target};
@@ -46,7 +51,7 @@ use failures::ShrinkResult;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::requirement::RequirementResult;
 use groundhog_reports::timeline::Timeline;
-use groundhog_reports::{Failure, Part, RunFolder};
+use groundhog_reports::{Exit, Failure, Part, RunFolder};
 use groundhog_sim::plan::Plan;
 use history::HistoryTarget;
 use run_identity::ShardSet;
@@ -72,9 +77,6 @@ pub struct SummaryOptions {
     #[arg(skip)]
     pub is_checked: bool,
 }
-
-/// Takes the index of a target and a seed, and returns the command that repeats that run.
-type Repeat<'a> = &'a (dyn Fn(usize, u64) -> String + Sync);
 
 /// Identifies a violation by its target, seed and invariant.
 type ViolationKey = (usize, u64, &'static str);
@@ -103,6 +105,10 @@ pub struct Results<'a> {
     pub started: Instant,
     /// The results of the seeds.
     pub tally: Mutex<Tally>,
+    /// The build that decides which failures of a nightly run are known.
+    pub older: Option<OlderBuild>,
+    /// The violations of a nightly run. Lock it after `tally` and `other_results`.
+    pub failing_runs: Mutex<FailingRuns>,
     /// All other results.
     pub other_results: Mutex<OtherResults>,
     /// Held during each write, so that writes do not overlap. True once the final report has been written.
@@ -215,6 +221,8 @@ impl<'a> Results<'a> {
             history: None,
             started,
             tally,
+            older: None,
+            failing_runs: Mutex::default(),
             other_results,
             is_final_written,
         }
@@ -227,6 +235,14 @@ impl<'a> Results<'a> {
     /// Locks the results other than the seed tally.
     fn other_results(&self) -> MutexGuard<'_, OtherResults> {
         self.other_results.lock().expect("the lock's holders do not panic")
+    }
+
+    fn failing_runs(&self) -> MutexGuard<'_, FailingRuns> {
+        self.failing_runs.lock().expect("the lock's holders do not panic")
+    }
+
+    pub const fn triage(&self, phase: Phase) -> Triage<'_> {
+        Triage { phase, older: self.older.as_ref(), failing_runs: &self.failing_runs }
     }
 
     /// Whether these are the results of a nightly run, or of some of its shards.
@@ -275,6 +291,14 @@ impl<'a> Results<'a> {
         self.write_so_far();
     }
 
+    /// Like [`Self::add_part`], for a phase that has passed its violations to [`Self::triage`].
+    pub fn add_triaged_part(&self, phase: Phase, mut part: Part, failures: Vec<Failure>) {
+        if self.triage(phase).has_new_failure() {
+            part.verdict = part.verdict.max(Exit::Broken);
+        }
+        self.add_part(part, failures);
+    }
+
     /// Records what a phase had no time for.
     pub fn set_skipped(&self, phase: &str, skipped: Vec<String>) {
         self.other_results().backlog.set(phase, skipped);
@@ -305,6 +329,6 @@ impl<'a> Results<'a> {
             failures.push(corpus::skipped_failure(skipped.len() as u64, why));
         }
         self.set_skipped(corpus::PART, skipped);
-        self.add_part(part, failures);
+        self.add_triaged_part(Phase::RegressionCases, part, failures);
     }
 }

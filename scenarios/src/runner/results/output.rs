@@ -7,6 +7,7 @@
 use super::report::ReportContents;
 use super::{LastWrite, Results, State};
 use crate::runner::campaign::monitor::{Monitor, Reason};
+use crate::runner::exit::print_known_failures;
 use crate::runner::exit::{folder_timestamp, print_with_featured_diagram};
 use crate::support::Result;
 use crate::support::file_names::stem_among;
@@ -119,6 +120,7 @@ impl Results<'_> {
         additions.timelines = &timelines;
         additions.nights = &nights;
         additions.requirements = &requirements;
+        additions.known = &contents.known;
         let path = write_with(folder.path(), &Report { exit, ..report }, &additions, is_running)?;
         // Save the checkpoint, from which a nightly run can be resumed or merged.
         self.save(folder.path(), state)?;
@@ -156,12 +158,14 @@ impl Results<'_> {
         report.run = single_run.as_ref().map(|(plan, outcome)| (plan, outcome));
         report.command = repeat_command.as_deref().unwrap_or(report.command);
         if self.is_nightly() {
-            github::publish(&report);
+            github::publish(&report, &contents.known);
         }
         let failures = self.with_one_unfinished_verdict(&contents.failures, state);
-        self.print_statistics(&report, report_path.as_deref());
+        self.print_statistics(&report, &contents.known, report_path.as_deref());
         let follows_a_failure = self.is_nightly();
-        print_with_featured_diagram(&failures, self.summary_options.json, follows_a_failure)
+        let exit = print_with_featured_diagram(&failures, self.summary_options.json, follows_a_failure);
+        print_known_failures(&contents.known, self.summary_options.json);
+        exit
     }
 
     /// Writes the report of the command's only run. Without an output folder, only a failure is written.
@@ -179,7 +183,9 @@ impl Results<'_> {
     fn correct_verdict(&self, contents: &ReportContents) {
         let Some(folder) = &self.out else { return };
         // Written like an interim report, without histograms: they hold no verdict, and the disk may be full.
-        if groundhog_reports::write(folder.path(), &self.report(contents), true).is_err() {
+        let mut additions = Additions::default();
+        additions.known = &contents.known;
+        if write_with(folder.path(), &self.report(contents), &additions, true).is_err() {
             // Rename the outdated reports instead, so that nothing reads their verdict.
             folder.mark_stale();
         }

@@ -7,8 +7,11 @@ use super::unfinished::is_skipped_work;
 use super::{OtherResults, Results, State};
 use crate::runner::campaign::monitor::Reason;
 use crate::runner::campaign::tally::{Tally, TargetResults};
+use crate::runner::explanation::mechanism;
 use crate::runner::seed_list::Shard;
+use crate::runner::triage::FailingRuns;
 use crate::support::names;
+use crate::support::simulate::Invariants;
 use crate::support::target::Target;
 use groundhog_reports::{Exit, Failure, Part, Report, ScenarioFacts, Totals, count, counted, exit, first_of};
 
@@ -21,6 +24,8 @@ pub(super) struct ReportContents {
     /// The phases other than the seeds, such as the regression cases.
     pub parts: Vec<Part>,
     pub failures: Vec<Failure>,
+    /// The failures that the older build has too.
+    pub known: Vec<Failure>,
 }
 
 impl Results<'_> {
@@ -98,7 +103,13 @@ impl Results<'_> {
     }
 
     /// Describes one cause, with its minimal case and its HTML report.
-    pub(super) fn failure(&self, cause: &Cause, tally: &Tally, other_results: &OtherResults) -> Failure {
+    pub(super) fn failure(
+        &self,
+        cause: &Cause,
+        tally: &Tally,
+        other_results: &OtherResults,
+        failing_runs: &FailingRuns,
+    ) -> Failure {
         let runs = tally.runs();
         let repeat = (self.repeat)(cause.target, cause.seed);
         // Only a new finding is suggested for the corpus. An injected bug or a replayed minimal case is not.
@@ -119,10 +130,21 @@ impl Results<'_> {
         for ceiling in self.sufficient_ceilings(cause, tally) {
             failure = failure.detail("to accept", ceiling);
         }
+        let were_outcomes_checked = self.summary_options.invariants == Invariants::All
+            && tally.by_target[cause.target].totals.cuts.is_empty();
+        if were_outcomes_checked
+            && !failing_runs.beyond_mechanism.contains(cause.invariant)
+            && mechanism::are_all(cause.invariants())
+        {
+            failure = mechanism::add_note(failure);
+        }
         if runs > 1 {
-            let seeds =
-                format!("{} of {}; showing seed {}", count(cause.failing_runs), count(runs), cause.seed);
-            failure = failure.detail("in seeds", seeds);
+            let mut seeds = format!("{} of {}", count(cause.violating_runs), count(runs));
+            if cause.failing_runs > cause.violating_runs {
+                let others = count(cause.failing_runs - cause.violating_runs);
+                seeds += &format!(", and {others} more violated only related invariants");
+            }
+            failure = failure.detail("in seeds", format!("{seeds}; showing seed {}", cause.seed));
         }
         let report_path = other_results.report_paths.get(&(cause.target, cause.seed));
         let report_path = report_path.map(|path| path.display().to_string());
@@ -138,13 +160,13 @@ impl Results<'_> {
         let tally = self.tally();
         let other_results = self.other_results();
         let mut failures = Vec::new();
-        for cause in causes {
+        for cause in &causes {
             // A run that did not repeat when it was shrunk is also reported as nondeterministic.
-            if let Some(ShrinkResult::Flaky(flaky)) = other_results.minimal(&cause) {
+            if let Some(ShrinkResult::Flaky(flaky)) = other_results.minimal(cause) {
                 failures.push(flaky.clone().repeat((self.repeat)(cause.target, cause.seed)));
             }
-            failures.push(self.failure(&cause, &tally, &other_results));
         }
+        failures.extend(self.new_failures(&causes, &tally, &other_results));
         let is_stopped = matches!(state, State::Stopped(_));
         for (target, target_results) in tally.by_target.iter().enumerate() {
             let repeat_seed = |seed: u64| (self.repeat)(target, seed);
@@ -154,7 +176,7 @@ impl Results<'_> {
             failures.extend(failures::coverage_failures(scenario, &self.repeat_all_command));
         }
         failures.extend(other_results.failures.iter().cloned());
-        failures.extend(other_results.random.failures());
+        failures.extend(other_results.random.failures_other_than_violations());
         if matches!(state, State::Done) {
             failures.extend(self.not_started_failure(&tally));
         }
@@ -239,11 +261,14 @@ impl Results<'_> {
         let failures = self.all_failures(&scenarios, state);
         let other_results = self.other_results();
         let parts = other_results.parts.iter().cloned().chain(other_results.random.part()).collect();
-        ReportContents { scenarios, parts, failures }
+        drop(other_results);
+        let mut contents = ReportContents { scenarios, parts, failures, known: self.known_failures() };
+        self.add_known_since(&mut contents);
+        contents
     }
 
     pub(super) fn report<'r>(&'r self, contents: &'r ReportContents) -> Report<'r> {
-        let ReportContents { scenarios, parts, failures } = contents;
+        let ReportContents { scenarios, parts, failures, .. } = contents;
         let real_time = self.other_results().run_time();
         Report {
             command: &self.repeat_all_command,

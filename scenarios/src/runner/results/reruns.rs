@@ -37,6 +37,7 @@ impl Results<'_> {
     /// Reruns the first failing seed of each cause with tracing, and writes its report.
     pub fn write_failure_reports(&self, run_settings: &RunSettings, monitor: &Monitor) {
         self.save_aborted_plans();
+        self.save_unshrunk_plans();
         // Causes are sorted with the most severe last.
         for cause in self.causes().iter().rev().take_while(|_| !monitor.is_stopped()) {
             self.explain_unshrunk(cause, run_settings, monitor);
@@ -90,7 +91,8 @@ impl Results<'_> {
                 break;
             }
             let written = recording.map_err(Into::into).and_then(|recording| {
-                let failures = vec![self.failure(cause, &self.tally(), &self.other_results())];
+                let failures =
+                    vec![self.failure(cause, &self.tally(), &self.other_results(), &self.failing_runs())];
                 self.write_run_report((&plan, &recording.outcome), cause.target, failures, Some(&recording))
             });
             self.other_results().write_errors.record(written);
@@ -190,7 +192,8 @@ impl Results<'_> {
         let totals = Totals { may_rise_percent, ..Totals::of_run(plan, outcome, is_nondeterministic) };
         // A single seed has no coverage targets, so it needs no reason for not judging them.
         let scenario = ScenarioFacts { totals, coverage: BTreeMap::new(), not_judged: None };
-        let contents = ReportContents { scenarios: vec![scenario], parts: Vec::new(), failures };
+        let contents =
+            ReportContents { scenarios: vec![scenario], parts: Vec::new(), failures, known: Vec::new() };
         let repeat = (self.repeat)(target, plan.seed);
         // The command of one seed leaves out the requirements.
         let has_requirements = self.is_single_run && !self.other_results().requirements.is_empty();

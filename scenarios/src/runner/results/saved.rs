@@ -10,6 +10,7 @@ use crate::runner::backlog::Backlog;
 use crate::runner::campaign::monitor::Reason;
 use crate::runner::campaign::tally::TargetResults;
 use crate::runner::random_settings::RandomTally;
+use crate::runner::triage::{Bucket, Example, FailingRuns, Phase};
 use crate::support::Result;
 use crate::support::target::error_with_path;
 use groundhog_reports::input;
@@ -53,12 +54,41 @@ pub struct Saved {
     /// The results of the random-settings phase.
     #[serde(default)]
     pub(super) random: RandomTally,
+    /// Older files do not have it. Use [`Self::take_failing_runs`].
+    #[serde(default)]
+    pub(super) failing_runs: Option<FailingRuns>,
     /// The work that the run had no time for.
     #[serde(default)]
     pub backlog: Backlog,
 }
 
 impl Saved {
+    /// An older file has the violations of random settings only in their tally.
+    pub(super) fn take_failing_runs(&mut self) -> FailingRuns {
+        self.failing_runs.take().unwrap_or_else(|| {
+            let mut failing_runs = FailingRuns::default();
+            for (seed, failure) in self.random.violations() {
+                let invariant: &'static str = failure.what.clone().leak();
+                let origin = (seed, String::new());
+                failing_runs.add(Bucket {
+                    phase: Phase::RandomSettings,
+                    is_known: false,
+                    invariant,
+                    runs: 1,
+                    violated: [(invariant, 1)].into(),
+                    example: Example {
+                        failure: failure.clone(),
+                        origin,
+                        plan: None,
+                        minimal: None,
+                        plan_path: None,
+                    },
+                });
+            }
+            failing_runs
+        })
+    }
+
     /// Reads the state in `folder` if its run was killed or interrupted.
     pub fn unfinished(folder: &Path) -> Option<Self> {
         Self::read(folder).ok().filter(|saved| !saved.is_over)
@@ -110,6 +140,7 @@ impl Results<'_> {
             detected_after: other_results.detected_after.clone(),
             trend_metrics: other_results.trend_metrics.clone(),
             random: other_results.random.clone(),
+            failing_runs: Some(self.failing_runs().clone()),
             backlog: other_results.backlog.clone(),
         };
         drop((tally, other_results));

@@ -6,7 +6,8 @@ use crate::support::simulate::Invariants;
 use crate::support::sizing::steady_state::has_script;
 use crate::support::target::Target;
 use groundhog_reports::{
-    Exit, Report, TerminalOptions, hex, not_tested, one_line, summary, terminal_about, terminal_nightly,
+    Exit, Failure, Report, TerminalOptions, hex, not_tested, one_line, summary_with_known, terminal_about,
+    terminal_nightly_with_known,
 };
 use sha2::{Digest, Sha256};
 use std::path::Path;
@@ -14,9 +15,14 @@ use std::path::Path;
 impl Results<'_> {
     /// Prints the metrics of `report`, followed by notes on what was checked. `report_path` is the HTML
     /// report, if one was written.
-    pub(super) fn print_statistics(&self, report: &Report<'_>, report_path: Option<&Path>) {
+    pub(super) fn print_statistics(
+        &self,
+        report: &Report<'_>,
+        known: &[Failure],
+        report_path: Option<&Path>,
+    ) {
         if self.summary_options.json {
-            text::out(&summary(report));
+            text::out(&summary_with_known(report, known));
             return;
         }
         // If nothing has run, or `acted` of a service never matched, the failures say all that there is.
@@ -36,11 +42,12 @@ impl Results<'_> {
             scenario_facts.iter_mut().for_each(|scenario| scenario.totals.clear_adjustments());
         }
         let report = &Report { scenarios: &scenario_facts, ..*report };
-        self.print_metrics(report, options);
+        self.print_metrics(report, known, options);
+        text::out(&self.other_results().random.list_missed_saboteurs(text::width()));
         self.print_closing_notes(report, report_path);
     }
 
-    fn print_metrics(&self, report: &Report<'_>, options: TerminalOptions) {
+    fn print_metrics(&self, report: &Report<'_>, known: &[Failure], options: TerminalOptions) {
         if self.is_nightly()
             && let Some(first) = super::first_violation::describe(report, self.bugs)
         {
@@ -48,7 +55,7 @@ impl Results<'_> {
         }
         if self.is_nightly() && !options.verbose {
             // The short form: one row per phase, and one per scenario that did not pass.
-            text::out(&terminal_nightly(report, options));
+            text::out(&terminal_nightly_with_known(report, known, options));
             return;
         }
         // This table is empty unless there were runs with random settings.

@@ -3,6 +3,7 @@
 //! Results are examined in the order of the candidates, so the choice among them does not depend on the
 //! number of cores.
 
+use crate::runner::campaign::check::OlderBuild;
 use crate::runner::campaign::pool;
 use groundhog_sim::explore::shrink::{CandidateResult, OutOfTime, Plans, Runner, Size};
 use groundhog_sim::invariants::InvariantSelection;
@@ -36,6 +37,8 @@ pub struct CandidateRunner<'a> {
     pub progress: &'a (dyn Fn(Size, u64) + Sync),
     /// One internal error from the candidate runs, if there was any. It does not end the search.
     pub defect: Option<String>,
+    /// A candidate that violates the invariant in this build too is rejected, because it shows another bug.
+    pub excluded: Option<&'a OlderBuild>,
 }
 
 impl CandidateRunner<'_> {
@@ -49,7 +52,13 @@ impl CandidateRunner<'_> {
         let ledger = LedgerOptions { invariants: only_invariant(invariant), unhashed, ..Default::default() };
         let stop = Arc::clone(&self.stop);
         let poll_budget = self.candidate_polls;
-        let outcome = run(plan, RunOptions { ledger, poll_budget, stop, ..RunOptions::default() });
+        let mut outcome = run(plan, RunOptions { ledger, poll_budget, stop, ..RunOptions::default() });
+        if let (Some(older), Ok(outcome)) = (self.excluded, &mut outcome)
+            && !outcome.violations.is_empty()
+            && older.violated(plan, outcome.events, poll_budget).is_ok_and(|known| known.contains(invariant))
+        {
+            outcome.violations.clear();
+        }
         // An interrupted run has no usable result.
         match outcome.map(|outcome| CandidateResult::of(&outcome, invariant)) {
             Ok(CandidateResult { cut: Some(Cut::Interrupted), .. }) => None,

@@ -10,6 +10,7 @@ mod shrunk_plan;
 pub use candidates::CandidateRunner;
 pub use shrunk_plan::{ShrunkPlan, describe_sizes};
 
+use crate::runner::campaign::check::OlderBuild;
 use crate::runner::campaign::monitor::{OnForcedExit, run_with_watcher};
 use crate::runner::campaign::{check, signals};
 use crate::runner::external_shrinking::{self, Reproduction};
@@ -67,7 +68,7 @@ pub fn shrink(
     budget: &Budget,
     on_forced_exit: OnForcedExit<'_>,
 ) -> Result<ShrunkPlan, ShrinkError> {
-    shrink_from(plan, invariant, FirstRun { fingerprint, recording: None }, budget, on_forced_exit)
+    shrink_from(plan, invariant, FirstRun { fingerprint, recording: None }, None, budget, on_forced_exit)
 }
 
 /// The results of the run that found a failure.
@@ -77,11 +78,13 @@ pub struct FirstRun {
     pub recording: Option<Arc<Recording>>,
 }
 
-/// Like [`shrink`], for a caller that has kept more of the first run.
+/// Like [`shrink`], for a caller that has kept more of the first run. The minimal case does not violate
+/// `invariant` in the build `excluded`.
 pub fn shrink_from(
     plan: &Plan,
     invariant: &str,
     first_run: FirstRun,
+    excluded: Option<&OlderBuild>,
     budget: &Budget,
     on_forced_exit: OnForcedExit<'_>,
 ) -> Result<ShrunkPlan, ShrinkError> {
@@ -115,6 +118,7 @@ pub fn shrink_from(
         candidate_polls: budget.max_polls,
         progress: &progress,
         defect: None,
+        excluded,
     };
     let (shrunk, reproduction) = run_with_watcher(GRACE, poll_stop, on_forced_exit, || {
         run_search(plan, invariant, first_run, &mut runner)

@@ -61,6 +61,7 @@ fn shrink_within(time: Duration, plan: &Plan, invariant: &str) -> Result<Option<
         candidate_polls: POLL_BUDGET,
         progress: &|_, _| {},
         defect: None,
+        excluded: None,
     };
     match shrink(plan, invariant, &mut runner, None) {
         Ok(shrunk) => Ok(Some(shrunk)),

@@ -7,7 +7,7 @@ use std::fs::OpenOptions;
 use std::io::Write;
 
 /// Annotates the failures and appends them to the step summary. Does nothing outside GitHub Actions.
-pub fn publish(report: &Report<'_>) {
+pub fn publish(report: &Report<'_>, known: &[Failure]) {
     if std::env::var("GITHUB_ACTIONS").as_deref() != Ok("true") {
         return;
     }
@@ -15,7 +15,7 @@ pub fn publish(report: &Report<'_>) {
     let _ = std::io::stderr().write_all(annotations(report.failures).as_bytes());
     let Some(file) = std::env::var_os("GITHUB_STEP_SUMMARY") else { return };
     let opened = OpenOptions::new().create(true).append(true).open(file);
-    if let Err(error) = opened.and_then(|mut file| file.write_all(step_summary(report).as_bytes())) {
+    if let Err(error) = opened.and_then(|mut file| file.write_all(step_summary(report, known).as_bytes())) {
         text::err(format_args!("note: cannot write the GitHub step summary: {error}\n"));
     }
 }
@@ -46,17 +46,13 @@ fn escape_annotation(text: &str) -> String {
 }
 
 /// The verdict and the failures, as Markdown.
-fn step_summary(report: &Report<'_>) -> String {
+fn step_summary(report: &Report<'_>, known: &[Failure]) -> String {
     let (seeds, passed) = report.seeds_and_passed();
     let mut text = format!("## Groundhog: {}\n\n{passed} of {seeds} seeds passed.\n", report.exit.verdict());
-    for failure in worst_first(report.failures) {
+    let new = worst_first(report.failures).into_iter().map(|failure| (failure.exit.verdict(), failure));
+    for (verdict, failure) in new.chain(known.iter().map(|failure| (Failure::KNOWN, failure))) {
         let Failure { what: subject, saw: description, repeat, .. } = failure;
-        text += &format!(
-            "\n- **{}** {}: {}\n",
-            failure.exit.verdict(),
-            code_span(subject),
-            code_span(description)
-        );
+        text += &format!("\n- **{verdict}** {}: {}\n", code_span(subject), code_span(description));
         if let Some(repeat) = repeat {
             let fence = backtick_delimiter(repeat, "```");
             let command = escape(repeat, KEEP_COLOURS).replace('\n', "\n  ");

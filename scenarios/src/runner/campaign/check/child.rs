@@ -66,6 +66,16 @@ pub(super) fn start_child(
     run_settings: &RunSettings,
     output: ChildOutput,
 ) -> io::Result<(Child, ChildStdin)> {
+    // Keep Ctrl-C from the child. It exits when the parent closes its pipe.
+    let mut process =
+        groundhog_sim::external::spawn_in_own_group(&mut child_command(program, run_settings, output))?;
+    let mut input = process.stdin.take().expect("its input is piped");
+    // The child reads the whole plan before writing, so this cannot deadlock.
+    input.write_all(&plan_line(plan)?)?;
+    Ok((process, input))
+}
+
+pub(super) fn child_command(program: &Path, run_settings: &RunSettings, output: ChildOutput) -> Command {
     let prints_events = output == ChildOutput::Events;
     let mut command = Command::new(program);
     let polls = run_settings.max_polls.to_string();
@@ -79,17 +89,18 @@ pub(super) fn start_child(
     // In lockstep nothing drains standard error, so a pipe could fill up.
     command.stderr(if prints_events { Stdio::null() } else { Stdio::piped() });
     command.stdin(Stdio::piped()).stdout(Stdio::piped());
-    // Keep Ctrl-C from the child. It exits when the parent closes its pipe.
-    let mut process = groundhog_sim::external::spawn_in_own_group(&mut command)?;
-    let mut input = process.stdin.take().expect("its input is piped");
+    command
+}
+
+/// The input of the child.
+pub(super) fn plan_line(plan: &Plan) -> io::Result<Vec<u8>> {
     // A plan lists the settings that its generator had to adjust. The list does not affect the run, and
-    // `program` may be an earlier release that rejects it.
+    // the child may be an earlier release that rejects it.
     let mut plan = plan.clone();
     plan.clear_adjustments();
-    // The child reads the whole plan before writing, so this cannot deadlock.
-    serde_json::to_writer(&mut input, &plan)?;
-    input.write_all(b"\n")?;
-    Ok((process, input))
+    let mut line = serde_json::to_vec(&plan)?;
+    line.push(b'\n');
+    Ok(line)
 }
 
 /// The entry point of the child process.

@@ -7,9 +7,11 @@
 
 mod child;
 mod failures;
+mod older_build;
 
 pub use child::{Arguments, main};
 pub use failures::{divergence_failure, nondeterminism_failure, with_usual_causes};
+pub use older_build::OlderBuild;
 
 use crate::support::simulate::{self, RunSettings};
 use child::{ChildOutput, ChildResult, child_error, read_records, start_child, wait_for_output};

@@ -1,0 +1,133 @@
+//! Asks an older executable which invariants a plan violates there.
+//!
+//! It is started like the child of the determinism check, which every release supports. Unlike that child, it
+//! may hang, crash or print anything.
+
+use super::child::{ChildOutput, ChildResult, child_command, plan_line, read_records};
+use crate::runner::campaign::monitor::POLL_INTERVAL;
+use crate::runner::campaign::signals;
+use crate::support::simulate::RunSettings;
+use groundhog_sim::external::spawn_in_own_group;
+use groundhog_sim::plan::Plan;
+use rustix::process::{Pid, Signal, kill_process_group};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, BufReader, Read, Write};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::time::{Duration, Instant};
+
+/// The time limit of a run is this, plus a millisecond for each event that the plan has in this build.
+const BASE_TIME: Duration = Duration::from_secs(20);
+
+/// The time that a process has to exit, and to clean up after an external program.
+const EXIT_TIME: Duration = Duration::from_secs(1);
+
+/// An executable that has hung this often is not started again, because each hang costs the time limit.
+const MAX_HANGS: u32 = 3;
+
+const MAX_OUTPUT_BYTES: u64 = 64 << 20;
+const MAX_QUOTED_BYTES: u64 = 300;
+
+pub struct OlderBuild {
+    program: PathBuf,
+    watchdog: Duration,
+    hangs: AtomicU32,
+}
+
+impl OlderBuild {
+    /// Fails if `program` cannot be started.
+    pub fn new(program: &Path, watchdog: Duration) -> Result<Self, String> {
+        let mut command = Command::new(program);
+        command.arg("--version").stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+        let started = spawn_in_own_group(&mut command).and_then(end_process);
+        started.map_err(|error| format!("--with {}: {error}", program.display()))?;
+        Ok(Self { program: program.to_owned(), watchdog, hangs: AtomicU32::new(0) })
+    }
+
+    /// The invariants that `plan` violates in the older build, or the reason why that is unknown. `events` is the
+    /// size of the run in this build.
+    pub fn violated(&self, plan: &Plan, events: u64, max_polls: u64) -> Result<BTreeSet<String>, String> {
+        let result = if self.hangs.load(Ordering::Relaxed) < MAX_HANGS {
+            let limit = self.watchdog.min(BASE_TIME + Duration::from_millis(events));
+            self.run(plan, max_polls, limit).unwrap_or_else(|error| Err(format!("failed to run: {error}")))
+        } else {
+            Err(format!("was not started again after it hung {MAX_HANGS} times"))
+        };
+        result.map_err(|why| format!("{} {why}", self.program.display()))
+    }
+
+    fn run(
+        &self,
+        plan: &Plan,
+        max_polls: u64,
+        limit: Duration,
+    ) -> io::Result<Result<BTreeSet<String>, String>> {
+        // The older build may need more polls to reach the same violation.
+        let run_settings = RunSettings { max_polls: max_polls.saturating_mul(2), ..RunSettings::default() };
+        let line = plan_line(plan)?;
+        let mut process =
+            spawn_in_own_group(&mut child_command(&self.program, &run_settings, ChildOutput::Outcome))?;
+        let mut input = process.stdin.take().expect("its input is piped");
+        let output = process.stdout.take().expect("its output is piped");
+        let mut errors = process.stderr.take().expect("its errors are piped");
+        // The input stays open in the channel, because the child exits at its end.
+        let open_input = in_background(move || input.write_all(&line).map(|()| input))?;
+        let record = in_background(|| read_records(BufReader::new(output.take(MAX_OUTPUT_BYTES))).next())?;
+        let first_errors = in_background(move || {
+            let mut start = Vec::new();
+            let _ = errors.by_ref().take(MAX_QUOTED_BYTES).read_to_end(&mut start);
+            let _ = io::copy(&mut errors, &mut io::sink());
+            start
+        })?;
+
+        let deadline = Instant::now() + limit;
+        let mut reply = Err(RecvTimeoutError::Timeout);
+        while reply.is_err() && Instant::now() < deadline && !signals::is_interrupted() {
+            reply = record.recv_timeout(POLL_INTERVAL);
+        }
+        drop(open_input);
+        let status = end_process(process)?;
+        Ok(match reply {
+            Ok(Some(ChildResult::Outcome { figures, .. })) => Ok(violated_invariants(figures)),
+            Ok(Some(ChildResult::Failed(error))) => Err(format!("cannot run the plan: {error}")),
+            Ok(None) => {
+                let errors = first_errors.recv_timeout(EXIT_TIME).unwrap_or_default();
+                let errors = String::from_utf8_lossy(&errors);
+                let quote = errors.trim().lines().next().map(|line| format!(": {line}")).unwrap_or_default();
+                Err(format!("printed no result ({status}){quote}"))
+            }
+            Err(_) => {
+                self.hangs.fetch_add(1, Ordering::Relaxed);
+                Err(format!("hung: it gave no result within {:.0} s", limit.as_secs_f64()))
+            }
+        })
+    }
+}
+
+/// Reads the keys `violation N invariant` of [`Outcome::values`](groundhog_sim::outcome::Outcome::values).
+fn violated_invariants(values: BTreeMap<String, String>) -> BTreeSet<String> {
+    let names_invariant = |key: &str| key.starts_with("violation ") && key.ends_with(" invariant");
+    values.into_iter().filter(|(key, _)| names_invariant(key)).map(|(_, invariant)| invariant).collect()
+}
+
+/// The thread is never joined, because a descendant of the process may keep a pipe open.
+fn in_background<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> io::Result<Receiver<T>> {
+    let (sender, receiver) = mpsc::channel();
+    std::thread::Builder::new().spawn(move || drop(sender.send(work())))?;
+    Ok(receiver)
+}
+
+/// Kills the process and its group, unless it exits soon.
+fn end_process(mut process: Child) -> io::Result<ExitStatus> {
+    let deadline = Instant::now() + EXIT_TIME;
+    while Instant::now() < deadline {
+        if let Some(status) = process.try_wait()? {
+            return Ok(status);
+        }
+        std::thread::sleep(Duration::from_millis(1));
+    }
+    kill_process_group(Pid::from_child(&process), Signal::KILL)?;
+    process.wait()
+}

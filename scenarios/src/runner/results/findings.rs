@@ -1,0 +1,156 @@
+//! Groups the violations of all phases, so that one bug is reported once.
+//!
+//! Like the seeds of a [`Cause`], failing runs belong to one *finding* if they violate a common invariant, such as
+//! the first. New and known runs never share a finding.
+
+use super::causes::Cause;
+use super::failures::{ShrinkResult, add_other_violations, keep_command};
+use super::{OtherResults, Results, overlap};
+use crate::runner::campaign::tally::Tally;
+use crate::runner::explanation::mechanism::MECHANISM_ONLY;
+use crate::runner::explanation::{SAME_CAUSE, severity};
+use crate::runner::triage::{Bucket, Example, FailingRuns, Phase};
+use groundhog_reports::{Failure, counted};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Failing runs that probably show the same bug. Both lists start with the most severe.
+#[derive(Default)]
+pub(super) struct Finding<'r> {
+    pub causes: Vec<&'r Cause>,
+    pub buckets: Vec<&'r Bucket>,
+}
+
+impl<'r> Finding<'r> {
+    /// The new findings, in the order of `causes`, followed by those that no new seed has.
+    pub fn new_ones(causes: &'r [Cause], failing_runs: &'r FailingRuns) -> Vec<Self> {
+        Self::group(causes, failing_runs.buckets.iter().filter(|bucket| !bucket.is_known))
+    }
+
+    pub fn known_ones(failing_runs: &'r FailingRuns) -> Vec<Self> {
+        Self::group(&[], failing_runs.buckets.iter().filter(|bucket| bucket.is_known))
+    }
+
+    fn group(causes: &'r [Cause], buckets: impl Iterator<Item = &'r Bucket>) -> Vec<Self> {
+        let of_causes = causes.iter().map(|cause| Self { causes: vec![cause], ..Self::default() });
+        let of_buckets = buckets.map(|bucket| Self { buckets: vec![bucket], ..Self::default() });
+        let join = |parts: Vec<Self>| {
+            let mut causes = Vec::from_iter(parts.iter().flat_map(|part| &part.causes).copied());
+            let mut buckets = Vec::from_iter(parts.iter().flat_map(|part| &part.buckets).copied());
+            causes.sort_by_cached_key(|cause| severity(cause.invariant));
+            buckets.sort_by_cached_key(|bucket| severity(bucket.invariant));
+            Self { causes, buckets }
+        };
+        overlap::groups(of_causes.chain(of_buckets).collect(), Self::invariants)
+            .into_iter()
+            .map(join)
+            .collect()
+    }
+
+    fn invariants(&self) -> BTreeSet<&'static str> {
+        let of_causes = self.causes.iter().flat_map(|cause| cause.invariants());
+        of_causes.chain(self.buckets.iter().flat_map(|bucket| bucket.violated.keys().copied())).collect()
+    }
+
+    /// The violated invariants other than `reported`, the most severe first.
+    fn other_invariants(&self, reported: &str) -> Vec<&'static str> {
+        let mut others = Vec::from_iter(self.invariants().into_iter().filter(|id| *id != reported));
+        others.sort_by_cached_key(|id| severity(id));
+        others
+    }
+
+    /// The bucket whose example is shown if no new seed is.
+    pub fn best_bucket(&self) -> Option<&'r Bucket> {
+        self.buckets.iter().copied().min_by_key(|bucket| !bucket.example.has_minimal_case())
+    }
+
+    /// Such as `4 new seeds, 2 regression cases`.
+    fn describe_runs(&self) -> String {
+        let mut by_phase = BTreeMap::<Phase, u64>::new();
+        let of_causes = self.causes.iter().map(|cause| (Phase::NewSeeds, cause.failing_runs));
+        for (phase, runs) in of_causes.chain(self.buckets.iter().map(|bucket| (bucket.phase, bucket.runs))) {
+            *by_phase.entry(phase).or_default() += runs;
+        }
+        Vec::from_iter(by_phase.into_iter().map(|(phase, runs)| counted(runs, phase.noun()))).join(", ")
+    }
+
+    /// Describes the finding by the example of `bucket`, or by its minimal case.
+    fn failure_of(&self, bucket: &Bucket, offers_keep: bool) -> Failure {
+        let Example { failure: original, minimal, plan_path, .. } = &bucket.example;
+        let mut failure = original.clone();
+        if let Some(path) = plan_path {
+            failure.see = Some(path.display().to_string());
+            failure.keep = offers_keep.then(|| keep_command(path));
+        }
+        if let Some(ShrinkResult::Case { path, .. }) = minimal {
+            // The other details explain the original run.
+            failure.details.retain(|(label, _)| [Failure::SCENARIO_FILE, MECHANISM_ONLY].contains(label));
+            failure.see = path.as_ref().map(|path| path.display().to_string());
+        }
+        if let Some(minimal) = minimal {
+            // The original command has the settings, or names the regression case.
+            failure = Failure { repeat: original.repeat.clone(), ..minimal.add_to(failure, offers_keep) };
+        }
+        if bucket.phase == Phase::RandomSettings {
+            let random = self.buckets.iter().filter(|other| other.phase == Phase::RandomSettings);
+            let runs = random.filter_map(|other| other.violated.get(bucket.invariant)).sum();
+            failure = failure.detail("in seeds", format!("{} with random settings", counted(runs, "run")));
+        }
+        let explanation = minimal.as_ref().and_then(ShrinkResult::explanation);
+        add_other_violations(failure, &self.other_invariants(bucket.invariant), explanation)
+            .detail(SAME_CAUSE, self.describe_runs())
+    }
+}
+
+impl Results<'_> {
+    /// One failure for each new finding. It shows a minimal case if there is one, and preferably that of a new seed.
+    pub(super) fn new_failures(
+        &self,
+        causes: &[Cause],
+        tally: &Tally,
+        other_results: &OtherResults,
+    ) -> Vec<Failure> {
+        let failing_runs = self.failing_runs();
+        let is_shrunk =
+            |cause: &Cause| matches!(other_results.minimal(cause), Some(ShrinkResult::Case { .. }));
+        let describe = |finding: Finding<'_>| {
+            let cause = finding.causes.iter().copied().min_by_key(|cause| !is_shrunk(cause));
+            let failure = match (cause, finding.best_bucket()) {
+                (Some(cause), None) => self.failure(cause, tally, other_results, &failing_runs),
+                (Some(cause), Some(bucket)) if is_shrunk(cause) || !bucket.example.has_minimal_case() => {
+                    let cause = Cause {
+                        other_invariants: finding.other_invariants(cause.invariant),
+                        ..cause.clone()
+                    };
+                    self.failure(&cause, tally, other_results, &failing_runs)
+                        .detail(SAME_CAUSE, finding.describe_runs())
+                }
+                (_, Some(bucket)) => finding.failure_of(bucket, /* offers_keep */ self.bugs.is_empty()),
+                (None, None) => unreachable!("a finding has a run"),
+            };
+            add_comparison(failure, &failing_runs)
+        };
+        Finding::new_ones(causes, &failing_runs).into_iter().map(describe).collect()
+    }
+
+    pub fn has_known_failure(&self) -> bool {
+        self.failing_runs().buckets.iter().any(|bucket| bucket.is_known)
+    }
+
+    /// One failure for each known finding. They are no part of the verdict.
+    pub(super) fn known_failures(&self) -> Vec<Failure> {
+        let describe =
+            |finding: Finding<'_>| Some(finding.failure_of(finding.best_bucket()?, /* offers_keep */ true));
+        Finding::known_ones(&self.failing_runs()).into_iter().filter_map(describe).collect()
+    }
+}
+
+/// Adds why `failure` counts as new, if there was an older build.
+fn add_comparison(failure: Failure, failing_runs: &FailingRuns) -> Failure {
+    let invariant = failure.what.as_str();
+    let mut reasons = Vec::new();
+    if failing_runs.new_invariants.contains(invariant) {
+        reasons.push("the older build does not violate this invariant on the same plan");
+    }
+    reasons.extend(failing_runs.unanswered.get(invariant).map(String::as_str));
+    if reasons.is_empty() { failure } else { failure.detail("new because", reasons.join("\n")) }
+}
