@@ -4,6 +4,10 @@ on:
   schedule:
     - cron: "35 2 * * *"
   workflow_dispatch:
+    inputs:
+      accept:
+        description: Count the violations of this revision as known
+        type: boolean
 permissions:
   contents: read
 # Overlapping runs would restore the same history, and one of their entries would be lost.
@@ -43,7 +47,23 @@ jobs:
           path: history.jsonl
           key: history-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: history-
-      - run: exec groundhog nightly --for 1h --history history.jsonl
+      # With the executable of the last run that passed, only new failures fail this one.
+      - uses: actions/cache/restore@v6
+        with:
+          path: last-green
+          key: last-green-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: last-green-
+      - if: inputs.accept
+        run: install -D "$(command -v groundhog)" last-green/groundhog
+      - run: |
+          [ ! -e last-green/groundhog ] || set -- --with last-green/groundhog
+          exec groundhog nightly --for 1h --history history.jsonl "$@"
+      # These two steps run only if the nightly run has passed.
+      - run: install -D "$(command -v groundhog)" last-green/groundhog
+      - uses: actions/cache/save@v6
+        with:
+          path: last-green
+          key: last-green-${{ github.run_id }}-${{ github.run_attempt }}
       - uses: actions/cache/save@v6
         if: always()
         with:

@@ -2,6 +2,8 @@
 # last job merges the shards and gives the verdict. In another repository than Groundhog's, name the action as
 # OWNER/REPOSITORY/.github/actions/install@REF. A self-hosted runner must have version 2.327.1 or newer.
 #
+# The cache keeps the executable of the last run that passed, so that only new failures fail a run.
+#
 # Each run costs about 60 runner minutes: `--for` times the number of shards, and a few minutes to start the jobs. A revision of
 # Groundhog that is not in the cache adds about 10 minutes to compile it. To test more, raise `--for`, or extend the matrix and
 # the N of `--shard K/N`. The shards get no history, so work that a run skips is not carried over: raise `--for` if that happens.
@@ -10,6 +12,10 @@ on:
   schedule:
     - cron: "15 1 * * *"
   workflow_dispatch:
+    inputs:
+      accept:
+        description: Count the violations of this revision as known
+        type: boolean
 permissions:
   contents: read
 # Overlapping runs would restore the same history, and one of their entries would be lost.
@@ -31,8 +37,17 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - uses: ./.github/actions/install
+      - uses: actions/cache/restore@v6
+        with:
+          path: last-green
+          key: last-green-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: last-green-
+      - if: inputs.accept
+        run: install -D "$(command -v groundhog)" last-green/groundhog
       # The run number gives all shards the same seeds, even after midnight or in a rerun, and gives each run new ones.
-      - run: exec groundhog nightly --for 28m --from ${{ github.run_number }}00000000 --shard ${{ matrix.shard }}/2 --out shards/${{ matrix.shard }}
+      - run: |
+          [ ! -e last-green/groundhog ] || set -- --with last-green/groundhog
+          exec groundhog nightly --for 28m --from ${{ github.run_number }}00000000 --shard ${{ matrix.shard }}/2 --out shards/${{ matrix.shard }} "$@"
       - uses: actions/upload-artifact@v7
         if: always()
         with:
@@ -60,6 +75,12 @@ jobs:
           key: history-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: history-
       - run: groundhog merge shards/* --history history.jsonl
+      # These two steps run only if the nightly run has passed.
+      - run: install -D "$(command -v groundhog)" last-green/groundhog
+      - uses: actions/cache/save@v6
+        with:
+          path: last-green
+          key: last-green-${{ github.run_id }}-${{ github.run_attempt }}
       - uses: actions/cache/save@v6
         if: always()
         with:

@@ -5,6 +5,7 @@
 #
 # The script submits kubernetes.yaml, waits, merges the shards into merged/, and exits with the code of the merge.
 # Name the image by digest, so that a replacement pod runs the same build.
+# It keeps the executable of the last run that passed in last-green/, so that only new failures fail a run.
 # Settings: TIME (6h), COMMIT (that of the image; HEAD of this script's checkout), and each pod's JOBS (4) and MEMORY (10Gi).
 # A quarter of that is --max-memory, which must allow 600 MiB for each job.
 set -u
@@ -42,4 +43,6 @@ mkdir -p runs && mkdir "runs/$run" &&
   submit &&
   wait_for_job
 # Merge even if a step above failed: that archives the previous report and names the missing shards.
-exec groundhog merge "runs/$run"/shards/* --out merged --history history.jsonl
+groundhog merge "runs/$run"/shards/* --out merged --history history.jsonl || exit
+# The first pod has saved the executable of the image.
+mkdir -p last-green && mv "runs/$run/groundhog" last-green/groundhog

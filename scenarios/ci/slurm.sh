@@ -5,6 +5,7 @@
 #   slurm.sh runs/NAME 2,4   rerun or resume these tasks of that run
 #
 # The script submits itself as an array, waits, merges the shards into out/merged, and exits with the code of the merge.
+# It keeps the executable of the last run that passed in last-green/, so that only new failures fail a run.
 # Settings: TIME (6h), SHARDS (4), SCENARIOS (all), COMMIT (HEAD of this script's checkout), SBATCH_TIMELIMIT (TIME plus
 # 15 minutes) and SBATCH_MEM_PER_NODE (10G). A quarter of that is --max-memory, which must allow 600 MiB for each CPU.
 #SBATCH --job-name=groundhog
@@ -52,6 +53,7 @@ if [ -n "${SLURM_ARRAY_TASK_ID:-}" ]; then
   set -- --jobs "$SLURM_CPUS_PER_TASK"
   # A request for 0 means all of the node's memory.
   [ "${SLURM_MEM_PER_NODE:-0}" = 0 ] || set -- "$@" --max-memory $((SLURM_MEM_PER_NODE / 4))
+  [ ! -e last-green/groundhog ] || set -- "$@" --with last-green/groundhog
   exec groundhog nightly --for "$duration" --list "$run/list.json" --shard "$task/$shards" --out "$run/shards/$task" "$@"
 elif [ $# = 0 ]; then
   create_run && submit "1-$shards"
@@ -61,4 +63,5 @@ else
 fi
 echo "To rerun tasks: $0 $run TASKS"
 # Merge even if a step above failed: that archives the previous report and names the missing shards.
-exec groundhog merge "$run"/shards/* --history history.jsonl
+groundhog merge "$run"/shards/* --history history.jsonl || exit
+mkdir -p last-green && cp "$run/bin/groundhog" "last-green/$$" && mv "last-green/$$" last-green/groundhog

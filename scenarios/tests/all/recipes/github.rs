@@ -118,6 +118,7 @@ impl MockGitHub {
             let is_due = match step["if"].as_str() {
                 None => succeeded,
                 Some("always()") => true,
+                Some("inputs.accept") => false,
                 Some("steps.cache.outputs.cache-hit != 'true'") => succeeded && !runner.is_cache_hit,
                 Some(other) => panic!("no mock for {other}"),
             };
@@ -204,4 +205,11 @@ fn each_revision_is_compiled_once_and_the_history_keeps_failing_runs_and_reruns(
     }
     let (_, newest) = github.caches.last().unwrap();
     assert_eq!(history_verdicts(newest.parent().unwrap()), ["FAILED", "PASSED", "PASSED"]);
+    let kept = github.caches.iter().filter_map(|(key, _)| key.strip_prefix("last-green-"));
+    assert_eq!(Vec::from_iter(kept), ["1-2", "2-1"]);
+    // Only the shards of run 2 had an executable to compare with.
+    let runners = fs::read_dir(github.folder.path()).unwrap().flatten();
+    let calls =
+        runners.filter_map(|runner| fs::read_to_string(runner.path().join("groundhog.arguments")).ok());
+    assert_eq!(calls.filter(|calls| calls.contains("--with last-green/groundhog")).count(), 2);
 }

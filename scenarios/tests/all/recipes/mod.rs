@@ -5,6 +5,7 @@
 //!
 //! - `MOCK_SCENARIO` and the options in `MOCK_WORKLOAD` are what the nightly run executes, so that a test does not
 //!   depend on the machine's speed.
+//! - `MOCK_KNOWN` gives the executable of the last run that passed the injected bug too.
 //! - `MOCK_LOST` has one digit for each task that never starts. Slurm counts from 1, Kubernetes from 0.
 //! - `MOCK_TIME_LIMIT` makes Slurm send SIGTERM to every task.
 //! - `MOCK_REJECT` makes Kubernetes reject the job.
@@ -70,6 +71,22 @@ fn cron_prints_only_if_the_run_did_not_pass() {
     assert_eq!(assert_exit(&passed, exit::SUCCESS, ""), "");
     assert_exit(&run_recipe(folder.path(), &["cron.sh", "."], &[FAILING]), exit::FAILED, "FAILED");
     assert_eq!(history_verdicts(folder.path()), ["PASSED", "FAILED"]);
+}
+
+#[test]
+fn each_script_compares_failures_with_the_executable_of_the_last_run_that_passed() {
+    for script_and_arguments in [&["cron.sh", "."][..], &["slurm.sh"], &["kubernetes.sh", "."]] {
+        let folder = tempfile::tempdir().unwrap();
+        for (workload, has_passed_before) in [(FAILING, false), (PASSING, false), (FAILING, true)] {
+            assert_eq!(folder.path().join("last-green/groundhog").exists(), has_passed_before);
+            run_recipe(
+                folder.path(),
+                script_and_arguments,
+                &[IMAGE, workload, ("MOCK_KNOWN", "1"), ("SHARDS", "1")],
+            );
+        }
+        assert_eq!(history_verdicts(folder.path()), ["FAILED", "PASSED", "PASSED"]);
+    }
 }
 
 #[test]
