@@ -126,8 +126,15 @@ fn every_term_in_the_manuals_glossary_is_explained() {
     let rows = glossary.lines().filter_map(|line| line.strip_prefix('|')).skip(2);
     let terms: BTreeSet<String> =
         rows.filter_map(|row| Some(row.split_once('|')?.0.trim().to_owned())).collect();
-    assert!(terms.contains("Minimal case"), "{terms:?}");
+    assert!(terms.contains("Regression case"), "{terms:?}");
     assert!(unknown_words(&terms).is_empty(), "glossary.toml lacks {:?}", unknown_words(&terms));
+}
+
+#[test]
+fn the_deviations_of_exec_are_explained_without_a_program() {
+    assert!(
+        stdout(&groundhog(&["explain", "refuses-after-disk-error"])).contains("until they are restarted")
+    );
 }
 
 #[test]

@@ -37,6 +37,7 @@ pub fn all_terms() -> Vec<Term> {
     let reported_percentiles = LADDER.iter();
     listed
         .chain(unlisted_invariants())
+        .chain(unlisted_deviations())
         .chain(glossary_terms())
         .chain(entry_terms())
         .chain(third_party_protections())
@@ -122,6 +123,14 @@ fn unlisted_invariants() -> Vec<Term> {
         details: invariant_details(&about),
     };
     documented.filter(|about| !listed.contains(about)).map(new_term).collect()
+}
+
+/// Like [`unlisted_invariants`].
+fn unlisted_deviations() -> Vec<Term> {
+    let listed = Vec::from_iter(protection::deviations().iter().map(|deviation| deviation.id));
+    let documented =
+        documented_protections().iter().flat_map(|protection| &protection.vocabulary().deviations);
+    documented.filter(|deviation| !listed.contains(&deviation.id)).map(topics::deviation_term).collect()
 }
 
 /// Explains a percentile such as `p99` by its fraction without trailing zeros, such as 99 of 100.

@@ -47,13 +47,7 @@ pub fn all(kind: Kind) -> Vec<Term> {
             let coverage = protection::coverage();
             coverage.iter().map(|point| new_term(point.id, point.says, coverage_details(point))).collect()
         }
-        Kind::Deviations => {
-            let affects = |deviation: &Deviation| vec![("affects", deviation.invariants.join(", "))];
-            protection::deviations()
-                .iter()
-                .map(|deviation| new_term(deviation.id, deviation.means, affects(deviation)))
-                .collect()
-        }
+        Kind::Deviations => protection::deviations().iter().map(deviation_term).collect(),
         Kind::Faults => fault_terms(),
         Kind::Keys => key_terms(),
         Kind::Plants => {
@@ -63,6 +57,15 @@ pub fn all(kind: Kind) -> Vec<Term> {
             };
             Nondeterminism::ALL.iter().map(planted).collect()
         }
+    }
+}
+
+pub(super) fn deviation_term(deviation: &Deviation) -> Term {
+    Term {
+        category: Kind::Deviations.singular_noun(),
+        name: deviation.id,
+        about: deviation.means.trim().to_owned(),
+        details: vec![("affects", deviation.invariants.join(", "))],
     }
 }
 
