@@ -14,8 +14,9 @@ pub(crate) const DELIVERS: About = About {
     id: "recovery/delivers",
     kind: InvariantKind::Outcome,
     states: "Once all faults have ended, each sender gets a new message through to each of its receivers, or the \
-             verdict gives a reason that is still true after every lifetime. A replica of a shared server must accept \
-             a new message within server.recovery_ms, even if it has declared its refusal as expected.",
+             verdict gives a reason that is still true after every lifetime, or for your own program after about ten \
+             minutes. A replica of a shared server must accept a new message within server.recovery_ms, even if it \
+             has declared its refusal as expected.",
 };
 
 pub(crate) const RESOURCES: About = About {
