@@ -144,7 +144,11 @@ impl Results<'_> {
                 let others = count(cause.failing_runs - cause.violating_runs);
                 seeds += &format!(", and {others} more violated only related invariants");
             }
-            failure = failure.detail("in seeds", format!("{seeds}; showing seed {}", cause.seed));
+            seeds += &format!("; showing seed {}", cause.seed);
+            if cause.failing_runs > 1 {
+                seeds += ". Only that one was examined, so the others may have other causes";
+            }
+            failure = failure.detail("in seeds", seeds);
         }
         let report_path = other_results.report_paths.get(&(cause.target, cause.seed));
         let report_path = report_path.map(|path| path.display().to_string());

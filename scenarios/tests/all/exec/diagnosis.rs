@@ -26,6 +26,15 @@ fn a_bug_that_needs_no_crash_is_not_blamed_on_an_fsync() {
 
 #[test]
 #[ignore = "needs strace"]
+fn a_cause_is_claimed_only_for_the_seed_that_was_examined() {
+    let run = "exec --seeds 2 --no-survey --no-shrink --json -- sh diagnosed.sh forgetful";
+    let summary = stdout_json(&project().run(run));
+    let seeds = summary["failures"][0]["details"]["in seeds"].as_str().unwrap();
+    assert!(seeds.starts_with("2 of 2; showing seed 0. Only that one was examined"), "{seeds}");
+}
+
+#[test]
+#[ignore = "needs strace"]
 fn a_request_that_wrote_nothing_is_named() {
     project().assert_run(
         "exec --seed 0 --no-shrink -- sh diagnosed.sh memory",
