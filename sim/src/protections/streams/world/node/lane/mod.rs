@@ -90,9 +90,10 @@ impl Transport for SimLane<'_> {
         if self.process.plan.config.links.chunks.is_some() {
             // Reassembly depends on which peers are connected.
             self.process.apply_connection_changes();
-            let now = self.process.with_world(|world| world.wall_now(node));
-            self.process.reassembly_model().remove_expired(now);
         }
+        // A hostile peer sends chunks even if no honest one does.
+        let now = self.process.with_world(|world| world.wall_now(node));
+        self.process.reassembly_model().remove_expired(now);
         let route = if inbound.is_mail {
             EngineRoute::Hold
         } else if inbound.tag.name.destination == node {
@@ -101,10 +102,8 @@ impl Transport for SimLane<'_> {
             EngineRoute::Forward
         };
         let bytes = std::mem::take(&mut inbound.payload);
-        let expected = self.process.verification_auditor.is_selected().then(|| {
-            let now = self.process.with_world(|world| world.wall_now(node));
-            self.process.oracle().predict_frame(&bytes, route, now)
-        });
+        let is_checked = self.process.verification_auditor.is_selected();
+        let expected = is_checked.then(|| self.process.oracle().predict_frame(&bytes, route, now));
         let position = self.received_frames.fetch_add(1, Ordering::Relaxed) + 1;
         let frame = TrackedFrame {
             inbound,
