@@ -77,7 +77,6 @@ pub(super) enum Call {
     Send {
         to: Did,
         message: Message,
-        jitter: Jitter,
     },
     /// The application starts a send that asks for none.
     SendWithoutReceipt {
@@ -246,7 +245,7 @@ impl ObservedReceipts {
         cancellation: impl Future<Output = ()>,
     ) -> SendResult {
         let id = message.id;
-        self.observer.observe(Call::Send { to, message: message.clone(), jitter });
+        self.observer.observe(Call::Send { to, message: message.clone() });
         let result = select_biased! {
             result = self.receipts.send(to, message, jitter).fuse() => SendResult::from_engine(result),
             () = cancellation.fuse() => SendResult::Cancelled,

@@ -213,8 +213,8 @@ impl Judge for CommitCost {
         64 files. With a journal, it takes one write and one \
         flush, and one of the directory if it compacts, which it must after a failed batch, and otherwise does only for lack of \
         room. A failed compaction removes its file. If the disk was full, it also flushes the directory, and then tries \
-        smaller files, and may shorten the old one. A running guard makes no other flush, except to free \
-        space on a full disk and to finish an open that lacked space.";
+        smaller files, and may shorten the old one. A running guard makes no other flush, except of the directory \
+        after a disk error, to free space on a full disk and to finish an open that lacked space.";
     const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };
     const COUNTS_CASES: bool = true;
 
@@ -298,6 +298,12 @@ impl Judge for CommitCost {
                 let is_of_file = matches!(operation, DiskOperation::Write | DiskOperation::Flush);
                 if is_of_file && error == Some(DiskErrorKind::NoSpace) {
                     self.on_full_disk(node, life, found);
+                }
+                // A batch that fails may flush the directory when it cleans up.
+                if error.is_some_and(|kind| kind != DiskErrorKind::NotFound)
+                    && let Some(allowance) = self.allowances.get_mut(&(node, life))
+                {
+                    allowance.directories = allowance.directories.max(1);
                 }
             }
             _ => {

@@ -290,6 +290,9 @@ fn a_batch_may_flush_each_record_and_the_directory_only_once() {
     assert_eq!(cost_violations(&[CloseBatch, file, directory]), "");
     assert!(cost_violations(&[CloseBatch, file, file]).contains("more files"));
     assert!(cost_violations(&[CloseBatch, directory, directory]).contains("more than once per batch"));
+    // A disk error allows one more, to clean up.
+    assert_eq!(cost_violations(&[CloseBatch, directory, FAIL, directory]), "");
+    assert!(cost_violations(&[CloseBatch, directory, FAIL, directory, directory]).contains("more than once"));
 }
 
 #[test]

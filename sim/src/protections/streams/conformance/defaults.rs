@@ -60,16 +60,10 @@ pub fn check(auditor: &Auditor) {
         ),
         ("the smallest chunk (CHUNK_DATA_MIN_BYTES)", chunks::CHUNK_DATA_MIN_BYTES, 1_024),
         ("the largest frame (FRAME_MAX_BYTES)", lanes::FRAME_MAX_BYTES, 65_536),
-        ("the most control frames in a row (CONTROL_BURST)", usize::from(lanes::CONTROL_BURST), 4),
         ("a lane's credit (RECEIVE_CREDIT_FRAMES)", lanes::RECEIVE_CREDIT_FRAMES as usize, 16),
         ("the size of a sender's reference table (SENT_MAX)", references::SENT_MAX, 64),
         ("the size of a receiver's reference table (RECEIVED_MAX)", references::RECEIVED_MAX, 128),
         ("the number of carriers per mail", inbox::copies(Bugs::NONE), 3),
-        (
-            "the size of the delegation cache (VERIFIED_DELEGATIONS_MAX)",
-            delegation::VERIFIED_DELEGATIONS_MAX,
-            1_024,
-        ),
         (
             "the batch limit (BATCH_LIMIT)",
             groundhog_engine::commit::BATCH_LIMIT,

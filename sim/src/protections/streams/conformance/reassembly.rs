@@ -1,7 +1,8 @@
 //! A model of the engine's chunk reassembly, for the invariant `links/reassembly`.
 //!
 //! The model predicts the memory in use and the *outcome* of each chunk. An outcome is one of the engine's
-//! ids: `waits`, `complete`, or the reason for a refusal.
+//! ids: `waits`, `complete`, or the reason for a refusal. The engine chooses which departed peers it evicts, and
+//! the model reads that from its state.
 
 use super::Auditor;
 use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
@@ -28,8 +29,7 @@ const MAX_PEERS: usize = 1_024;
 const FREE_ENTRIES: usize = 1_024;
 const ENTRY_BYTES: usize = 640;
 
-/// The number of tombstones of all peers at which a new one drops those of a departed peer, or else its own
-/// peer's oldest.
+/// The number of tombstones of all peers at which a new one drops the oldest of a departed peer, or of its own.
 const MAX_TOMBSTONES: usize = 65_536;
 
 /// Identifies a message by its origin and transaction id.
@@ -105,7 +105,7 @@ pub struct ReassemblyModel {
     /// Reports each difference between the engine and the model as a violation.
     auditor: Auditor,
     limits: ReassemblyLimits,
-    /// The peers that have entries, in the order of their latest accepted chunks or tombstones.
+    /// The peers that have entries.
     peers: Vec<(Did, PeerModel)>,
     connected: SortedSet<Did>,
     /// The messages that have lost chunks to an eviction, each with the peer that delivered them.
@@ -153,7 +153,8 @@ impl ReassemblyModel {
     /// Checks the engine's `outcome` for a verified chunk, and its state afterwards.
     pub fn check(&mut self, peer: Did, envelope: &Envelope, now: WallMs, outcome: &str, actual: &Reassembly) {
         self.remove_expired(now);
-        let expected = self.envelope_defect(envelope, now).unwrap_or_else(|| self.receive(peer, envelope));
+        let defect = self.envelope_defect(envelope, now, outcome);
+        let expected = defect.unwrap_or_else(|| self.receive(peer, envelope, outcome, actual));
         self.auditor.compare("the result of a chunk", outcome, expected);
         self.check_usage(peer, actual);
     }
@@ -162,11 +163,11 @@ impl ReassemblyModel {
     pub fn check_admitted(&mut self, peer: Did, envelope: &Envelope, actual: &Reassembly) {
         let key = (envelope.origin, envelope.id);
         if !self.model_of(peer).is_some_and(|model| model.has_tombstone(key)) {
-            let mut model = self.take_peer(peer);
+            let mut model = self.take_peer(peer, actual);
             model.completed.push_front((key, Header::from_envelope(envelope).expires));
             model.completed.truncate(self.limits.tombstones);
             while self.tombstones() + model.completed.len() > MAX_TOMBSTONES {
-                if !self.drop_departed_tombstones() {
+                if !self.drop_departed_tombstones(actual) {
                     model.completed.pop_back();
                 }
             }
@@ -203,10 +204,19 @@ impl ReassemblyModel {
         self.peers.iter().map(|(_, model)| model.cost_bytes(&self.limits)).sum()
     }
 
-    /// The cost of the entries of all incomplete messages, with or without a new one.
-    fn entry_cost_bytes(&self, has_new_entry: bool) -> usize {
-        let entries: usize = self.peers.iter().map(|(_, model)| model.partial.len()).sum();
-        (entries + usize::from(has_new_entry)).saturating_sub(FREE_ENTRIES) * ENTRY_BYTES
+    /// Whether chunks of this cost and this many new incomplete messages fit beside those of the selected peers.
+    fn has_room(&self, cost: usize, new_entries: usize, is_selected: &dyn Fn(&Did) -> bool) -> bool {
+        let mut bytes = cost;
+        let mut entries = new_entries;
+        for (_, model) in self.peers.iter().filter(|(peer, _)| is_selected(peer)) {
+            bytes += model.cost_bytes(&self.limits);
+            entries += model.partial.len();
+        }
+        bytes + entries.saturating_sub(FREE_ENTRIES) * ENTRY_BYTES <= self.limits.cost_bytes
+    }
+
+    fn departed(&self) -> impl Iterator<Item = &(Did, PeerModel)> {
+        self.peers.iter().filter(|(peer, _)| !self.connected.contains(peer))
     }
 
     fn tombstones(&self) -> usize {
@@ -214,53 +224,76 @@ impl ReassemblyModel {
     }
 
     /// Why a chunk is invalid regardless of earlier chunks, if it is.
-    fn envelope_defect(&self, envelope: &Envelope, now: WallMs) -> Option<&'static str> {
+    fn envelope_defect(&self, envelope: &Envelope, now: WallMs, outcome: &str) -> Option<&'static str> {
         let Chunk { position, total, data } = &envelope.chunk;
-        first_unmet([
-            (envelope.lifetime_ms <= MAX_LIFETIME_MS, "lifetime-too-long"),
-            (envelope.issued <= now.plus_ms(CLOCK_TOLERANCE_MS), "from-the-future"),
-            (now <= envelope.issued.plus_ms(envelope.lifetime_ms), "expired"),
-            (*total <= self.limits.chunks, "too-many-chunks"),
-            (position < total, "no-such-position"),
-            ((1..=self.limits.chunk_bytes).contains(&data.len()), "chunk-length"),
-        ])
+        refusal_among(
+            outcome,
+            [
+                (envelope.lifetime_ms <= MAX_LIFETIME_MS, "lifetime-too-long"),
+                (envelope.issued <= now.plus_ms(CLOCK_TOLERANCE_MS), "from-the-future"),
+                (now <= envelope.issued.plus_ms(envelope.lifetime_ms), "expired"),
+                (*total <= self.limits.chunks, "too-many-chunks"),
+                (position < total, "no-such-position"),
+                ((1..=self.limits.chunk_bytes).contains(&data.len()), "chunk-length"),
+            ],
+        )
     }
 
-    /// Applies a valid chunk to the model, and returns its outcome.
-    fn receive(&mut self, peer: Did, envelope: &Envelope) -> &'static str {
-        let limits = self.limits;
-        let cost = envelope.chunk.data.len() + limits.slot_cost_bytes;
+    /// Applies a valid chunk to the model, and returns its expected outcome.
+    fn receive(
+        &mut self,
+        peer: Did,
+        envelope: &Envelope,
+        outcome: &str,
+        actual: &Reassembly,
+    ) -> &'static str {
+        let cost = envelope.chunk.data.len() + self.limits.slot_cost_bytes;
         let no_entries = PeerModel::default();
         let model = self.model_of(peer).unwrap_or(&no_entries);
-        if let Some(refusal) = self.conflict(model, envelope) {
+        if let Some(refusal) = self.conflict(model, envelope, cost, outcome) {
             return refusal;
         }
-        if model.cost_bytes(&limits) + cost > limits.peer_cost_bytes {
-            return "peer-full";
+        let new_entries = usize::from(!model.partial.contains_key(&(envelope.origin, envelope.id)));
+        let fits = self.has_room(cost, new_entries, &|_| true)
+            || (self.connected.contains(&peer) && self.make_room(cost, new_entries, actual));
+        if !fits {
+            return "reassembly-full";
         }
-        let is_new = !model.partial.contains_key(&(envelope.origin, envelope.id));
-        while self.cost_bytes() + cost + self.entry_cost_bytes(is_new) > limits.cost_bytes {
-            if !(self.connected.contains(&peer) && self.evict()) {
-                return "reassembly-full";
+        let mut model = self.take_peer(peer, actual);
+        let expected = Self::store(&mut model, envelope);
+        self.put_peer(peer, model);
+        expected
+    }
+
+    /// Evicts the departed peers that the engine has evicted for a chunk, and returns whether the chunk fits now.
+    fn make_room(&mut self, cost: usize, new_entries: usize, actual: &Reassembly) -> bool {
+        let mut freed = Vec::new();
+        for peer in Vec::from_iter(self.departed().map(|(peer, _)| *peer)) {
+            if actual.pending_of(&peer) == 0 {
+                freed.extend(self.evict(peer, actual));
             }
         }
-        let mut model = self.take_peer(peer);
-        let outcome = Self::store(&mut model, envelope);
-        self.put_peer(peer, model);
-        outcome
+        // In any order of evictions, the last one was needed.
+        let was_needed =
+            |&(bytes, entries): &_| !self.has_room(cost + bytes, new_entries + entries, &|_| true);
+        let is_justified = freed.is_empty() || freed.iter().any(was_needed);
+        self.auditor.require(is_justified, "more departed peers were evicted than a chunk needed");
+        let fits = self.has_room(cost, new_entries, &|_| true);
+        let could_fit = self.has_room(cost, new_entries, &|peer| self.connected.contains(peer));
+        self.auditor.require(fits || !could_fit, "the chunks of a departed peer kept a connected one out");
+        fits
     }
 
     /// Removes the entries of a peer that is about to get another, and makes room for that peer.
-    fn take_peer(&mut self, peer: Did) -> PeerModel {
+    fn take_peer(&mut self, peer: Did, actual: &Reassembly) -> PeerModel {
         let existing = self.peers.extract_if(.., |(other, _)| *other == peer).next();
-        if self.peers.len() >= MAX_PEERS {
-            let has_only_tombstones = |(peer, model): &mut (Did, PeerModel)| {
-                model.partial.is_empty() && !self.connected.contains(peer)
-            };
-            let evicted = self.peers.extract_if(.., has_only_tombstones).next();
-            if evicted.is_none() {
-                self.evict();
-            }
+        let is_kept = |peer| actual.pending_of(peer) + actual.tombstones_of(peer) > 0;
+        if self.peers.len() >= MAX_PEERS
+            && let Some(&(victim, _)) =
+                self.departed().min_by_key(|(peer, model)| (!model.partial.is_empty(), is_kept(peer)))
+        {
+            self.evict(victim, actual);
+            self.peers.retain(|(peer, _)| *peer != victim);
         }
         existing.map(|(_, model)| model).unwrap_or_default()
     }
@@ -272,38 +305,58 @@ impl ReassemblyModel {
         }
     }
 
-    /// Drops the tombstones of the first peer that has some and no connection, and returns whether there was one.
-    fn drop_departed_tombstones(&mut self) -> bool {
+    /// Drops the tombstones that the engine has dropped of a departed peer, and returns whether there are any.
+    fn drop_departed_tombstones(&mut self, actual: &Reassembly) -> bool {
         let mut departed = self.peers.iter_mut().filter(|(peer, _)| !self.connected.contains(peer));
-        let Some((_, model)) = departed.find(|(_, model)| !model.completed.is_empty()) else { return false };
-        model.completed.clear();
+        let victim = departed.find(|(peer, model)| actual.tombstones_of(peer) < model.completed.len());
+        let Some((peer, model)) = victim else { return false };
+        model.completed.truncate(actual.tombstones_of(peer));
         self.peers.retain(|(_, model)| !model.is_empty());
         true
     }
 
-    /// Removes the first peer that has no connection, and returns whether there was one.
-    fn evict(&mut self) -> bool {
-        let departed = self.peers.extract_if(.., |(peer, _)| !self.connected.contains(peer)).next();
-        let Some((peer, model)) = departed else { return false };
-        for key in model.partial.keys() {
-            self.evicted.insert((peer, *key));
-        }
-        true
+    /// Removes a peer's chunks, and those of its tombstones that the engine has dropped. If it had chunks, this
+    /// returns their cost and the number of their messages.
+    fn evict(&mut self, peer: Did, actual: &Reassembly) -> Option<(usize, usize)> {
+        let (_, model) = self.peers.iter_mut().find(|(other, _)| *other == peer)?;
+        let cost = model.cost_bytes(&self.limits);
+        let messages = std::mem::take(&mut model.partial);
+        model.completed.truncate(actual.tombstones_of(&peer));
+        self.peers.retain(|(_, model)| !model.is_empty());
+        self.evicted.extend(messages.keys().map(|key| (peer, *key)));
+        (!messages.is_empty()).then_some((cost, messages.len()))
     }
 
-    /// Why the peer's earlier chunks rule this one out, if they do.
-    fn conflict(&self, model: &PeerModel, envelope: &Envelope) -> Option<&'static str> {
+    /// Why the peer's earlier chunks rule out this one of the given `cost`, if they do.
+    fn conflict(
+        &self,
+        model: &PeerModel,
+        envelope: &Envelope,
+        cost: usize,
+        outcome: &str,
+    ) -> Option<&'static str> {
+        let limits = self.limits;
         let key = (envelope.origin, envelope.id);
         let empty = empty_message(envelope);
         let existing = model.partial.get(&key);
         let message = existing.unwrap_or(&empty);
-        first_unmet([
-            (!model.has_tombstone(key), "already-complete"),
-            (message.header == empty.header, "chunk-mismatch"),
-            (!message.positions.contains(&envelope.chunk.position), "duplicate"),
-            (existing.is_some() || model.partial.len() < self.limits.pending_messages, "too-many-messages"),
-            (message.bytes + envelope.chunk.data.len() <= self.limits.message_bytes, "message-too-long"),
-        ])
+        if model.has_tombstone(key) {
+            return Some("already-complete");
+        }
+        if message.header != empty.header {
+            return Some("chunk-mismatch");
+        }
+        if message.positions.contains(&envelope.chunk.position) {
+            return Some("duplicate");
+        }
+        refusal_among(
+            outcome,
+            [
+                (existing.is_some() || model.partial.len() < limits.pending_messages, "too-many-messages"),
+                (message.bytes + envelope.chunk.data.len() <= limits.message_bytes, "message-too-long"),
+                (model.cost_bytes(&limits) + cost <= limits.peer_cost_bytes, "peer-full"),
+            ],
+        )
     }
 
     /// Adds an accepted chunk, and removes its message if it is now complete.
@@ -324,10 +377,14 @@ const fn empty_message(envelope: &Envelope) -> PartialMessage {
     PartialMessage { header: Header::from_envelope(envelope), positions: SortedSet::new(), bytes: 0 }
 }
 
-/// Takes pairs of a requirement and the refusal for a chunk that fails it. Returns the refusal of the first
-/// requirement that is not met.
-fn first_unmet<const N: usize>(requirements: [(bool, &'static str); N]) -> Option<&'static str> {
-    requirements.into_iter().find(|(is_met, _)| !is_met).map(|(_, outcome)| outcome)
+/// Takes pairs of a requirement and the refusal for a chunk that fails it. Returns the refusal of a requirement that
+/// is not met, if possible the engine's `outcome`.
+fn refusal_among<const N: usize>(
+    outcome: &str,
+    requirements: [(bool, &'static str); N],
+) -> Option<&'static str> {
+    let refusals = requirements.into_iter().filter(|(is_met, _)| !is_met).map(|(_, refusal)| refusal);
+    refusals.min_by_key(|refusal| *refusal != outcome)
 }
 
 /// Splits a payload into chunks, and checks the engine's [`cut`] against the result. If the chunk size is
@@ -446,10 +503,49 @@ mod tests {
                         model.disconnect(peer);
                     }
                 }
-                assert_eq!(model.take_eviction(visitor, &first_chunk(visitor, 2)), has_left);
             })
         };
         assert!(violations(false).is_empty());
         assert_eq!(violations(true), ["links/reassembly"]);
+    }
+
+    #[test]
+    fn any_departed_peer_may_be_evicted_but_no_more_than_needed() {
+        // Peers 1 and 2 have left, and peer 3 is connected. Their chunks fill the memory when that of peer 4 arrives.
+        for (evicted, is_allowed) in [(&[1_u8][..], true), (&[2], true), (&[1, 2], false), (&[3], false)] {
+            let violated = violated_by(Component::Reassembly, |auditor| {
+                let limits = ReassemblyLimits { cost_bytes: 3 * 132, ..ReassemblyLimits::DEFAULT };
+                let mut model = ReassemblyModel::new(limits, auditor);
+                let peer = |number| Did([number; 20]);
+                model.connect(peer(3));
+                model.connect(peer(4));
+                for newest in 1..=4 {
+                    let mut engine = Reassembly::new(limits);
+                    for kept in (1..=newest).filter(|number| newest < 4 || !evicted.contains(number)) {
+                        engine.take(peer(kept), &first_chunk(peer(kept), 2), WallMs(0)).unwrap();
+                    }
+                    model.check(peer(newest), &first_chunk(peer(newest), 2), WallMs(0), "waits", &engine);
+                }
+                for departed in [1, 2] {
+                    let has_lost_chunks =
+                        model.take_eviction(peer(departed), &first_chunk(peer(departed), 2));
+                    assert_eq!(has_lost_chunks, evicted.contains(&departed));
+                }
+            });
+            assert_eq!(violated.is_empty(), is_allowed, "{evicted:?}");
+        }
+    }
+
+    #[test]
+    fn a_chunk_may_be_refused_for_any_of_its_defects() {
+        for (outcome, is_allowed) in [("expired", true), ("no-such-position", true), ("chunk-length", false)]
+        {
+            let violated = violated_by(Component::Reassembly, |auditor| {
+                let peer = Did([1; 20]);
+                let mut model = ReassemblyModel::new(ReassemblyLimits::DEFAULT, auditor);
+                model.check(peer, &first_chunk(peer, 0), WallMs(11), outcome, &Reassembly::default());
+            });
+            assert_eq!(violated.is_empty(), is_allowed, "{outcome}");
+        }
     }
 }

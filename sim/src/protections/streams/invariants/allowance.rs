@@ -41,6 +41,8 @@ struct Remaining {
     temporaries: u64,
     removes: u64,
     directory_flushes: u64,
+    /// A batch that has met an error may flush the directory once more when it cleans up.
+    cleanup_flushes: u64,
     /// The flush that makes room for new records, before their files are created.
     has_early_flush: bool,
 }
@@ -91,6 +93,7 @@ impl Allowance {
             // The record and its marker.
             removes: 2 * batch.removed,
             directory_flushes: 1,
+            cleanup_flushes: 1,
             has_early_flush: self.may_have_leftovers && batch.new > 0,
         };
     }
@@ -121,6 +124,7 @@ impl Allowance {
     }
 
     pub fn batch_durable(&mut self) {
+        self.remaining.cleanup_flushes = 0;
         self.unflushed_markers += self.batch.new;
         if self.repair == Repair::Begun {
             self.repair = Repair::Finishing;
@@ -148,6 +152,9 @@ impl Allowance {
             DiskOperation::Rename | DiskOperation::Remove if self.is_repair_batch => return Ok(()),
             DiskOperation::Rename if error.is_some() => return Ok(()),
             DiskOperation::Remove if is_cleaning_up && remaining.removes == 0 => &mut remaining.temporaries,
+            DiskOperation::FlushDirectory if is_cleaning_up && remaining.directory_flushes == 0 => {
+                &mut remaining.cleanup_flushes
+            }
             DiskOperation::Create => &mut remaining.creates,
             DiskOperation::Write => &mut remaining.writes,
             DiskOperation::Flush => &mut remaining.flushes,
@@ -202,6 +209,16 @@ mod tests {
         allowance.deduct(Rename, None).unwrap();
         allowance.deduct(Rename, FAILED).unwrap();
         assert_eq!(allowed(&mut allowance, Remove), 2);
+    }
+
+    #[test]
+    fn only_a_failed_batch_may_flush_the_directory_once_more() {
+        for (result, further_flushes) in [(None, 0), (FAILED, 1)] {
+            let mut allowance = Allowance::default();
+            close_with_new_records(&mut allowance, 1);
+            allowance.deduct(FlushDirectory, result).unwrap();
+            assert_eq!(allowed(&mut allowance, FlushDirectory), further_flushes);
+        }
     }
 
     #[test]

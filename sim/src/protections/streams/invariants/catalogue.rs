@@ -179,7 +179,7 @@ invariants! {
         detects LeaseWrittenAfterExposure ResumedAtLastUsed;
     audited::Scheduler, Mechanism, "links/scheduler",
         "A connection sends a frame exactly when its lane has credit and room in its window of 8 transfers. Control goes first, at \
-         most 4 times in a row, and the other classes take turns. False acknowledgements and excess credit are refused.",
+         most 4 times in a row while another lane waits, and the other classes take turns. False acknowledgements and excess credit are refused.",
         detects ClassSpreadOverChannels LaneWindow64;
     audited::References, Mechanism, "links/reference-tables",
         "A sender refers to a delegation exactly while it holds a lease for it. A receiver evicts one only if its table is full and \
@@ -202,8 +202,8 @@ invariants! {
         detects RelayInboxEvicts;
     tables::Tables, Mechanism, "streams/tables",
         "Every reservation, admission and take matches an exact model of the tables and of custody. A call is refused exactly when a \
-         limit is reached, streams and mail expire to the millisecond, a failed batch leaves no trace, the reported usage is correct, \
-         and a result names the records that it depends on.";
+         limit is reached, streams and mail are removed only once they are spent, a failed batch leaves no trace, the reported usage \
+         is correct, and a result names the records that it depends on.";
     restore::Restore, Mechanism, "streams/restore",
         "When a store is opened, each bad record is reported once, in order of name. The reason for an invalid value is the true one.";
     // This invariant reads the engine's own reports. They stay consistent under every quota bug except
@@ -238,8 +238,8 @@ invariants! {
     cost::Cost, Mechanism, "commit/cost",
         "A batch writes only changed records, each with one write and one flush, up to 32 at a time by default, and flushes the directory \
          once. It may also write the store's note once, and first flush the removal of files that failed batches have left. \
-         It starts as soon as the disk is free, and returns its results as soon as it is durable. A running node reads \
-         nothing. A call is refused as overloaded exactly when its batch has 65,536 entries. \
+         If it fails, it may flush the directory once more. It starts as soon as the disk is free, and returns its results as soon as it \
+         is durable. A running node reads nothing. A call is refused as overloaded exactly when its batch has 65,536 entries. \
          On a healthy disk, a batch fails if and only if it would leave the store beyond its budget. After an undisturbed history, an open \
          rewrites only the records that recent batches have listed in the note. It flushes them before it writes a marker. A repair writes only the \
          markers that an error has made uncertain.";

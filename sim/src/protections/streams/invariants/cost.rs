@@ -17,6 +17,7 @@ use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::events::{CustodyChange, Decision};
 use groundhog_engine::streams::window::Digest;
+use std::ops::Range;
 
 /// The engine's reason for refusing a call because the gathering batch is full.
 const OVERLOADED: &str = "overloaded";
@@ -60,15 +61,15 @@ pub struct NodeCost {
     /// them again.
     unsettled: FxHashSet<RecordName>,
     allowance: Allowance,
-    /// Whether the batch in flight has flushed the directory. The batch is then durable, so the engine must
-    /// return its results at once, before it uses the disk again.
-    has_flushed_directory: bool,
+    /// When the batch in flight flushed the directory. Unless the batch has failed, the engine must return its
+    /// results at that instant.
+    flushed_at: Option<SimTime>,
     /// One more than the highest number of a completed disk operation. Operations are numbered as they start,
     /// so when a batch closes on an idle disk, this is the number of the batch's first operation.
     next_operation: u64,
-    /// Operations with a number below this must be creates. A batch writes its first files
-    /// concurrently, so it must start all their creates before any write.
-    only_creates_below: u64,
+    /// The operations that must be creates. A batch writes its first files concurrently, so it must start all
+    /// their creates before it writes one of them.
+    first_creates: Range<u64>,
     /// When the latest disk operation completed.
     last_disk_answer_at: SimTime,
     /// When a full batch last stopped gathering.
@@ -179,8 +180,8 @@ impl NodeCost {
                 size.removed += 1;
             }
         }
-        // The batch must open its first files together, so it begins with one create for each of them.
-        self.only_creates_below = self.next_operation + size.written.min(concurrent_files(&now.plan));
+        let first_files = size.written.min(concurrent_files(&now.plan));
+        self.first_creates = self.next_operation..self.next_operation + first_files;
         self.allowance.batch_closed(size);
         self.unsettled.extend(records.iter().map(|(record, _)| *record));
 
@@ -212,23 +213,26 @@ impl NodeCost {
         number: u64,
         operation: DiskOperation,
         error: Option<DiskErrorKind>,
+        at: SimTime,
     ) -> Result<(), String> {
         if error == Some(DiskErrorKind::NoSpace) {
             self.allowance.disk_full((self.existing.len() + self.unsettled.len()) as u64);
         }
         let is_early_flush = self.allowance.is_early_flush(operation);
         let deducted = self.allowance.deduct(operation, error);
-        let must_create = number < self.only_creates_below && !self.allowance.is_repairing();
+        let must_create = self.first_creates.contains(&number) && !self.allowance.is_repairing();
         if must_create && operation != DiskOperation::Create && !is_early_flush {
-            return Err("did not start the files of a batch concurrently".to_owned());
+            if number > self.first_creates.start {
+                return Err("did not start the files of a batch concurrently".to_owned());
+            }
+            // The note may come first.
+            self.first_creates = number + 1..self.first_creates.end + 1;
         }
-        if self.has_flushed_directory {
-            return Err("used its disk between a batch's directory flush and the batch's results".to_owned());
+        let is_final_flush =
+            operation == DiskOperation::FlushDirectory && !is_early_flush && !self.allowance.lacks_space;
+        if is_final_flush && error.is_none() {
+            self.flushed_at.get_or_insert(at);
         }
-        self.has_flushed_directory = operation == DiskOperation::FlushDirectory
-            && error.is_none()
-            && !is_early_flush
-            && !self.allowance.lacks_space;
         deducted
     }
 
@@ -267,7 +271,7 @@ impl NodeCost {
                         self.budget_refusals.disk_failed();
                     }
                     findings.checked();
-                    self.check_operation(number, operation, error)?;
+                    self.check_operation(number, operation, error, now.at)?;
                 }
             }
             Event::Engine { event: Report::Own(event), .. } => self.check_engine(&event, now.at)?,
@@ -285,12 +289,10 @@ impl NodeCost {
                     self.unsettled.clear();
                     self.allowance.batch_durable();
                     self.budget_refusals.batch_durable(node, now)?;
-                    // The results are due at the instant at which the directory flush completed.
-                    if std::mem::take(&mut self.has_flushed_directory) && self.last_disk_answer_at < now.at {
-                        return Err(format!(
-                            "delayed the results of a batch that was durable at {}",
-                            self.last_disk_answer_at
-                        ));
+                    if let Some(due) = self.flushed_at.take()
+                        && due < now.at
+                    {
+                        return Err(format!("delayed the results of a batch that was durable at {due}"));
                     }
                 }
                 CommitEvent::Step { step: Step::Gathering, .. } => self.gathering.is_reported = true,
@@ -298,7 +300,7 @@ impl NodeCost {
                     self.allowance.batch_failed();
                     self.take_gathering(now.at);
                     self.gathering.repairs = self.unsettled.len();
-                    self.has_flushed_directory = false;
+                    self.flushed_at = None;
                     // It is unknown which of these records and their markers exist. Treating them as new
                     // allows the next batch to create their markers.
                     for record in &self.unsettled {

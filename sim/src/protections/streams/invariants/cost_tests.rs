@@ -2,13 +2,18 @@
 
 use super::*;
 use crate::protections::streams::invariants::fake::{
-    Ledger, RECEIVER, RETRANSMITTED, SENDER, first_admission, first_transaction, receiver_record,
+    Ledger, OTHER_SENDER, RECEIVER, RETRANSMITTED, SENDER, first_admission, first_transaction,
+    receiver_record,
 };
 use DiskOperation::{Create, Flush, FlushDirectory, Read, Rename, Write};
 
-/// The violations of one batch with a new record, which starts after `delay_us` and performs
-/// `operations`.
 fn violations_of_batch(delay_us: u64, operations: &[DiskOperation]) -> Vec<String> {
+    violations_of_records(&[SENDER], delay_us, operations)
+}
+
+/// The violations of one batch with a new record for each of the `origins`, which starts after `delay_us` and
+/// performs `operations`.
+fn violations_of_records(origins: &[u16], delay_us: u64, operations: &[DiskOperation]) -> Vec<String> {
     let node = NodeId(RECEIVER);
     let life = Life(0);
     let mut ledger = Ledger::checking(Cost::ID, Ledger::plan());
@@ -19,7 +24,8 @@ fn violations_of_batch(delay_us: u64, operations: &[DiskOperation]) -> Vec<Strin
     // By default, each event advances the fake ledger's time, which would count as a delay.
     ledger.stop_time();
     ledger.wait_us(delay_us);
-    let records = &[(receiver_record(SENDER, RECEIVER), Some(100))];
+    let records =
+        &Vec::from_iter(origins.iter().map(|origin| (receiver_record(*origin, RECEIVER), Some(100))));
     ledger.engine_reported(
         RECEIVER,
         Report::Commit(CommitEvent::BatchClosed { batch: BatchNumber(1), transitions: 1, records }),
@@ -44,6 +50,17 @@ fn a_batch_may_not_use_more_operations_than_it_needs() {
     for extra in [Create, Write, Flush, Rename, FlushDirectory, Read] {
         let violations = violations_of_batch(0, &[&needed[..], &[extra]].concat());
         assert!(violations.len() == 1 && violations[0].contains("did one more"), "{violations:?}");
+    }
+}
+
+#[test]
+fn the_note_may_precede_the_files_of_a_batch_but_they_start_together() {
+    for (operations, is_concurrent) in
+        [([Create, Create, Write], true), ([Write, Create, Create], true), ([Write, Create, Write], false)]
+    {
+        let violations = violations_of_records(&[SENDER, OTHER_SENDER], 0, &operations);
+        let is_reported = violations.iter().any(|text| text.contains("concurrently"));
+        assert_eq!(is_reported, !is_concurrent, "{violations:?}");
     }
 }
 

@@ -32,12 +32,12 @@ pub struct NodeDirectory {
     is_settled: bool,
     /// Set for each batch at whose start the files were due for a comparison.
     note_check: Option<NoteCheck>,
-    /// Whether an operation has failed since the latest batch closed.
+    /// Whether an operation has failed since the latest batch closed. Its flushes may then only clean up or free
+    /// space, so it is checked once it is durable.
     batch_had_error: bool,
     /// Whether the batch has yet to create a file. A directory flush then commits nothing of it.
     awaits_first_file: bool,
-    /// Whether the batch has found the disk full. Its flushes may then only free space, so it is checked once it is
-    /// durable.
+    /// Whether the batch has found the disk full.
     lacks_space: bool,
     /// Whether a rename or a removal has failed. Its temporary file may stay until the next open.
     may_have_temporaries: bool,
@@ -224,7 +224,7 @@ impl Monitor for Directory {
             Event::World(World::DiskAnswered { node, operation: DiskOperation::FlushDirectory, .. })
                 if now.ready.contains(&node)
                     && !self.at(node).awaits_first_file
-                    && !self.at(node).lacks_space =>
+                    && !self.at(node).batch_had_error =>
             {
                 self.at(node).check_flush(node, now, findings);
             }
@@ -274,6 +274,8 @@ impl Monitor for Directory {
                             // The expected note did not allow for the records that have been deleted since.
                             let records = now.batches.records(node).iter().copied();
                             directory.note_check = Some(directory.expect_note(node, records, now));
+                        }
+                        if directory.batch_had_error {
                             directory.check_flush(node, now, findings);
                         }
                         directory.note_durable(node, batch, now)
@@ -354,6 +356,43 @@ mod tests {
             ledger.apply_fault(RECEIVER, record(changed), EffectCause::Operator, Image::Absent);
             ledger.view.set_visible(RECEIVER, record(1), Image::Absent, Marker::Missing);
             assert_eq!(violations_after_the_next_batch(ledger).len(), expected_violations);
+        }
+    }
+
+    #[test]
+    fn the_note_must_list_a_record_only_if_the_flush_commits_it() {
+        for (is_durable, expected_violations) in [(false, 0), (true, 1)] {
+            let mut ledger = Ledger::checking(Directory::ID, Ledger::plan());
+            ledger.restarted(RECEIVER);
+            ledger.view.note = Some(bytes::Bytes::new());
+            let batch = BatchNumber(1);
+            let closed =
+                CommitEvent::BatchClosed { batch, transitions: 1, records: &[(record(1), Some(100))] };
+            ledger.engine_reported(RECEIVER, Report::Commit(closed));
+            for (operation, error) in [
+                (DiskOperation::Create, None),
+                (DiskOperation::Write, Some(DiskErrorKind::Io)),
+                (DiskOperation::FlushDirectory, None),
+            ] {
+                let node = NodeId(RECEIVER);
+                let life = ledger.life(RECEIVER);
+                let answer = World::DiskAnswered {
+                    node,
+                    life,
+                    number: 0,
+                    operation,
+                    bytes: 0,
+                    error,
+                    injected: false,
+                };
+                ledger.event(&Event::World(answer));
+            }
+            if is_durable {
+                ledger.batch_durable(RECEIVER, batch);
+            } else {
+                ledger.batch_failed(RECEIVER, batch, 1);
+            }
+            assert_eq!(ledger.finish().len(), expected_violations, "{is_durable}");
         }
     }
 }

@@ -135,6 +135,20 @@ mod tests {
     }
 
     #[test]
+    fn a_refusal_may_name_either_of_two_empty_buckets() {
+        for (refused, expected_violations) in
+            [(RATE_EXHAUSTED, 0), (Some("byte-rate-exhausted"), 0), (CHARGED, 1)]
+        {
+            let mut ledger = ledger(Some(streams::Quota { byte_burst: 20, ..LIMITS }));
+            for (number, result) in (0..).zip([CHARGED, CHARGED, refused]) {
+                report_charge(&mut ledger, number, &stream(SENDER, RECEIVER), 0, result);
+                end_call(&mut ledger, number, &stream(SENDER, RECEIVER));
+            }
+            assert_eq!(ledger.finish().len(), expected_violations, "{refused:?}");
+        }
+    }
+
+    #[test]
     fn a_full_table_evicts_only_a_record_whose_buckets_are_full() {
         // The table has room for one origin, whose buckets are full again one second after its message.
         for (at_ms, refused, expected_violations) in [

@@ -252,9 +252,14 @@ fn after_charge(available: Buckets, charge: &QuotaCharge) -> Result<Buckets, &'s
         MessageLimit::Delegated => (0, charge.data_bytes.max(DELEGATED_MIN_CHARGE_BYTES)),
     };
     let byte_cost = u128::from(charged_bytes) * PARTS_PER_TOKEN;
-    let messages = available.messages.checked_sub(message_cost).ok_or("message-rate-exhausted")?;
-    let bytes = available.bytes.checked_sub(byte_cost).ok_or("byte-rate-exhausted")?;
-    Ok(Buckets { messages, bytes, ..available })
+    let messages = available.messages.checked_sub(message_cost).ok_or("message-rate-exhausted");
+    let bytes = available.bytes.checked_sub(byte_cost).ok_or("byte-rate-exhausted");
+    match (messages, bytes) {
+        (Ok(messages), Ok(bytes)) => Ok(Buckets { messages, bytes, ..available }),
+        // If neither bucket can pay, the engine may name either.
+        (Err(_), Err(reason)) if charge.refused == Some(reason) => Err(reason),
+        (Err(reason), _) | (_, Err(reason)) => Err(reason),
+    }
 }
 
 /// The first time at which both buckets are full.

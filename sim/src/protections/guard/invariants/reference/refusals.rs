@@ -9,24 +9,26 @@ use groundhog_engine::guard::conduct::Violation;
 use groundhog_engine::guard::events::Decision;
 use groundhog_engine::identity::Did;
 
-/// The reason for refusing a message before the peer table is consulted, if there is one.
-pub(super) fn early_refusal(call: &Call, context: &Context<'_>) -> Option<&'static str> {
+/// The true reasons for refusing a message before the peer table is consulted. The guard may report any of them.
+pub(super) fn early_refusals(
+    call: &Call,
+    context: &Context<'_>,
+) -> impl Iterator<Item = &'static str> + use<> {
     let limits = &context.config.limits;
     let now_ms = context.wall_ms();
     let is_own = |name: Did| {
         context.names.peers.get(&name).is_some_and(|peer| peer.account == Account::own(context.node))
     };
-    // The arms are in the order of the guard's checks.
-    match call.provenance {
-        // A loopback: the connection leads back to this node. It is refused before the signature is verified.
-        _ if is_own(call.connection.peer) => Some("own"),
-        Provenance { is_forged: true, .. } => Some("invalid-signature"),
-        // Another node has delivered a message that this node signed.
-        Provenance { signer, .. } if is_own(signer) => Some("own"),
-        _ if call.stamped.0 < now_ms.saturating_sub(limits.max_age_ms) => Some("stale"),
-        _ if call.stamped.0 > now_ms + limits.max_skew_ms => Some("future"),
-        _ => None,
-    }
+    let Provenance { signer, is_forged, .. } = call.provenance;
+    // The connection leads back to this node, which must not penalise itself for a forgery.
+    let is_loopback = is_own(call.connection.peer);
+    let reasons = [
+        (is_forged && !is_loopback, "invalid-signature"),
+        (is_loopback || is_own(signer), "own"),
+        (call.stamped.0 < now_ms.saturating_sub(limits.max_age_ms), "stale"),
+        (call.stamped.0 > now_ms + limits.max_skew_ms, "future"),
+    ];
+    reasons.into_iter().filter(|(is_true, _)| *is_true).map(|(_, reason)| reason)
 }
 
 pub(super) fn wrong_verdict(call: &Call, actual: Decision, expected: impl std::fmt::Display) -> Mismatch {

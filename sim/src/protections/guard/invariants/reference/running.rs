@@ -6,10 +6,10 @@
 
 use super::commits::{Commits, Reply};
 use super::peer::Ruling;
-use super::refusals::{check_refusal, early_refusal, wrong_verdict};
+use super::refusals::{check_refusal, early_refusals, wrong_verdict};
 use super::reservations::{Reservations, Reserved};
 use super::stored::StoredRecords;
-use super::tables::Tables;
+use super::tables::{Cleanup, Tables};
 use super::{Context, Mismatch, expect_equal};
 use crate::protections::guard::calls::{Call, Step, Verdict};
 use crate::sorted::SharedSort;
@@ -77,7 +77,7 @@ impl RunningGuard {
             GuardEvent::Reserved { transition, first, last, lease, .. } => {
                 self.tables.transition = transition.0;
                 if !self.expired_peers.is_empty() {
-                    self.check_cleanup(context.monotonic_ns())?;
+                    self.check_cleanup(context.monotonic_ns(), Cleanup::Spontaneous)?;
                 }
                 self.reservations.predict_after_lease_read(&mut self.tables, context)?;
                 let actual = Reserved { first: first.0, last: last.0, lease_end: lease.0 };
@@ -111,7 +111,7 @@ impl RunningGuard {
         if reason == "invalid-signature" {
             self.unpenalised_forger = Some(call.connection.peer);
         }
-        match early_refusal(&call, context) {
+        match early_refusals(&call, context).min_by_key(|expected| *expected != reason) {
             Some(expected) if expected == reason => Ok(()),
             Some(expected) => Err(wrong_verdict(&call, actual, Decision::Refused { reason: expected })),
             None => Err(wrong_verdict(&call, actual, "authentic and fresh")),
@@ -121,13 +121,14 @@ impl RunningGuard {
     /// Checks a verdict that came from the peer table, and applies it to the model.
     fn check_verdict(&mut self, actual: Decision, context: &Context<'_>) -> Result<(), Mismatch> {
         let call = context.current_call()?;
-        if let Some(reason) = early_refusal(&call, context) {
+        if let Some(reason) = early_refusals(&call, context).next() {
             return Err(wrong_verdict(&call, actual, Decision::Refused { reason }));
         }
         let now_ns = context.monotonic_ns();
         if !self.expired_peers.is_empty() {
-            self.check_cleanup(now_ns)?;
-        } else if self.tables.is_cleanup_overdue(now_ns) {
+            self.check_cleanup(now_ns, Cleanup::Spontaneous)?;
+        }
+        if self.tables.is_cleanup_overdue(now_ns) {
             return Err("kept an idle peer for more than a minute too long (CLEANUP_MS)".to_owned());
         }
 
@@ -167,13 +168,11 @@ impl RunningGuard {
     }
 
     /// Checks the peers that the engine has reported for a cleanup, and applies it to the model.
-    fn check_cleanup(&mut self, now_ns: u64) -> Result<(), Mismatch> {
+    fn check_cleanup(&mut self, now_ns: u64, cleanup: Cleanup) -> Result<(), Mismatch> {
         let mut reported = std::mem::take(&mut self.expired_peers);
         reported.order();
-        let expected = self.tables.clean_up(now_ns, &reported);
-        let pinned = "It assumes that equal peers start as dormant in the order of their record names";
+        let expected = self.tables.clean_up(now_ns, &reported, cleanup);
         expect_equal("expired the idle peers in", reported, expected, describe_records)
-            .map_err(|mismatch| format!("{mismatch}. {pinned}"))
     }
 
     /// Checks an event of the group commit in the boot `life`.
@@ -238,7 +237,7 @@ impl RunningGuard {
             Step::Issued { call_id, result } => {
                 self.reservations.check_issued(*call_id, result, &mut self.commits)
             }
-            Step::CleanedUp => self.check_cleanup(context.monotonic_ns()),
+            Step::CleanedUp => self.check_cleanup(context.monotonic_ns(), Cleanup::Requested),
             Step::StandingRead { .. } => Ok(()),
         }
     }

@@ -26,6 +26,14 @@ pub(super) struct Lease {
     pub end: u64,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Cleanup {
+    /// The application has asked for it, so it must expire every idle peer.
+    Requested,
+    /// The guard has started it, and may leave the idle peers that are not overdue.
+    Spontaneous,
+}
+
 /// A change, with the state before it.
 enum Change {
     /// A peer's entry was created or replaced.
@@ -115,9 +123,12 @@ impl Tables {
     /// Expires idle peers, evicts the dormant ones beyond their limit, and returns both. An expired peer
     /// becomes dormant if it has declared a durable counter, and is removed otherwise. `reported` is the guard's
     /// own result, sorted, which decides among equal candidates for eviction.
-    pub fn clean_up(&mut self, now_ns: u64, reported: &[RecordName]) -> Vec<RecordName> {
+    pub fn clean_up(&mut self, now_ns: u64, reported: &[RecordName], cleanup: Cleanup) -> Vec<RecordName> {
         let expired = self.peers.iter().filter(|(_, peer)| peer.is_expired(now_ns, &self.limits));
         let mut expired: Vec<_> = expired.map(|(name, _)| *name).collect();
+        if cleanup == Cleanup::Spontaneous {
+            expired.retain(|name| reported.binary_search(name).is_ok());
+        }
         for &name in &expired {
             self.discard_sequences(name, now_ns);
             let status = self.mark_dirty(name);
@@ -310,5 +321,28 @@ impl Tables {
     pub fn summary(&self) -> Summary {
         let peers = self.peers.iter().map(|(name, peer)| (*name, peer.highest(), peer.status.is_dormant));
         (self.lease.map(|lease| lease.end), peers.collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_spontaneous_cleanup_may_leave_an_idle_peer_for_a_minute() {
+        let limits = GuardLimits::default();
+        let idle_ns = limits.max_peer_age_ms * 1_000_000;
+        let [removed, left] = [RecordName([1; 20]), RecordName([2; 20])];
+        let tables = || {
+            let peers = SortedMap::from([removed, left].map(|name| (name, PeerModel::default())));
+            Tables::new(limits, peers, None, 0)
+        };
+        assert_eq!(tables().clean_up(idle_ns, &[removed], Cleanup::Requested), [removed, left]);
+        assert!(tables().clean_up(idle_ns - 1, &[removed], Cleanup::Spontaneous).is_empty());
+        for (late_ns, is_overdue) in [(MAX_CLEANUP_DELAY_NS - 1, false), (MAX_CLEANUP_DELAY_NS, true)] {
+            let mut tables = tables();
+            assert_eq!(tables.clean_up(idle_ns + late_ns, &[removed], Cleanup::Spontaneous), [removed]);
+            assert_eq!(tables.is_cleanup_overdue(idle_ns + late_ns), is_overdue);
+        }
     }
 }

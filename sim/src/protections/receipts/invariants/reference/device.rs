@@ -54,11 +54,11 @@ impl DeviceModel {
             self.handlers.check_no_audit_pending()?;
         }
         match *call {
-            Call::Send { to, ref message, jitter } => self.sends.begin(config, to, message, jitter, now)?,
+            Call::Send { to, ref message } => self.sends.begin(config, to, message, now)?,
             Call::SendWithoutReceipt { to, ref message } => {
                 self.sends.begin_without_receipt(to, message, now)?
             }
-            Call::SendEnded { to, id, result } => return self.sends.end((to, id), result, now),
+            Call::SendEnded { to, id, result } => return self.sends.end(config, (to, id), result, now),
             Call::Receive { from, ref frame, verdict } => {
                 return self.receive(config, from, frame.as_ref(), verdict, now);
             }

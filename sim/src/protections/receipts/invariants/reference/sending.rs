@@ -11,12 +11,12 @@ use super::{
     WRITE_FAILED, timing_error,
 };
 use crate::protections::receipts::calls::{SendResult, WriteResult};
-use crate::sorted::{SharedSort, SortedMap};
+use crate::sorted::SortedMap;
 use crate::words::plain;
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::waits::NoPlace as WaitRefusal;
 use groundhog_engine::receipts::{
-    Attempt, Dropped as DroppedFrame, Jitter, Kind, Message, MessageId, Received, Sender,
+    Attempt, Dropped as DroppedFrame, Kind, Message, MessageId, Received, Sender,
 };
 use std::fmt;
 use std::time::Duration;
@@ -53,11 +53,11 @@ struct ReceiptWindow {
 /// A send that has begun and not returned yet.
 struct ActiveSend {
     message: Message,
-    jitter: Jitter,
     is_in_wait_table: bool,
     /// The window of the latest attempt. `None` before the first write, and if the send expects no receipt.
     window: Option<ReceiptWindow>,
     next_step: SendStep,
+    /// The time of the next step. A retry may come earlier, by using less than the most jitter.
     due_at: Duration,
 }
 
@@ -65,19 +65,6 @@ impl ActiveSend {
     fn schedule(&mut self, next_step: SendStep, due_at: Duration) {
         self.next_step = next_step;
         self.due_at = due_at;
-    }
-
-    /// The least and the most jitter of a retry. The engine may choose which random number of the send it uses.
-    fn jitter_bounds(&self) -> [Duration; 2] {
-        // A random number scales the jitter from none at 0 to the maximum at `u16::MAX`.
-        let mut bounds = self.jitter.0.map(|random| MAX_JITTER * u32::from(random) / u32::from(u16::MAX));
-        bounds.order();
-        bounds
-    }
-
-    /// The longest time from the close of the previous window to a retry. `retry` is 0 for the first one.
-    fn delay_before(&self, retry: usize) -> Duration {
-        RETRY_DELAYS[retry] + self.jitter_bounds()[1]
     }
 
     fn describe_missing_step(&self) -> String {
@@ -95,12 +82,8 @@ impl ActiveSend {
             return Err(format!("produced {step} for message {id}; the model expects {}", self.next_step));
         }
         let is_retry = matches!(step, SendStep::Write { .. }) && self.window.is_some();
-        let [least_jitter, most_jitter] = self.jitter_bounds();
-        let is_due_at = |instant| timing_error(now, instant, instant).is_none();
-        if is_retry && is_due_at(self.due_at.saturating_sub(most_jitter - least_jitter)) {
-            return Ok(());
-        }
-        match timing_error(now, self.due_at, self.due_at) {
+        let earliest = if is_retry { self.due_at - MAX_JITTER } else { self.due_at };
+        match timing_error(now, earliest, self.due_at) {
             Some(error) => Err(format!("produced {step} for message {id} {error}")),
             None => Ok(()),
         }
@@ -134,7 +117,6 @@ impl SenderModel {
         config: &Config,
         to: Did,
         message: &Message,
-        jitter: Jitter,
         now: Duration,
     ) -> Result<(), String> {
         self.check_no_refusal_pending()?;
@@ -143,7 +125,6 @@ impl SenderModel {
         let needs_wait_table = self.reads_receipts && message.kind != Kind::Opening;
         let send = ActiveSend {
             message: message.clone(),
-            jitter,
             is_in_wait_table: false,
             window: None,
             next_step: SendStep::Write { attempt: 1 },
@@ -180,7 +161,6 @@ impl SenderModel {
         self.check_no_refusal_pending()?;
         let send = ActiveSend {
             message: message.clone(),
-            jitter: Jitter::default(),
             is_in_wait_table: false,
             window: None,
             next_step: SendStep::Write { attempt: NO_RECEIPT },
@@ -219,7 +199,7 @@ impl SenderModel {
         // Schedule what must happen if no receipt arrives: the next attempt, or a timeout after the last one.
         match config.timing.retry_index_after(attempt) {
             Some(retry) => {
-                let retry_at = closes_at + send.delay_before(retry);
+                let retry_at = closes_at + RETRY_DELAYS[retry] + MAX_JITTER;
                 send.schedule(SendStep::Write { attempt: attempt + 1 }, retry_at);
             }
             None => send.schedule(SendStep::Return(SendResult::TimedOut { attempts: attempt }), closes_at),
@@ -275,11 +255,11 @@ impl SenderModel {
     }
 
     /// Checks the result of a send and its time, and returns the coverage point that it reaches, if any.
-    pub fn end(&mut self, key: SendKey, result: SendResult, now: Duration) -> CheckResult {
+    pub fn end(&mut self, config: &Config, key: SendKey, result: SendResult, now: Duration) -> CheckResult {
         if self.pending_refusal.as_ref().is_some_and(|refused| refused.message.id != key.1) {
             self.check_no_refusal_pending()?;
         }
-        let send = self
+        let mut send = self
             .pending_refusal
             .take()
             .or_else(|| self.superseded.remove(&key))
@@ -290,6 +270,11 @@ impl SenderModel {
         let must_refuse = matches!(send.next_step, SendStep::Return(SendResult::Refused(_)));
         if result == SendResult::Cancelled && !must_refuse && !send.is_overdue(now) {
             return Ok(Some(SEND_CANCELLED));
+        }
+        // A full table may refuse a repeated send for either reason.
+        let as_full = SendResult::Refused(WaitRefusal::WaitsFull { limit: config.waits });
+        if must_refuse && result == as_full && self.waiting == config.waits {
+            send.next_step = SendStep::Return(as_full);
         }
         send.check_step(SendStep::Return(result), now)?;
         Ok(match result {

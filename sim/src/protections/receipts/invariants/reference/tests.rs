@@ -15,7 +15,7 @@ use groundhog_engine::receipts::deferred::GaveUp;
 use groundhog_engine::receipts::frame::Frame;
 use groundhog_engine::receipts::waits::NoPlace;
 use groundhog_engine::receipts::{
-    Attempt, Counters, Dropped, Handled, Jitter, Kind, Message, MessageId, Received, Sender,
+    Attempt, Counters, Dropped, Handled, Kind, Message, MessageId, Received, Sender,
 };
 use std::time::Duration;
 
@@ -49,9 +49,8 @@ fn first_attempt(number: u8) -> Attempt {
     Attempt { peer: PEER, message: message(number).id, number: 1 }
 }
 
-/// Starts a send whose first retry has the maximum jitter, 200 ms.
 fn send(number: u8) -> Call {
-    Call::Send { to: PEER, message: message(number), jitter: Jitter([u16::MAX, 0]) }
+    Call::Send { to: PEER, message: message(number) }
 }
 
 fn write_attempt(message: Message, attempt: u32) -> Call {
@@ -125,11 +124,21 @@ fn windows_retries_and_payloads_are_exact() {
     // The window closes at 5,000 ms.
     let receipt = receive(Frame::Receipt { id: message(1).id, attempt: 1 }, Ok(Received::Acknowledged));
     assert_accepts_and_rejects(&history, (4_999, receipt.clone()), (5_000, receipt));
-    // The retry is due at 7,200 ms: the window, a delay of 2 s, and 200 ms of jitter.
+    // The retry follows the window, a delay of 2 s, and up to 200 ms of jitter.
     let retry = |ms| (ms, write_attempt(message(1), 2));
     let altered = write_attempt(Message { body: "altered".into(), ..message(1) }, 2);
-    for rejected in [retry(7_199), retry(7_201), (7_200, altered)] {
-        assert_accepts_and_rejects(&history, retry(7_200), rejected);
+    for (accepted_ms, rejected) in [(7_000, retry(6_999)), (7_200, retry(7_201)), (7_100, (7_100, altered))] {
+        assert_accepts_and_rejects(&history, retry(accepted_ms), rejected);
+    }
+}
+
+#[test]
+fn a_full_table_may_refuse_a_repeated_send_for_either_reason() {
+    let history = [(0, send(1)), (0, write_attempt(message(1), 1)), (0, send(1))];
+    let id = message(1).id;
+    for refusal in [NoPlace::AlreadyWaiting { message: id }, NoPlace::WaitsFull { limit: 1 }] {
+        let refused = Call::SendEnded { to: PEER, id, result: SendResult::Refused(refusal) };
+        assert_accepts_and_rejects(&history, (0, refused), (0, write_attempt(message(1), 1)));
     }
 }
 

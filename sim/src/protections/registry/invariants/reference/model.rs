@@ -150,7 +150,7 @@ impl RegistryModel {
             }
             (Ok(()), Authentication::Failed) => Err(Rejection::Invalid(())),
             (Ok(()), Authentication::Passed(certificate)) => {
-                self.reserve(config, message, certificate, decided_s).map_err(Rejection::from)
+                self.reserve(config, message, certificate, decided_s, verdict).map_err(Rejection::from)
             }
         };
         compare_verdicts(message, verdict, &expected)?;
@@ -168,19 +168,25 @@ impl RegistryModel {
     }
 
     /// Does what the registry does under its lock: removes expired ids, and then reserves the id or refuses
-    /// it.
+    /// it. A full registry may also refuse an old certificate as such, so the engine's `verdict` decides that.
     fn reserve(
         &mut self,
         config: &Config,
         message: Message,
         certificate: Option<Certificate>,
         now_s: u64,
+        verdict: &Verdict,
     ) -> Result<(), NotReserved> {
         self.remove_expired(now_s, &|_| true);
         check_lifetime(config, message, now_s)?;
         let Message { id, expires_at_s } = message;
         if self.reserved.contains(&(expires_at_s, id)) || self.overdue.contains(&id) {
             return Err(NotReserved::AlreadyReceived { id });
+        }
+        if let Some(certificate) = certificate
+            && matches!(verdict, Err(Rejection::NotReserved(NotReserved::OldCertificate { .. })))
+        {
+            self.check_certificate(certificate)?;
         }
         let limit = config.entry_limit();
         if self.reserved.len() == limit {

@@ -105,7 +105,7 @@ fn a_rejection_releases_the_id_but_a_cancellation_does_not() {
 }
 
 #[test]
-fn capacity_is_checked_before_the_certificate() {
+fn a_refusal_may_name_any_true_reason() {
     let full = [call(10, admitted_at(0), StoredIds(1)), call(11, admitted_at(0), StoredIds(2))];
     let with_room = &full[..1];
     let older = CERTIFICATE - 1;
@@ -113,7 +113,10 @@ fn capacity_is_checked_before_the_certificate() {
     let as_old = Some(NotReserved::OldCertificate { number: older, newest: CERTIFICATE });
     let as_full = Some(NotReserved::Full { entries: 2 });
     assert_expects(with_room, outdated(as_old, StoredIds(1)), outdated(None, StoredIds(2)));
-    assert_expects(&full, outdated(as_full, StoredIds(2)), outdated(as_old, StoredIds(2)));
+    assert_expects(with_room, outdated(as_old, StoredIds(1)), outdated(as_full, StoredIds(1)));
+    for refusal in [as_full, as_old] {
+        assert_expects(&full, outdated(refusal, StoredIds(2)), outdated(None, StoredIds(3)));
+    }
 }
 
 #[test]

@@ -39,10 +39,10 @@ impl RecentUses {
         self.by_time.insert((now, digest));
     }
 
-    fn evict_oldest(&mut self) -> Option<DelegationDigest> {
-        let (_, digest) = self.by_time.pop_first()?;
-        self.by_digest.remove(&digest);
-        Some(digest)
+    fn evict_oldest(&mut self) {
+        if let Some((_, digest)) = self.by_time.pop_first() {
+            self.by_digest.remove(&digest);
+        }
     }
 }
 
@@ -59,7 +59,7 @@ mod tests {
     use groundhog_engine::streams::key::NetworkId;
     use groundhog_engine::streams::message::MessageKind;
     use groundhog_engine::streams::payload::Payload;
-    use groundhog_engine::streams::references::Resolver;
+    use groundhog_engine::streams::references::{Resolver, SentReferences};
     use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
     use groundhog_engine::units::{Sequence, WallMs};
 
@@ -115,5 +115,29 @@ mod tests {
         assert!(rotate_keys(Bugs::NONE).is_empty());
         // With the bug, key 1 evicts key 0 at 101 s, while the receiver must still keep it.
         assert_eq!(rotate_keys(Bugs::NONE.with(Bug::ReferenceTableLru)), ["links/reference-tables"]);
+    }
+
+    #[test]
+    fn a_receiver_may_evict_any_delegation_that_was_unused_for_75_seconds() {
+        // The engine is told that key 1 is older than key 0, so key 2 evicts key 1. For the model, key 1 is newer.
+        for (last_use_of_key_1, is_allowed) in [(24, true), (25, false)] {
+            let violated = violated_by(Component::References, |auditor| {
+                let peer = NodeId(1);
+                let at = |seconds: u64| MonotonicNs(seconds * 1_000_000_000);
+                let mut sender = SentReferences::new(3);
+                let mut resolver = Resolver::new(2, Bugs::NONE);
+                let mut model = ResolverModel::new(2, auditor);
+                // The sender's clock stands still, so its last two frames are references.
+                for (key_number, engine_s, model_s) in
+                    [(0, 1, 1), (1, 0, last_use_of_key_1), (2, 100, 100), (1, 100, 100), (0, 100, 100)]
+                {
+                    let frame = sender.frame(&payload(key_number), at(0));
+                    let resolution = resolver.on_arrival(peer, 0, &frame, at(engine_s), || ());
+                    model.check(peer, 0, &frame, at(model_s), &resolution);
+                    resolution.answers.iter().for_each(|answer| sender.answered(answer, at(0)));
+                }
+            });
+            assert_eq!(violated.is_empty(), is_allowed, "{last_use_of_key_1}");
+        }
     }
 }

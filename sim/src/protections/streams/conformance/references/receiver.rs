@@ -3,6 +3,9 @@
 //! The receiver answers each inline delegation with `Known` if it has kept it, and with `Disclaimed` if it
 //! has no room. It drops a frame with a reference that it cannot resolve. It keeps a delegation until it
 //! needs the space and no reference to it can still be in flight.
+//!
+//! The engine may evict any such delegation, and the model evicts the oldest. That difference shows only if a
+//! reference to one of them arrives after all, and the model then follows the engine.
 
 use super::RecentUses;
 use super::link_frame::{MARKER, Mention, mentions};
@@ -83,9 +86,8 @@ impl ResolverModel {
             entries: actual.entries,
             answers: actual.answers.clone(),
         };
-        let expected = self.resolve(peer, generation, frame, now);
-        let subject = "an arriving frame (of equally old entries, the lowest digest is evicted)";
-        self.auditor.compare_in_words(subject, actual, expected, ResolutionSummary::describe);
+        let expected = self.resolve(peer, generation, frame, now, actual.is_dropped);
+        self.auditor.compare_in_words("an arriving frame", actual, expected, ResolutionSummary::describe);
     }
 
     /// Disconnects every peer from `resolver`, and checks that no table remains.
@@ -103,6 +105,7 @@ impl ResolverModel {
         generation: u64,
         frame: &[u8],
         now: MonotonicNs,
+        was_dropped: bool,
     ) -> ResolutionSummary {
         // Only a link frame can refer to delegations. Any other frame passes unchanged.
         if !frame.starts_with(MARKER) {
@@ -117,21 +120,25 @@ impl ResolverModel {
             *newest = generation;
             *uses = RecentUses::default();
         }
-        resolve_delegations(uses, self.capacity, frame, now)
+        resolve_delegations(uses, self.capacity, frame, now, was_dropped)
     }
 }
 
 /// Applies the two delegations of a link frame to the table of its connection, and returns the expected
-/// resolution.
+/// resolution. `was_dropped` is the engine's decision.
 fn resolve_delegations(
     uses: &mut RecentUses,
     capacity: usize,
     frame: &[u8],
     now: MonotonicNs,
+    was_dropped: bool,
 ) -> ResolutionSummary {
     let mut summary = ResolutionSummary::default();
     // A malformed frame has no mentions, so it leaves the table unchanged.
-    for Mention { digest, stamp } in mentions(frame).into_iter().flatten() {
+    let mentions = mentions(frame).into_iter().flatten();
+    let is_known = |mention: Mention| mention.stamp.is_some() || uses.contains(mention.digest);
+    let has_other_victim = uses.len() >= capacity && was_dropped == mentions.clone().all(is_known);
+    for Mention { digest, stamp } in mentions {
         match stamp {
             // Only an inline delegation has a stamp.
             Some(stamp) => {
@@ -142,7 +149,10 @@ fn resolve_delegations(
                     summary.answers.push(Answer::Disclaimed { digest });
                 }
             }
-            None if uses.contains(digest) => {
+            None if has_other_victim && was_dropped && is_evictable(uses.by_digest.get(&digest), now) => {
+                summary.is_dropped = true;
+            }
+            None if uses.contains(digest) || (has_other_victim && make_room(uses, capacity, now)) => {
                 record_use(uses, digest, now);
                 summary.references += 1;
             }
@@ -164,10 +174,12 @@ fn record_use(uses: &mut RecentUses, digest: DelegationDigest, now: MonotonicNs)
 
 /// Returns whether the table has a free entry, after an eviction if necessary.
 fn make_room(uses: &mut RecentUses, capacity: usize, now: MonotonicNs) -> bool {
-    let may_evict =
-        uses.by_time.first().is_some_and(|(last_use, _)| last_use.0.saturating_add(RETENTION_NS) < now.0);
-    if uses.len() >= capacity && may_evict {
+    if uses.len() >= capacity && is_evictable(uses.by_time.first().map(|(last_use, _)| last_use), now) {
         uses.evict_oldest();
     }
     uses.len() < capacity
+}
+
+fn is_evictable(last_use: Option<&MonotonicNs>, now: MonotonicNs) -> bool {
+    last_use.is_some_and(|last_use| last_use.0.saturating_add(RETENTION_NS) < now.0)
 }

@@ -2,12 +2,12 @@
 //!
 //! If the receiver answers that it has kept an inline delegation, it echoes its stamp, and the sender holds a
 //! lease until [`LEASE_NS`] after the stamp. The sender must use a reference if and only if it holds a lease.
-//! A full table evicts its least recently used delegation.
+//! A full table evicts its least recently used delegation, or any of several that are equally old.
 
 use super::RecentUses;
 use super::link_frame::{Mention, mentions};
 use crate::protections::streams::conformance::Auditor;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, SortedSet};
 use bytes::Bytes;
 use groundhog_engine::streams::payload::Payload;
 use groundhog_engine::streams::references::{Answer, DelegationDigest, SentReferences};
@@ -28,6 +28,8 @@ pub struct CheckedSentReferences {
     /// The delegations in the model's table.
     uses: RecentUses,
     lease_ends_ns: SortedMap<DelegationDigest, u64>,
+    /// Equally old delegations of which one was evicted. The next use of each shows whether it has kept its lease.
+    maybe_evicted: SortedSet<DelegationDigest>,
 }
 
 impl Deref for CheckedSentReferences {
@@ -40,8 +42,14 @@ impl Deref for CheckedSentReferences {
 
 impl CheckedSentReferences {
     pub fn new(capacity: usize, auditor: Auditor) -> Self {
-        let table = SentReferences::new(capacity);
-        Self { table, auditor, capacity, uses: RecentUses::default(), lease_ends_ns: SortedMap::new() }
+        Self {
+            table: SentReferences::new(capacity),
+            auditor,
+            capacity,
+            uses: RecentUses::default(),
+            lease_ends_ns: SortedMap::new(),
+            maybe_evicted: SortedSet::new(),
+        }
     }
 
     /// Lets the engine encode `payload` as a link frame, and checks the form of both delegations in it.
@@ -52,19 +60,29 @@ impl CheckedSentReferences {
         let mentions = mentions(&frame);
         self.auditor.require(mentions.is_some(), "a malformed link frame was sent");
         for Mention { digest, stamp } in mentions.into_iter().flatten() {
-            let needs_room = !self.uses.contains(digest) && self.uses.len() >= self.capacity;
-            if needs_room && let Some(evicted) = self.uses.evict_oldest() {
-                self.lease_ends_ns.remove(&evicted);
+            if !self.uses.contains(digest) && self.uses.len() >= self.capacity {
+                self.evict();
+            }
+            if self.maybe_evicted.remove(&digest) && stamp.is_some() {
+                self.lease_ends_ns.remove(&digest);
             }
             self.uses.touch(digest, now);
             let is_leased = self.lease_ends_ns.get(&digest).is_some_and(|end| now.0 <= *end);
             let expected = if is_leased { None } else { Some(now) };
-            let subject = "a sent delegation's stamp (none for a reference; of equally old entries, the \
-                lowest digest is evicted)";
-            self.auditor.compare(subject, stamp, expected);
+            self.auditor.compare("a sent delegation's stamp (none for a reference)", stamp, expected);
         }
         self.auditor.compare("the size of the sender's table", self.table.entries(), self.uses.len());
         frame
+    }
+
+    fn evict(&mut self) {
+        let Some(&(oldest_use, _)) = self.uses.by_time.first() else { return };
+        let oldest = self.uses.by_time.iter().take_while(|(last_use, _)| *last_use == oldest_use);
+        match Vec::from_iter(oldest.map(|(_, digest)| *digest)).as_slice() {
+            [only] => _ = self.lease_ends_ns.remove(only),
+            several => self.maybe_evicted.extend(several),
+        }
+        self.uses.evict_oldest();
     }
 
     /// Applies the receiver's answer about an inline delegation.
@@ -74,7 +92,9 @@ impl CheckedSentReferences {
             // The receiver had no room for it.
             Answer::Disclaimed { digest } => _ = self.lease_ends_ns.remove(&digest),
             // A stamp from the future is false, and an evicted delegation gets no lease.
-            Answer::Known { digest, stamp } if stamp > now || !self.uses.contains(digest) => {}
+            Answer::Known { stamp, .. } if stamp > now => {}
+            Answer::Known { digest, .. }
+                if !self.uses.contains(digest) && !self.maybe_evicted.contains(&digest) => {}
             Answer::Known { digest, stamp } => {
                 let end = self.lease_ends_ns.entry(digest).or_default();
                 *end = stamp.0.saturating_add(LEASE_NS).max(*end);

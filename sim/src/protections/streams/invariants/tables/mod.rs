@@ -103,7 +103,7 @@ impl Tables {
                 findings.reached_id(limits::COPY_OF_MAIL);
             }
         }
-        let Err(mistake) = model.check(report, now) else { return };
+        let Err(mistake) = model.check(node, report, now) else { return };
         state.model = None;
         let description = match report {
             Report::Own(EngineEvent::Transition { stream, .. } | EngineEvent::Retired { stream, .. }) => {

@@ -12,7 +12,7 @@ use crate::protections::streams::invariants::fake::{
 };
 use groundhog_engine::host::observe::TransitionNumber;
 use groundhog_engine::streams::TableUse;
-use groundhog_engine::streams::events::Decision;
+use groundhog_engine::streams::events::{CustodyChange, Decision};
 use groundhog_engine::streams::slots::CapacityLimit;
 
 /// What the engine decides about a new stream.
@@ -271,5 +271,35 @@ fn an_open_must_restore_exactly_what_it_has_read() {
         let descriptions = ledger.finish();
         assert_eq!(descriptions.len(), usize::from(mistake.is_some()), "{descriptions:?}");
         assert!(mistake.is_none_or(|mistake| descriptions[0].contains(mistake)), "{descriptions:?}");
+    }
+}
+
+#[test]
+fn any_call_may_expire_spent_mail_and_the_next_mail_must() {
+    let mail = short_lived(SENDER, RECEIVER, 1);
+    let Transaction { stream, sequence, digest, .. } = mail;
+    let change = CustodyChange::Expired { spent: WallMs(SHORT_LIVED_SPENT_MS) };
+    let expiry =
+        EngineEvent::Custody { transition: TransitionNumber(1), stream, sequence, digest, change, held: 0 };
+    // `late_ms` after the mail's spent time, a reservation may expire it, and then other mail arrives.
+    for (late_ms, expires, expected_violations) in [(0, false, 0), (0, true, 1), (1, false, 1), (1, true, 0)]
+    {
+        let mut ledger = opened(SHARE_OF_ONE);
+        ledger.arrived_through(RECEIVER, WallMs(0), &mail, HONEST, Introducer::Inbox);
+        decide(&mut ledger, &mail, NewStream::Admitted);
+        let used = TableUse { streams: 1, inbox: 1, custody: 1, ..TableUse::default() };
+        ledger.engine_reported(RECEIVER, Report::Own(EngineEvent::TableUse { used }));
+        let other = transaction(OTHER_SENDER, RECEIVER, 0, 2);
+        let wall = WallMs(SHORT_LIVED_SPENT_MS + late_ms);
+        ledger.arrived_through(RECEIVER, wall, &other, HONEST, Introducer::Inbox);
+        if expires {
+            ledger.engine_reported(RECEIVER, Report::Own(expiry));
+        }
+        reserve_first_sequence(&mut ledger);
+        if late_ms > 0 {
+            ledger.stream_retired(RECEIVER, &mail, BatchNumber(2));
+        }
+        decide(&mut ledger, &other, NewStream::Admitted);
+        assert_eq!(ledger.finish().len(), expected_violations, "{late_ms} {expires}");
     }
 }

@@ -136,6 +136,8 @@ pub struct FakeView {
     pub counters: BTreeMap<NodeId, Counters>,
     /// The time until which a crash or a fault holds up work, for every pair of nodes.
     pub delayed_until: Option<SimTime>,
+    /// The content of every store's note.
+    pub note: Option<Bytes>,
     effects: Vec<(NodeId, Effect)>,
     /// What each node read at its latest boot.
     loaded: BTreeMap<NodeId, Vec<LoadedRecord>>,
@@ -228,6 +230,10 @@ impl View for FakeView {
 
     fn visible_orphan_markers(&self, node: NodeId) -> Vec<RecordName> {
         self.orphans.iter().filter(|(owner, _)| *owner == node).map(|(_, record)| *record).collect()
+    }
+
+    fn visible_note(&self, _node: NodeId) -> Option<(DiskPath, Bytes)> {
+        Some((DiskPath::root().join("note"), self.note.clone()?))
     }
 
     fn store_use(&self, _node: NodeId) -> StoreUse {

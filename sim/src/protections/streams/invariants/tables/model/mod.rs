@@ -35,10 +35,6 @@ pub struct Call {
     digest: [u8; 32],
     /// `None` for a take.
     introducer: Option<Introducer>,
-    /// The number of spent streams that the engine removed during the call.
-    retirements: u32,
-    /// The number of custody entries that expired during the call.
-    expired_mails: u32,
     /// The limit that made the engine refuse a new stream.
     limit_met: Option<CapacityLimit>,
     quota_refusal: Option<&'static str>,
@@ -51,8 +47,6 @@ impl Call {
             spent: spent(transaction),
             digest: transaction.digest,
             introducer,
-            retirements: 0,
-            expired_mails: 0,
             limit_met: None,
             quota_refusal: None,
         }
@@ -73,6 +67,8 @@ pub struct Model {
     dependencies: Dependencies,
     /// The number of the current transition, or of the next if none is running.
     transition: u64,
+    /// The number of spent streams that the current transition has removed.
+    retirements: u32,
     /// The value of `transition` when the latest batch closed. Once that batch is durable, so are the writes
     /// of all transitions with lower numbers.
     first_unbatched_transition: u64,
@@ -95,33 +91,34 @@ impl Model {
     /// Applies one report of the engine.
     ///
     /// An error describes a violation, as the rest of a sentence that starts with the node's name.
-    pub fn check(&mut self, report: &Report<'_>, now: &Now<'_>) -> Result<(), String> {
+    pub fn check(&mut self, node: NodeId, report: &Report<'_>, now: &Now<'_>) -> Result<(), String> {
         match report {
-            Report::Own(event) => self.check_engine(event, now),
+            Report::Own(event) => self.check_engine(node, event, now),
             Report::Commit(event) => self.check_commit(event),
         }
     }
 
-    fn check_engine(&mut self, event: &EngineEvent, now: &Now<'_>) -> Result<(), String> {
+    fn check_engine(&mut self, node: NodeId, event: &EngineEvent, now: &Now<'_>) -> Result<(), String> {
         match *event {
             EngineEvent::Transition { table: Table::Sender, record, decision, .. } => {
                 self.check_reservation(record, decision, now)?;
-                self.transition += 1;
+                self.end_transition();
             }
-            // For the receiver table, `check_call` advances `transition` and updates `expected_usage`.
             EngineEvent::Transition { record, decision, .. } => {
                 self.check_call(Some(record), decision, now)?
             }
             // Link-local traffic has an in-memory window and no record.
             EngineEvent::LinkLocal { decision, .. } => self.check_call(None, decision, now)?,
-            EngineEvent::Retired { record, .. } => self.check_retirement(record)?,
+            EngineEvent::Retired { record, .. } => self.check_retirement(record, self.wall(node, now))?,
             EngineEvent::LimitMet { limit, .. } => self.current_call()?.limit_met = Some(limit),
             EngineEvent::Quota { charge, .. } => self.current_call()?.quota_refusal = charge.refused,
-            EngineEvent::Custody { change: CustodyChange::Expired { .. }, .. } => {
-                self.current_call()?.expired_mails += 1
+            EngineEvent::Custody { stream, digest, change: CustodyChange::Expired { spent }, .. } => {
+                let mail = HeldMail { spent, record: record_name_of(Table::Receiver, &stream), digest };
+                self.check_expiry(mail, self.wall(node, now))?;
             }
             EngineEvent::TableUse { used } => {
                 self.reported_usage = used;
+                self.update_expected_usage(now);
                 self.check_usage()?;
             }
             _ => {}
@@ -153,6 +150,25 @@ impl Model {
 
     fn current_call(&mut self) -> Result<&mut Call, &'static str> {
         self.call.as_mut().ok_or(UNREQUESTED)
+    }
+
+    /// The node's clock during the current transition, which has no [`Call`] if it is a reservation.
+    fn wall(&self, node: NodeId, now: &Now<'_>) -> WallMs {
+        let of_call = self.call.as_ref().map(|call| call.wall);
+        now.view.wall_clock(node, now.at).or(of_call).unwrap_or_default()
+    }
+
+    const fn end_transition(&mut self) {
+        self.transition += 1;
+        self.retirements = 0;
+    }
+
+    /// Recomputes the expected usage if custody or the streams of an introducer have changed.
+    fn update_expected_usage(&mut self, now: &Now<'_>) {
+        if self.usage_version != self.contents.usage_version {
+            self.usage_version = self.contents.usage_version;
+            self.expected_usage = shares::usage(&self.contents, &now.limits);
+        }
     }
 
     fn write(&mut self, write: Write) {

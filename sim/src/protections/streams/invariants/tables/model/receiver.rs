@@ -24,17 +24,13 @@ const MAX_RETIREMENTS: u32 = 64;
 const MIN_RETIREMENTS: u32 = 2;
 
 impl Model {
-    /// Checks that the current admission may retire the stream of `record`, and removes it from the model.
+    /// Checks that the current transition may retire the stream of `record`, and removes it from the model.
     /// The stream must exist and be spent.
-    pub(super) fn check_retirement(&mut self, record: RecordName) -> Result<(), String> {
-        let call = self.current_call()?;
-        call.retirements += 1;
-        if call.retirements > MAX_RETIREMENTS {
-            return Err(format!(
-                "retired more than {MAX_RETIREMENTS} streams in one admission (SWEPT_AT_A_TIME)"
-            ));
+    pub(super) fn check_retirement(&mut self, record: RecordName, wall: WallMs) -> Result<(), String> {
+        self.retirements += 1;
+        if self.retirements > MAX_RETIREMENTS {
+            return Err(format!("retired more than {MAX_RETIREMENTS} streams in one call (SWEPT_AT_A_TIME)"));
         }
-        let wall = call.wall;
         let stream =
             self.contents.receivers.get(&record).ok_or("retired a stream that it should not have had")?;
         if wall <= stream.spent {
@@ -55,10 +51,7 @@ impl Model {
         // The engine reports its usage after a transition, so an omitted report shows only at the next one.
         self.check_usage()?;
         let call = self.call.take().ok_or(UNREQUESTED)?;
-        let expired = self.expire_custody(call.wall);
-        if call.expired_mails != expired {
-            return Err(format!("expired {} mails in custody instead of {expired}", call.expired_mails));
-        }
+        self.check_no_spent_mail_remains(&call)?;
         self.check_no_spent_stream_remains(&call)?;
         if let Some(record) = record {
             // Only an admission has an introducer.
@@ -68,12 +61,8 @@ impl Model {
             };
             Ruling::from_decision(decision, call.limit_met).check_equals(expected)?;
         }
-        // Recompute the expected usage only if custody or the streams of an introducer have changed.
-        if self.usage_version != self.contents.usage_version {
-            self.usage_version = self.contents.usage_version;
-            self.expected_usage = shares::usage(&self.contents, &now.limits);
-        }
-        self.transition += 1;
+        self.update_expected_usage(now);
+        self.end_transition();
         Ok(())
     }
 
@@ -88,11 +77,8 @@ impl Model {
     /// Counts the coverage points that the current admission reaches by leaving spent streams in the table. Call this
     /// before its decision is checked.
     pub fn count_leftover_streams(&self, record: RecordName, now: &Now<'_>, found: &mut Found) {
-        let Some(Call { wall, introducer: Some(introducer), retirements: MIN_RETIREMENTS.., .. }) = self.call
-        else {
-            return;
-        };
-        if self.contents.spent_streams(wall).next().is_none() {
+        let Some(Call { wall, introducer: Some(introducer), .. }) = self.call else { return };
+        if self.retirements < MIN_RETIREMENTS || self.contents.spent_streams(wall).next().is_none() {
             return;
         }
         found.reached_id(limits::RETIREMENTS);
@@ -112,7 +98,7 @@ impl Model {
     fn check_no_spent_stream_remains(&self, call: &Call) -> Result<(), String> {
         let is_admission = call.introducer.is_some();
         if is_admission
-            && call.retirements < MIN_RETIREMENTS
+            && self.retirements < MIN_RETIREMENTS
             && let Some(stream) = self.contents.spent_streams(call.wall).next()
         {
             return Err(format!("did not retire a stream at {} that expired at {}", call.wall, stream.spent));
@@ -120,16 +106,27 @@ impl Model {
         Ok(())
     }
 
-    /// Returns the number of mails that expired.
-    fn expire_custody(&mut self, wall: WallMs) -> u32 {
-        let mut expired = 0;
-        while let Some(&mail) = self.contents.custody.first()
-            && mail.spent < wall
-        {
-            self.write(Write::Custody { mail, is_held: false });
-            expired += 1;
+    /// Checks that a mail may expire from custody, and removes it from the model. Any call may remove spent mail.
+    pub(super) fn check_expiry(&mut self, mail: HeldMail, wall: WallMs) -> Result<(), String> {
+        if !self.contents.custody.contains(&mail) {
+            return Err("expired a mail that it should not have had in custody".to_owned());
         }
-        expired
+        if wall <= mail.spent {
+            return Err(format!("expired a mail at {wall} that is needed until {}", mail.spent));
+        }
+        self.write(Write::Custody { mail, is_held: false });
+        Ok(())
+    }
+
+    /// Spent mail must not take the room of new mail.
+    fn check_no_spent_mail_remains(&self, call: &Call) -> Result<(), String> {
+        if call.introducer == Some(Introducer::Inbox)
+            && let Some(mail) = self.contents.custody.first()
+            && mail.spent < call.wall
+        {
+            return Err(format!("kept a mail in custody at {} that expired at {}", call.wall, mail.spent));
+        }
+        Ok(())
     }
 
     /// Applies a take of mail from custody, and returns the expected ruling.
@@ -152,11 +149,15 @@ impl Model {
         decision: Decision,
         now: &Now<'_>,
     ) -> Ruling {
-        if call.wall > call.spent {
-            return Ruling::Refused(SPENT);
-        }
-        if self.bad_records.contains(&record) {
+        let is_spent = call.wall > call.spent;
+        // If both reasons are true, the engine may report either.
+        if self.bad_records.contains(&record)
+            && !(is_spent && decision == Decision::Refused { reason: SPENT })
+        {
             return Ruling::Refused(UNAVAILABLE);
+        }
+        if is_spent {
+            return Ruling::Refused(SPENT);
         }
         // If the transaction's own stream is spent, the engine retires it first, however many others are
         // spent. Such a stream therefore counts as absent.
