@@ -137,6 +137,11 @@ impl CommitCost {
                 allowance.files = STEPS_OF_SHORTENING;
                 return;
             }
+            // A compaction may write its file in parts.
+            DiskOperation::Write if has_journal && allowance.has_temporary => {
+                allowance.writes = 0;
+                return;
+            }
             DiskOperation::Write if has_journal => {
                 (&mut allowance.writes, "wrote its journal more than once per batch")
             }
@@ -210,11 +215,11 @@ impl Judge for CommitCost {
     const READS_OBSERVATIONS: bool = false;
     const STATES: &'static str = "A message is judged as soon as its signature is verified, so concurrent messages share a \
         batch. A batch flushes each of its records once and the directory once, or twice if failed batches have left more than \
-        64 files. With a journal, it takes one write and one \
-        flush, and one of the directory if it compacts, which it must after a failed batch, and otherwise does only for lack of \
-        room. A failed compaction removes its file. If the disk was full, it also flushes the directory, and then tries \
-        smaller files, and may shorten the old one. A running guard makes no other flush, except of the directory \
-        after a disk error, to free space on a full disk and to finish an open that lacked space.";
+        64 files. With a journal, it takes one write and one flush. A compaction may take more writes, and flushes the directory \
+        too. A batch compacts after a failed one, and otherwise only for lack of room. A failed compaction removes its file. If the \
+        disk was full, it also flushes the directory, and then tries smaller files, and may shorten the old one. A running guard \
+        makes no other flush, except of the directory after a disk error, to free space on a full disk and to finish an open that \
+        lacked space.";
     const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };
     const COUNTS_CASES: bool = true;
 

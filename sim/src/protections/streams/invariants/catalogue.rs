@@ -182,7 +182,7 @@ invariants! {
          most 4 times in a row while another lane waits, and the other classes take turns. False acknowledgements and excess credit are refused.",
         detects ClassSpreadOverChannels LaneWindow64;
     audited::References, Mechanism, "links/reference-tables",
-        "A sender refers to a delegation exactly while it holds a lease for it. A receiver evicts one only if its table is full and \
+        "A sender refers to a delegation only while it holds a lease for it. A receiver evicts one only if its table is full and \
          the delegation was unused for 75 seconds. Neither table exceeds its size.",
         detects ReferenceTableLru;
     audited::Reassembly, Mechanism, "links/reassembly",

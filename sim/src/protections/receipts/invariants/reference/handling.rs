@@ -170,9 +170,10 @@ impl HandlerModel {
         } else if now >= deadline {
             self.pending_audit = Some((job.attempt, GaveUp::Expired { ceiling }));
         } else {
-            let due = deadline.min(now + DEFERRED_RETRY);
-            let job =
-                Job { earliest_start: due, latest_start: due, deferral_deadline: Some(deadline), ..job };
+            // The interval may count from any time between the previous call's due time and its end.
+            let earliest_start = (job.earliest_start + DEFERRED_RETRY).clamp(now, deadline);
+            let latest_start = deadline.min(now + DEFERRED_RETRY);
+            let job = Job { earliest_start, latest_start, deferral_deadline: Some(deadline), ..job };
             self.queued.insert(copy, job);
             self.deferred_count += 1;
         }

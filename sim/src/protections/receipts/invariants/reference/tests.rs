@@ -268,3 +268,19 @@ fn queued_handlers_start_in_order() {
         model_after_handling(3).check(&config(), &start_handler(2), now).unwrap_err().contains("overtake")
     );
 }
+
+#[test]
+fn the_second_before_a_rerun_may_include_the_previous_run() {
+    let mut config = config();
+    config.timing.deferred_ceiling_ms = 5_000;
+    let mut history = arrive_and_answer(1, 0).to_vec();
+    history.extend([(0, start_handler(1)), (100, handler_defers(1))]);
+    for (rerun_ms, is_allowed) in [(999, false), (1_000, true), (1_100, true), (1_101, false)] {
+        let mut model = DeviceModel::new(&config, NodeId(0));
+        for (ms, call) in &history {
+            model.check(&config, call, Duration::from_millis(*ms)).unwrap();
+        }
+        let result = model.check(&config, &start_handler(1), Duration::from_millis(rerun_ms));
+        assert_eq!(result.is_ok(), is_allowed, "{rerun_ms}");
+    }
+}
