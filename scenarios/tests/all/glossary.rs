@@ -132,9 +132,7 @@ fn every_term_in_the_manuals_glossary_is_explained() {
 
 #[test]
 fn the_deviations_of_exec_are_explained_without_a_program() {
-    assert!(
-        stdout(&groundhog(&["explain", "refuses-after-disk-error"])).contains("until they are restarted")
-    );
+    assert!(stdout(&groundhog(&["explain", "refuses-after-disk-error"])).contains("tolerated deviation"));
 }
 
 #[test]

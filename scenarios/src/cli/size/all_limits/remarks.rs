@@ -179,7 +179,7 @@ impl Study<'_> {
         if !shares.is_empty() {
             warnings.push(format!(
                 "The needed {} would not fit into the largest {STREAMS} beside the other floors and shares, so a flood \
-                 could lock out honest senders. Spread the senders over more receivers, so that each needs fewer slots.",
+                 could lock out honest senders. Spread the senders over more relays or receivers, or lower config.slots.",
                 Vec::from_iter(shares.iter().map(|limit| limit.path)).join(" and ")
             ));
         }

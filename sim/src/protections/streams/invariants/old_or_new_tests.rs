@@ -101,7 +101,7 @@ fn a_record_may_disappear_only_after_it_is_spent() {
 fn a_spent_record_may_remain_but_must_be_complete() {
     // The power failure can undo the removal of a retired record.
     let old_window =
-        Image::Window { generation: 4, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(1, 1)] };
+        Image::ShortLived { generation: 4, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(1, 1)] };
     let if_complete = violations_of_short_lived_stream(JUST_SPENT_MS, &[], old_window);
     assert_eq!(if_complete, Vec::<String>::new());
     let if_torn = violations_of_short_lived_stream(JUST_SPENT_MS, &[], Image::Torn);
@@ -112,7 +112,7 @@ fn a_spent_record_may_remain_but_must_be_complete() {
 fn a_stream_may_start_again_only_after_it_is_spent() {
     // Sequence 9 is admitted into a new window, which has forgotten sequence 1.
     let new_window =
-        || Image::Window { generation: 5, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(9, 9)] };
+        || Image::ShortLived { generation: 5, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(9, 9)] };
     let when_spent = violations_of_short_lived_stream(JUST_SPENT_MS, &[9], new_window());
     assert_eq!(when_spent, Vec::<String>::new());
     let too_early = violations_of_short_lived_stream(NOT_YET_SPENT_MS, &[9], new_window());
