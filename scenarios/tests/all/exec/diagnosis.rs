@@ -29,7 +29,7 @@ fn a_bug_that_needs_no_crash_is_not_blamed_on_an_fsync() {
 fn a_cause_is_claimed_only_for_the_seed_that_was_examined() {
     let run = "exec --seeds 2 --no-survey --no-shrink --json -- sh diagnosed.sh forgetful";
     let summary = stdout_json(&project().run(run));
-    let seeds = summary["failures"][0]["details"]["in seeds"].as_str().unwrap();
+    let seeds = summary["failures"][0]["details"]["in_seeds"].as_str().unwrap();
     assert!(seeds.starts_with("2 of 2; showing seed 0. Only that one was examined"), "{seeds}");
 }
 
