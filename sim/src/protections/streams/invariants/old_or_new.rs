@@ -78,9 +78,11 @@ impl Acknowledged {
                 // An unusable record is invalid, or stored under another name.
                 let is_usable = is_in_place(subject.record, image);
                 if !is_usable && self.may_be_retired(now.lifespans.latest(subject.node)) {
-                    // The stream may have started again, so any usable version would have been correct.
-                    let is_any_version = |version: &RecordImage| is_in_place(subject.record, version);
-                    return excuses::lost_evidence(subject, now, is_any_version);
+                    // The stream may be gone or have started again, so any usable version would have been correct.
+                    let is_correct = |version: &RecordImage| {
+                        *version == RecordImage::Absent || is_in_place(subject.record, version)
+                    };
+                    return excuses::lost_evidence(subject, now, is_correct);
                 }
                 // Find the first acknowledged transaction that the record no longer refuses. An unusable
                 // record refuses none.
