@@ -26,7 +26,11 @@ pub fn terminal_nightly_with_known(
         _ => scenario.exit(),
     });
     if let Some(worst) = verdicts.max() {
-        writer.verdict_row("new seeds", worst, &describe_nightly_seeds(report));
+        let mut description = describe_nightly_seeds(report);
+        if worst == Exit::Passed && !known.is_empty() {
+            description += "; no new failure";
+        }
+        writer.verdict_row("new seeds", worst, &description);
     }
     for scenario in report.scenarios {
         let totals = &scenario.totals;

@@ -49,7 +49,9 @@ fn a_bug_of_both_builds_is_known_in_every_output() {
     let first = nightly(folder, &format!("{options} --history history --commit first"));
     let text = assert_exit(&first, exit::SUCCESS, "KNOWN   registry/handled-once ");
     assert!(
-        !text.contains("FAILED") && text.contains("0 of 2 seeds passed") && !text.contains("hint"),
+        !text.contains("FAILED")
+            && text.contains("0 of 2 seeds passed; no new failure")
+            && !text.contains("hint"),
         "{text}"
     );
     let keep = text.lines().find_map(|line| line.strip_prefix("  keep ")).expect("a command");
