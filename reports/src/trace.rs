@@ -2,7 +2,7 @@
 //!
 //! Each node is a process, with a thread for its lifecycle, its disk and each lane. In this format, a *slice*
 //! is an interval on a thread, and a *flow* is an arrow between two slices. Boots and commit batches are
-//! slices, and each delivered frame is a flow.
+//! slices, and each delivered frame is a flow. The gauges and the backlog of a node are *counters*.
 //!
 //! The trace holds every event of the run. A flow must connect slices, so a frame's send and delivery last
 //! 1 ns. Perfetto nests simultaneous events and attaches a flow to the innermost, so an event is delayed if
@@ -13,6 +13,7 @@ use crate::plot::to_f64;
 use groundhog_engine::host::observe::CommitEvent;
 use groundhog_sim::ledger::event::Event;
 use groundhog_sim::ledger::observer::Line;
+use groundhog_sim::metrics::MessageLog;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{NodeId, SimTime};
@@ -43,6 +44,7 @@ mod phase {
     /// Asynchronous intervals, unlike slices, may overlap.
     pub const ASYNC_BEGIN: &str = "b";
     pub const ASYNC_END: &str = "e";
+    pub const COUNTER: &str = "C";
     pub const METADATA: &str = "M";
 }
 
@@ -174,6 +176,40 @@ impl Trace {
         let flow = json!({ "cat": "frame", "id": self.events, "bp": "e" });
         self.write_event(phase::FLOW_START, sent_at, sender, "frame", flow.clone());
         self.write_event(phase::FLOW_END, at, track, "frame", flow);
+    }
+
+    /// Adds a counter for each gauge of each node, and one for the messages that are on their way to it.
+    #[doc(hidden)]
+    pub fn add_counters(&mut self, log: &MessageLog) {
+        if self.events > Self::MOST_EVENTS {
+            return;
+        }
+        for (&(node, id), track) in log.gauges.iter().flatten() {
+            self.write_counter(node, id, track.unit, &track.readings);
+        }
+        let mut changes: BTreeMap<NodeId, BTreeMap<SimTime, i64>> = BTreeMap::new();
+        for record in log.records() {
+            let changes = changes.entry(record.to).or_default();
+            *changes.entry(record.offered_at).or_default() += 1;
+            *changes.entry(record.ended_at).or_default() -= 1;
+        }
+        for (node, changes) in changes {
+            let mut backlog = 0;
+            let mut readings = Vec::new();
+            for (at, change) in changes {
+                backlog += change;
+                readings.push((at, backlog.unsigned_abs()));
+            }
+            self.write_counter(Some(node), "backlog", "messages", &readings);
+        }
+    }
+
+    fn write_counter(&mut self, node: Option<NodeId>, name: &str, unit: &str, readings: &[(SimTime, u64)]) {
+        self.nodes.extend(node);
+        let track = node.map_or(Track::WORLD, |node| Track::new(process_id(node), MAIN_THREAD));
+        for &(at, value) in readings {
+            self.write_event(phase::COUNTER, at, track, name, json!({ "args": { unit: value } }));
+        }
     }
 
     /// Returns the JSON document, or `None` if the run exceeded [`Self::MOST_EVENTS`].

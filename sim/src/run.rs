@@ -327,7 +327,7 @@ fn simulate(
     world.with(|world| state.attach_to(world));
     world.with(|world| match probing {
         Probing::Nothing | Probing::CrashPoints(_) => {}
-        Probing::Messages => world.keep_message_log(),
+        Probing::Messages => world.keep_message_log(matches!(logs, Logs::Captured)),
         Probing::History(probe) => world.probe_history(probe),
         Probing::Disk { node, before } => world.request_node_copy(node, before),
         Probing::Losses(tolerance) => world.limit_losses(tolerance),

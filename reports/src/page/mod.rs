@@ -14,6 +14,7 @@ mod headline;
 mod history;
 mod messages;
 mod metrics;
+mod nodes;
 mod scenarios;
 mod search;
 
@@ -105,7 +106,9 @@ pub(crate) fn report_page(
     let mut taken_ids = BTreeSet::new();
     let mut chapters = result_chapters(report, nights, &mut taken_ids, charts);
     if let Some((log, command)) = additions.messages {
-        chapters.insert(chapters.len().min(1), ("Single messages", messages::chapter(log, command)));
+        let index = chapters.len().min(1);
+        chapters.insert(index, ("Who fared worst", nodes::chapter(log)));
+        chapters.insert(index + 1, ("Single messages", messages::chapter(log, command)));
     }
     chapters.push(("Run details", run_details(report, attachments)));
     let mut anchored_chapters: Vec<(String, &str, Markup)> = Vec::new();

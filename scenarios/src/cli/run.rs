@@ -59,7 +59,8 @@ pub struct Arguments {
     pub jobs: Jobs,
     #[command(flatten)]
     pub plan_options: PlanOptions,
-    /// Exit with 5 unless a metric, over all seeds, meets a requirement such as 'p99<100ms'; repeatable
+    /// Exit with 5 unless a metric, over all seeds, meets a requirement such as 'p99<100ms'; repeatable. A scope
+    /// selects messages by from, to, class and at, as in 'undelivered{to=2,at=16s..19s}==0'
     #[arg(long, value_name = "EXPR", value_parser = Requirement::parse)]
     require: Vec<Requirement>,
     /// Check only invariants of one kind.
@@ -122,6 +123,7 @@ impl Arguments {
         }
         let is_single_run = self.is_single_run(&targets);
         for target in &mut targets {
+            target.scoped_metrics = Requirement::scoped_metrics(&self.require);
             target.confirmed_kinds = Requirement::kinds_to_confirm(&self.require);
             target.confirmed_kinds.has_others = is_single_run && (self.out.is_some() || target.has_script());
         }
@@ -284,8 +286,9 @@ pub fn main_with_survey(arguments: &Arguments, survey_budget: Option<u64>) -> Re
         let stop = Arc::new(AtomicBool::new(false));
         let end = Instant::now() + arguments.limits.max_run_time().min(YEAR);
         survey_monitor.enforce_limits(&on_forced_exit, || {
-            survey_monitor
-                .run_until(end, &stop, &on_forced_exit, || results.survey(seeds.first, budget, &stop));
+            survey_monitor.run_until(end, &stop, &on_forced_exit, || {
+                results.survey(seeds.first, budget, &arguments.require, &stop)
+            });
         });
         stop_reason = survey_monitor.reason().filter(|reason| *reason == Reason::Interrupted);
     }

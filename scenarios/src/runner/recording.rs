@@ -37,7 +37,8 @@ impl Recording {
                 operations.follow(line);
             }
         };
-        let (recording, (trace, operations)) = record(plan, run_settings, Default::default(), on_line)?;
+        let (recording, (mut trace, operations)) = record(plan, run_settings, Default::default(), on_line)?;
+        trace.add_counters(&recording.messages);
         Ok(Self { trace: trace.finish(plan, &recording.outcome), operations, ..recording })
     }
 }

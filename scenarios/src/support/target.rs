@@ -6,6 +6,7 @@ use crate::compat;
 use crate::support::catalogue::{CATALOGUE, lacks_program, other_exec_scenarios, plans, questions};
 use crate::support::print::text;
 use crate::support::scenario_file::{self, Setting, nearest};
+use crate::support::sizing::scope::ScopedMetric;
 use crate::support::small_limits;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::input::{has_extension, read_text};
@@ -41,6 +42,8 @@ pub struct Target {
     pub probes_recovery: Option<bool>,
     /// The kinds of fault without which a campaign runs each plan again.
     pub confirmed_kinds: ConfirmedKinds,
+    /// The metrics that a campaign measures from the record of each message.
+    pub scoped_metrics: Vec<ScopedMetric>,
     /// Each value but 0 runs the same plans with another task order, and other jitter of disks and links.
     pub repetition: u64,
 }
@@ -64,6 +67,7 @@ impl Target {
             rest_one_in: None,
             probes_recovery: None,
             confirmed_kinds: ConfirmedKinds::default(),
+            scoped_metrics: Vec::new(),
             repetition: 0,
         }
     }

@@ -15,7 +15,7 @@ use crate::units::{NodeId, SimTime};
 pub struct Gauge {
     pub(super) id: &'static str,
     title: &'static str,
-    unit: &'static str,
+    pub(super) unit: &'static str,
 }
 
 impl Gauge {
@@ -42,13 +42,14 @@ impl Readings {
         Self { gauge, limit, slices, current: SortedMap::new(), peaks: Vec::new(), is_sampled: false }
     }
 
-    /// Replaces a node's level with the result of `change`, which receives the previous level.
-    pub fn update(&mut self, now: SimTime, node: NodeId, change: impl FnOnce(u64) -> u64) {
+    /// Replaces a node's level with the result of `change`, which receives the previous level. Returns the new one.
+    pub fn update(&mut self, now: SimTime, node: NodeId, change: impl FnOnce(u64) -> u64) -> u64 {
         self.extend_to(self.slices.index(now));
         let value = self.current.entry(node).or_default();
         *value = change(*value);
         // Raise the peak of the current slice to this value, if it is lower.
         self.slices.raise(&mut self.peaks, now, *value);
+        *value
     }
 
     /// Records a reading that applies only to this instant.

@@ -46,7 +46,7 @@ impl<C: Hash + Eq> Leases<C> {
             let skipped = first.saturating_sub(previous_last).saturating_sub(1);
             if skipped > 0 {
                 self.skipped = self.skipped.saturating_add(skipped);
-                metrics.sample(LEASE, skipped);
+                metrics.sample_on(LEASE, Some(node), skipped);
             }
         }
         previous_last.is_none()

@@ -176,6 +176,9 @@ fn record_common_event(metrics: &mut Metrics, now: SimTime, event: &Event<'_>) {
             for readings in metrics.gauges.values_mut() {
                 readings.update(now, node, |_| 0);
             }
+            if let Some(log) = &mut metrics.messages.log {
+                log.reset_gauges(now, node);
+            }
         }
         _ => {}
     }

@@ -57,7 +57,7 @@ pub use slices::MAX_SLICES;
 pub use {
     crate::ledger::causes::FULL_DISK,
     journey::{Failure, FailureKind},
-    record::{MessageLog, MessageRecord},
+    record::{GaugeTrack, MessageLog, MessageRecord},
 };
 
 use crate::figures::{ByName, Cell, Figure, LimitUse, Shape};
@@ -324,15 +324,29 @@ impl Metrics {
     /// Like [`set`](Self::set), but computes the reading from the previous one.
     pub fn update(&mut self, gauge: Gauge, node: NodeId, change: impl FnOnce(u64) -> u64) {
         if let Some(readings) = self.gauges.get_mut(gauge.id) {
-            readings.update(self.now, node, change);
+            let value = readings.update(self.now, node, change);
+            self.record_reading(gauge, Some(node), value);
         }
     }
 
     /// Records a gauge's value at this instant only, for a quantity whose decreases are not observed. Charts show samples as
     /// dots. Do not mix this with [`set`](Self::set) on one gauge.
     pub fn sample(&mut self, gauge: Gauge, value: u64) {
+        self.sample_on(gauge, None, value);
+    }
+
+    /// Like [`sample`](Self::sample), with the node under which a trace shows it.
+    pub(crate) fn sample_on(&mut self, gauge: Gauge, node: Option<NodeId>, value: u64) {
         if let Some(readings) = self.gauges.get_mut(gauge.id) {
             readings.sample(self.now, value);
+            self.record_reading(gauge, node, value);
+        }
+    }
+
+    /// Keeps a reading for the trace, if the run has one.
+    pub(crate) fn record_reading(&mut self, gauge: Gauge, node: Option<NodeId>, value: u64) {
+        if let Some(log) = &mut self.messages.log {
+            log.record_gauge(self.now, gauge, node, value);
         }
     }
 

@@ -1,10 +1,12 @@
 //! The record of each message. A run keeps it only [on request](crate::run::run_recorded).
 
+use super::gauge::Gauge;
 use super::journey::Failure;
 use crate::figures::Span;
 use crate::ledger::paged_map::PagedMap;
 use crate::ledger::spans::{PeriodId, Periods};
 use crate::units::{MessageId, NodeId, SimTime};
+use std::collections::BTreeMap;
 
 /// What became of one message.
 #[derive(Debug, Default)]
@@ -31,14 +33,42 @@ pub struct MessageRecord {
     pub duplicated_by: Periods,
 }
 
+/// The changes of one gauge on one node. A sampled gauge keeps its value until the next sample.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct GaugeTrack {
+    pub unit: &'static str,
+    pub readings: Vec<(SimTime, u64)>,
+}
+
 /// The records of one run.
 #[derive(Debug, Default)]
 pub struct MessageLog {
     pub(super) records: PagedMap<MessageId, MessageRecord>,
     pub(super) faults: Vec<(&'static str, Span)>,
+    /// By node and gauge id. Only a run with a timeline keeps them, and a third party's samples have no node.
+    pub gauges: Option<BTreeMap<(Option<NodeId>, &'static str), GaugeTrack>>,
 }
 
 impl MessageLog {
+    pub(super) fn record_gauge(&mut self, now: SimTime, gauge: Gauge, node: Option<NodeId>, value: u64) {
+        let Some(gauges) = &mut self.gauges else { return };
+        let new_track = || GaugeTrack { unit: gauge.unit, readings: Vec::new() };
+        let readings = &mut gauges.entry((node, gauge.id)).or_insert_with(new_track).readings;
+        if readings.last().map_or(0, |(_, last)| *last) != value {
+            readings.push((now, value));
+        }
+    }
+
+    /// Records that a crash has reset the gauges of a node.
+    pub(super) fn reset_gauges(&mut self, now: SimTime, node: NodeId) {
+        for ((owner, _), track) in self.gauges.iter_mut().flatten() {
+            if *owner == Some(node) && !track.readings.is_empty() {
+                track.readings.push((now, 0));
+            }
+        }
+    }
+
     /// In the order of their ids.
     pub fn records(&self) -> impl Iterator<Item = &MessageRecord> {
         self.records.iter().map(|(_, record)| record)

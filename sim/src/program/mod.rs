@@ -43,6 +43,8 @@ pub use guarantee::GUARANTEE_SECTION;
 pub use invariants::{Found, Judge, judged};
 pub use peer::{CHALLENGE, Peer};
 pub use survey::Survey;
+#[doc(hidden)]
+pub use survey::{DirectTest, DirectVerdict, RequiredMemory};
 pub(crate) use transport::drills;
 pub use work::{ControlMessage, Message, Packet, Work};
 #[cfg(feature = "external")]

@@ -51,9 +51,9 @@ impl World {
     }
 
     /// Records the current value of a gauge that no event reports. This does not change the fingerprint.
-    pub fn sample(&mut self, gauge: Gauge, _node: NodeId, value: u64) {
+    pub fn sample(&mut self, gauge: Gauge, node: NodeId, value: u64) {
         if let Some(metrics) = self.metrics() {
-            metrics.sample(gauge, value);
+            metrics.sample_on(gauge, Some(node), value);
         }
     }
 

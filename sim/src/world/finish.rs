@@ -76,10 +76,10 @@ impl World {
         self.capacity.finish(&self.plan, self.timeline.now(), outcome);
     }
 
-    /// Keeps the record of each message. Call it before the first is offered.
-    pub(crate) fn keep_message_log(&mut self) {
+    /// Keeps the record of each message, and optionally the readings of gauges. Call it before the first is offered.
+    pub(crate) fn keep_message_log(&mut self, with_gauges: bool) {
         if let Some(metrics) = self.metrics() {
-            metrics.messages.log.get_or_insert_default();
+            metrics.messages.log.get_or_insert_default().gauges = with_gauges.then(Default::default);
         }
     }
 

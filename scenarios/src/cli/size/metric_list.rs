@@ -74,7 +74,7 @@ fn is_listed(metrics: &Metrics, name: &str) -> bool {
 /// A metric's value with its unit, and for a gauge also its limit.
 fn format_value(metrics: &Metrics, name: &str) -> Option<String> {
     let metric = metrics.get(name)?;
-    let column = Selector { name: name.to_owned(), unit: None }.resolve(&[metrics]).ok()?;
+    let column = Selector { name: name.to_owned(), unit: None, scoped: None }.resolve(&[metrics]).ok()?;
     let value = column.value(metrics).map_or_else(|| "No sample".to_owned(), |_| column.format(metrics));
     Some(match metric {
         Metric::Gauge(used) => format!("{value} of {}", count(used.limit)),

@@ -139,11 +139,11 @@ fn larger_lane_helps(
         return false;
     }
     scenario.draws.insert(key.path, Draw::Fixed((2 * window).min(*key.range.end())));
-    let totals = runner.run(vec![(target, 0)]).remove(0).totals;
-    if totals.seeds != 1 || !totals.cuts.is_empty() {
+    let results = runner.run(vec![(target, 0)]).remove(0);
+    if results.totals.seeds != 1 || !results.totals.cuts.is_empty() {
         return false;
     }
-    let relieved = Metrics::of(&totals);
+    let relieved = results.metrics();
     let goodput =
         |metrics: &Metrics| if let Some(Metric::Rate(rate)) = metrics.get("goodput") { rate } else { 0.0 };
     let passes = !relieved.is_overloaded && checks.iter().all(|check| check.holds(&relieved));
@@ -177,7 +177,7 @@ fn most_helpful_relief(
             return None;
         }
         let handicap = if relieved.is_some() { MIN_IMPROVEMENT } else { 0.0 };
-        ranking.push((badness(checks, failing, &Metrics::of(&result.totals), handicap), relieved));
+        ranking.push((badness(checks, failing, &result.metrics(), handicap), relieved));
     }
     ranking.sort_by(|(left, _), (right, _)| left.partial_cmp(right).unwrap_or(std::cmp::Ordering::Equal));
     let [(best, relieved), (second, _), ..] = &ranking[..] else { return None };

@@ -158,8 +158,9 @@ impl Campaign {
                     return None;
                 }
                 let judged = judgement.map(|judgement| (judgement, plan.clone()));
+                let scoped_metrics = &self.targets[target].scoped_metrics;
                 // A fixed plan has its own seed, which can differ from `seed`.
-                Some((plan.seed, RunSummary::new(plan, result, recording, keep_run), judged))
+                Some((plan.seed, RunSummary::new(plan, result, recording, keep_run, scoped_metrics), judged))
             }))
         };
         let is_decided = || tally.lock().is_ok_and(|tally| needs_no_more_seeds(&tally));
@@ -217,7 +218,9 @@ impl Campaign {
         monitor: &Monitor,
         cut_short: &AtomicBool,
     ) -> Option<(RunResult, Option<Recording>)> {
-        let run = || match simulate_or_record(plan, &self.run_settings) {
+        let mut run_settings = self.run_settings.clone();
+        run_settings.keeps_messages |= !self.targets[target].scoped_metrics.is_empty();
+        let run = || match simulate_or_record(plan, &run_settings) {
             Ok((outcome, recording)) => (self.check_determinism(target, plan, outcome), recording),
             Err(error) => (Err(Box::new(self.run_failure(target, plan, &error))), None),
         };

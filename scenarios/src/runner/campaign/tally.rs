@@ -7,6 +7,8 @@ use super::RunResult;
 use crate::runner::recording::Recording;
 use crate::runner::triage::Judgement;
 use crate::support::external;
+use crate::support::sizing::metrics::Metrics;
+use crate::support::sizing::scope::{self, ScopedMetric, ScopedTotal};
 use groundhog_reports::{Cause, Failure, Totals};
 use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::plan::Plan;
@@ -38,12 +40,16 @@ pub struct TargetResults {
     /// The seed and the recording of the run in which an external program first violated each invariant.
     #[serde(skip)]
     first_violations: BTreeMap<&'static str, (u64, Arc<Recording>)>,
+    /// Only requirements have scopes, and the commands that save results take none.
+    #[serde(skip)]
+    scoped: Vec<ScopedTotal>,
 }
 
 /// The part of a run that a tally needs. Workers prepare it in parallel, because the tally is updated under a
 /// lock.
 pub(super) struct RunSummary {
     totals: Totals,
+    scoped: Vec<ScopedTotal>,
     fingerprint: [u8; 32],
     /// The failure of the determinism check, if any.
     difference: Option<Failure>,
@@ -61,10 +67,16 @@ impl RunSummary {
         run_result: RunResult,
         recording: Option<Recording>,
         keep_run: bool,
+        scoped_metrics: &[ScopedMetric],
     ) -> Result<Self, Box<Failure>> {
         let (outcome, difference) = run_result?;
         let is_reported = keep_run || !outcome.violations.is_empty();
+        let mut scoped = Vec::new();
+        if let Some(Recording { messages, .. }) = &recording {
+            scoped.extend(scoped_metrics.iter().map(|metric| metric.measure(messages, outcome.covered)));
+        }
         Ok(Self {
+            scoped,
             recording: if is_reported { recording.map(Arc::new) } else { None },
             totals: Totals::of_run(&plan, &outcome, difference.is_some()),
             fingerprint: outcome.fingerprint,
@@ -110,6 +122,7 @@ impl Tally {
             differs: None,
             failed: None,
             first_violations: BTreeMap::new(),
+            scoped: Vec::new(),
         };
         Self {
             by_target: scenarios.map(results).collect(),
@@ -123,7 +136,7 @@ impl Tally {
     /// Adds one run. The runs of one target must come in order of seed.
     pub fn add(&mut self, target: usize, plan: Plan, run_result: RunResult) {
         let seed = plan.seed;
-        self.add_summary(target, seed, RunSummary::new(plan, run_result, None, self.keep_single_run));
+        self.add_summary(target, seed, RunSummary::new(plan, run_result, None, self.keep_single_run, &[]));
     }
 
     /// Like [`Self::add`], for a run that a worker has already summarised.
@@ -143,6 +156,7 @@ impl Tally {
         }
         results.mark_done(seed);
         results.totals.add(summary.totals);
+        scope::add_totals(&mut results.scoped, summary.scoped);
         results.fingerprints.update(seed.to_le_bytes());
         results.fingerprints.update(summary.fingerprint);
         if let Some(difference) = summary.difference {
@@ -189,6 +203,13 @@ impl Tally {
 }
 
 impl TargetResults {
+    /// The metrics that requirements can name.
+    pub fn metrics(&self) -> Metrics {
+        let mut metrics = Metrics::of(&self.totals);
+        self.scoped.iter().for_each(|total| metrics.add_scoped(total));
+        metrics
+    }
+
     /// Records that `seed` need not run again.
     fn mark_done(&mut self, seed: u64) {
         self.next_seed = self.next_seed.max(seed.saturating_add(1));
@@ -223,6 +244,7 @@ impl TargetResults {
             *kept = kept.take().into_iter().chain(other).min_by_key(|(seed, _)| *seed);
         }
         self.totals.add(other.totals);
+        scope::add_totals(&mut self.scoped, other.scoped);
         self.next_seed = self.next_seed.max(other.next_seed);
         self.postponed.extend(other.postponed);
         keep_lowest_seed(&mut self.differs, other.differs);

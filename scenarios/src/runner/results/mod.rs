@@ -53,6 +53,7 @@ use groundhog_reports::requirement::RequirementResult;
 use groundhog_reports::timeline::Timeline;
 use groundhog_reports::{Exit, Failure, Part, RunFolder};
 use groundhog_sim::plan::Plan;
+use groundhog_sim::program::DirectTest;
 use history::HistoryTarget;
 use run_identity::ShardSet;
 use saved::{MinimalCases, TrendMetrics};
@@ -126,6 +127,8 @@ pub struct OtherResults {
     requirements: Vec<RequirementResult>,
     /// The lines that report the survey of an external program.
     survey_summary: String,
+    /// The survey's tests of the requirements, by their text.
+    direct_tests: BTreeMap<String, DirectTest>,
     /// The result of shrinking each cause.
     minimal: MinimalCases,
     /// What an external program lost in the crashes before each violation.

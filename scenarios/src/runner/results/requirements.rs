@@ -2,27 +2,28 @@
 //! of the report.
 
 use super::Results;
+use crate::runner::campaign::tally::TargetResults;
 use crate::support::print::text;
 use crate::support::sizing::column::{Column, Unit};
 use crate::support::sizing::metrics::{Metric, Metrics};
-use crate::support::sizing::requirement::{Check, Requirement};
+use crate::support::sizing::requirement::{Check, Requirement, Side};
 use crate::support::sizing::steady_state;
 use crate::support::target::Target;
 use groundhog_reports::requirement::{Charted, RequirementResult};
 use groundhog_reports::{Exit, Failure, LADDER, Part, exit, one_line};
 use groundhog_sim::metrics::{EFFECT_PREFIX, RECOVERY};
-use groundhog_sim::program::Survey;
+use groundhog_sim::program::{DirectVerdict, Survey};
 
 impl Results<'_> {
     /// Whether a requirement does not fit the metrics so far, and no later seed can change that. Returns `None`
     /// until each scenario has completed a seed.
     pub fn has_unknown_metric(&self, requirements: &[Requirement]) -> Option<bool> {
         let tally = self.tally();
-        let all_totals = || tally.by_target.iter().map(|results| &results.totals);
-        if all_totals().any(|totals| totals.seeds == 0 || !totals.cuts.is_empty()) {
+        let mut all_totals = tally.by_target.iter().map(|results| &results.totals);
+        if all_totals.any(|totals| totals.seeds == 0 || !totals.cuts.is_empty()) {
             return None;
         }
-        let metrics = Vec::from_iter(all_totals().map(Metrics::of));
+        let metrics = Vec::from_iter(tally.by_target.iter().map(TargetResults::metrics));
         let runs = Vec::from_iter(&metrics);
         Some(requirements.iter().any(|requirement| requirement.cannot_resolve(&runs)))
     }
@@ -38,7 +39,7 @@ impl Results<'_> {
         for (target_results, target) in self.tally().by_target.iter().zip(targets) {
             let totals = &target_results.totals;
             if totals.seeds > 0 && totals.cuts.is_empty() {
-                measured.push((totals.scenario.clone(), Metrics::of(totals), target));
+                measured.push((totals.scenario.clone(), target_results.metrics(), target));
             }
         }
         if measured.is_empty() {
@@ -56,7 +57,16 @@ impl Results<'_> {
                 }
             };
             for (scenario, metrics, target) in &measured {
-                let remark = remark(&check.column, metrics);
+                let mut remark = remark(&check.column, metrics).to_owned();
+                let mut holds = check.holds(metrics);
+                if let Some(test) = self.other_results().direct_tests.get(&requirement.text) {
+                    remark = format!(" by the search; in a direct test, {}", test.description);
+                    holds = match test.verdict {
+                        DirectVerdict::Held => holds || requirement.side() == Some(Side::Lower),
+                        DirectVerdict::HeldWithReplays => holds,
+                        DirectVerdict::Missed => false,
+                    };
+                }
                 let mut value = check.describe_observed(metrics);
                 if let Some(doubt) = check.untraced_doubt(metrics) {
                     value += " or more";
@@ -67,16 +77,12 @@ impl Results<'_> {
                     );
                     text::err(text::wrapped(&warning, text::width(), 0) + "\n");
                 }
-                let mut result = RequirementResult::new(
-                    scenario,
-                    &requirement.text,
-                    &format!("{value}{remark}"),
-                    check.holds(metrics),
-                );
+                let mut result =
+                    RequirementResult::new(scenario, &requirement.text, &format!("{value}{remark}"), holds);
                 result.line = charted_quantity(&check).map(|quantity| (quantity, requirement.threshold));
                 self.other_results().requirements.push(result);
                 let observed = format!("{value} in {}{remark}", one_line(scenario));
-                if check.holds(metrics) {
+                if holds {
                     met.push(format!("{}: {observed}", requirement.text));
                     warn_if_unsteady(target, &check, metrics);
                 } else {

@@ -5,6 +5,7 @@ use crate::support::Result;
 use crate::support::external::with_program;
 use crate::support::invocation::{command, passed_options};
 use crate::support::print::text;
+use crate::support::sizing::requirement::Requirement;
 use groundhog_reports::{FigureTotal, count, write_files};
 use groundhog_sim::figures::Shape;
 use groundhog_sim::metrics::{LOWER_BOUNDS, lower_bounds};
@@ -17,14 +18,22 @@ use std::sync::atomic::{AtomicBool, Ordering};
 impl Results<'_> {
     /// Surveys the program with the configuration of `seed`, unless the seeds could not run it. Nothing here can
     /// fail the command.
-    pub fn survey(&self, seed: u64, budget: u64, stop: &Arc<AtomicBool>) {
+    pub fn survey(&self, seed: u64, budget: u64, requirements: &[Requirement], stop: &Arc<AtomicBool>) {
         let is_runnable = !self.tally().has_aborted_program();
         let has_delivered = self.tally().by_target[0].totals.dispatched > 0;
         if !is_runnable || !has_delivered || self.is_unmatched() {
             return;
         }
         let base = self.targets[0].plan(seed, self.bugs);
-        let survey = Survey::run(&base, budget, stop);
+        let required = Vec::from_iter(requirements.iter().filter_map(Requirement::required_memory));
+        let survey = Survey::run_with_requirements(&base, budget, &required, stop);
+        for requirement in requirements {
+            if let Some(test) =
+                requirement.required_memory().and_then(|required| survey.direct_test(required))
+            {
+                self.other_results().direct_tests.insert(requirement.text.clone(), test.clone());
+            }
+        }
         self.add_survey_metric(&survey);
         let mut description = survey.to_string();
         if stop.load(Ordering::Relaxed) {

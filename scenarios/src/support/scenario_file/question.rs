@@ -34,7 +34,7 @@ pub struct Question {
     #[arg(long, value_name = "KEY=LO..HI|KEY=a,b,c", value_parser = Axis::parse)]
     // A list, so that `size` can reject a second one with advice.
     pub vary: Vec<Axis>,
-    /// A requirement that a trial must meet, such as 'p99<100ms' or 'undelivered<=0.1%'; repeatable
+    /// A requirement that a trial must meet, such as 'p99<100ms' or 'undelivered{to=2}<=0.1%'; repeatable
     #[arg(long, value_name = "EXPR", value_parser = Requirement::parse)]
     pub require: Vec<Requirement>,
     /// Answer once for each value of another key; repeat it for every combination of several keys

@@ -5,11 +5,12 @@
 //! the value from any trial.
 
 use super::metrics::{Metric, Metrics, metric_name};
+use super::scope::{Quantity, ScopedMetric};
 use crate::support::names;
 use crate::support::registration::REGISTERED;
 use crate::support::scenario_file::nearest;
 use groundhog_reports::{duration, measurement, simulated};
-use groundhog_sim::metrics::{EFFECT_PREFIX, LOCKOUT};
+use groundhog_sim::metrics::{EFFECT_PREFIX, LOCKOUT, MAIL_CLASS};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
@@ -65,21 +66,39 @@ pub struct Selector {
     pub name: String,
     /// `None` selects the metric's own unit.
     pub unit: Option<Unit>,
+    pub scoped: Option<ScopedMetric>,
 }
 
 impl Selector {
-    pub fn new(name: &str, unit: Option<Unit>) -> Self {
+    pub fn new(name: &str, unit: Option<Unit>) -> Result<Self, String> {
         // Reports call the rate of deliveries the throughput.
         let name = if name == "throughput" { "goodput" } else { name };
-        Self { name: name.to_owned(), unit }
+        let scoped = ScopedMetric::parse(name)?;
+        if unit == Some(Unit::PerSecond) && scoped.as_ref().is_some_and(|metric| !metric.scope.has_end()) {
+            return Err("a rate needs a period in its scope, such as at=16s..19s".to_owned());
+        }
+        let name = scoped.as_ref().map_or_else(|| name.to_owned(), ScopedMetric::name);
+        Ok(Self { name, unit, scoped })
     }
 
     /// Parses `NAME`, `NAME%` or `NAME/s`.
-    pub fn parse(text: &str) -> Self {
+    pub fn parse(text: &str) -> Result<Self, String> {
         let with_unit = |(suffix, unit)| Some((text.strip_suffix(suffix)?, Some(unit)));
         let suffixes = [("%", Unit::Percent), ("/s", Unit::PerSecond)];
         let (name, unit) = suffixes.into_iter().find_map(with_unit).unwrap_or((text, None));
         Self::new(name, unit)
+    }
+
+    /// Parses a list that was split at every comma, including those within a scope.
+    pub fn parse_list(parts: &[String]) -> Result<Vec<Self>, String> {
+        let mut names: Vec<String> = Vec::new();
+        for part in parts {
+            match names.last_mut() {
+                Some(open) if open.contains('{') && !open.contains('}') => *open += &format!(",{part}"),
+                _ => names.push(part.clone()),
+            }
+        }
+        names.iter().map(|name| Self::parse(name).map_err(|why| format!("'{name}': {why}"))).collect()
     }
 
     /// Whether it is a time that only probes can be relied on to measure.
@@ -107,6 +126,9 @@ impl Selector {
     /// Checks the name and the unit against what some runs measured.
     pub fn resolve(&self, runs: &[&Metrics]) -> Result<Column, String> {
         let name = &self.name;
+        if let Some(scoped) = &self.scoped {
+            check_names_in_scope(scoped, runs)?;
+        }
         let metric = match runs.iter().find_map(|metrics| metrics.get(name)) {
             Some(metric) => metric,
             None => zero_counter_or_error(name, runs)?,
@@ -139,8 +161,28 @@ impl Selector {
             is_total,
             aggregate,
             percent_above,
+            scoped: self.scoped.clone(),
         })
     }
+}
+
+/// Rejects a reason, a cause or a class that the protection does not have, which would count nothing.
+fn check_names_in_scope(metric: &ScopedMetric, runs: &[&Metrics]) -> Result<(), String> {
+    let has_detail = matches!(metric.quantity, Quantity::Refused(Some(_)) | Quantity::Losses(_));
+    let is_counted =
+        |metrics: &&Metrics| metrics.get(&metric.base).is_some() || metrics.share(&metric.name()) > 0.0;
+    if has_detail && !runs.iter().any(is_counted) {
+        zero_counter_or_error(&metric.base, runs)?;
+    }
+    let Some(class) = &metric.scope.class else { return Ok(()) };
+    let names = runs.iter().flat_map(|metrics| metrics.iter()).map(|(name, _)| name);
+    let classes =
+        BTreeSet::from_iter(names.filter_map(|name| name.strip_prefix("latency.")?.strip_suffix(".max")));
+    let is_empty = runs.iter().all(|metrics| metrics.empty_scopes.contains(&metric.name()));
+    if is_empty && !classes.is_empty() && class != MAIL_CLASS && !classes.contains(class.as_str()) {
+        return Err(format!("unknown class `{class}`: expected {}", Vec::from_iter(classes).join(", ")));
+    }
+    Ok(())
 }
 
 /// Resolves a name that no run measured: a count that stayed at zero, or else an error with a suggestion.
@@ -229,9 +271,19 @@ pub struct Column {
     pub aggregate: Aggregate,
     /// For a percentile, the percentage of the samples that are above it.
     pub percent_above: Option<f64>,
+    pub scoped: Option<ScopedMetric>,
 }
 
 impl Column {
+    /// Whether it covers only the messages of a period that ends at a fixed time.
+    pub fn has_fixed_period(&self) -> bool {
+        self.scoped.as_ref().is_some_and(|metric| metric.scope.has_end())
+    }
+
+    pub fn has_empty_scope(&self, metrics: &Metrics) -> bool {
+        metrics.empty_scopes.contains(&self.name)
+    }
+
     /// Whether the metric is a share, rate or percentile over the whole run. Time without faults makes such a
     /// value look better.
     pub fn is_whole_run_ratio(&self) -> bool {
@@ -242,6 +294,7 @@ impl Column {
         // The overall latency percentiles are named `p` and a number.
         let is_overall_latency = base_name.trim_end_matches(|c: char| c.is_ascii_digit()) == "p";
         match self.aggregate {
+            _ if self.has_fixed_period() => false,
             Aggregate::Mean => self.unit != Unit::Number && !MEASURED_TIME_METRICS.contains(&base_name),
             Aggregate::Percentile => !is_overall_latency,
             Aggregate::Peak => false,
@@ -250,6 +303,9 @@ impl Column {
 
     /// The measured value, or `None` if there was nothing to measure.
     pub fn value(&self, metrics: &Metrics) -> Option<f64> {
+        if self.has_empty_scope(metrics) {
+            return None;
+        }
         let Some(metric) = metrics.get(&self.name) else {
             // An absent count is zero, but an absent time has no samples.
             return if self.unit == Unit::Nanoseconds { None } else { Some(0.0) };

@@ -10,6 +10,7 @@ pub mod evidence;
 pub mod levels;
 pub mod metrics;
 pub mod requirement;
+pub mod scope;
 pub mod search;
 pub mod sequential;
 pub mod steady_state;

@@ -1,11 +1,13 @@
-//! The expressions of `--require`, such as `p99<100ms` and `undelivered<=0.1%`.
+//! The expressions of `--require`, such as `p99<100ms` and `undelivered{to=2}<=0.1%`.
 //!
 //! A [`Requirement`] is only parsed. Resolving its metric against the results of some runs gives a [`Check`],
 //! which can be evaluated for any trial.
 
 use super::column::{Aggregate, Column, Selector, Unit};
 use super::metrics::{BY_EXPERIMENT, Metrics};
+use super::scope::ScopedMetric;
 use groundhog_sim::metrics::{ConfirmedKinds, EFFECT_PREFIX, UTILISATION};
+use groundhog_sim::program::RequiredMemory;
 use groundhog_sim::quantity::{self, Number, QuantityError};
 use std::cmp::Ordering::{self, Equal, Greater, Less};
 
@@ -71,6 +73,24 @@ impl Requirement {
         self.metric.figure_id() == groundhog_sim::program::Survey::METRIC
     }
 
+    /// If it requires a program to remember for some time or through some packets: the least that meets it.
+    pub fn required_memory(&self) -> Option<RequiredMemory> {
+        let is_packets = matches!(self.metric.unit, None | Some(Unit::Number));
+        let least =
+            if self.accepted.contains(&Equal) { self.threshold.ceil() } else { self.threshold.floor() + 1.0 };
+        match self.metric.name.trim_end_matches("[0]") {
+            _ if self.side() == Some(Side::Upper) => None,
+            "remembers.time" if !is_packets => Some(RequiredMemory::TimeUs((least as u64).div_ceil(1_000))),
+            "remembers.packets" if is_packets => Some(RequiredMemory::Packets(least as u64)),
+            _ => None,
+        }
+    }
+
+    /// The metrics that runs must measure from their messages to judge these requirements.
+    pub fn scoped_metrics(requirements: &[Self]) -> Vec<ScopedMetric> {
+        requirements.iter().filter_map(|requirement| requirement.metric.scoped.clone()).collect()
+    }
+
     /// Whether it does not fit the metrics of these runs, and would not fit those of further seeds either.
     pub fn cannot_resolve(&self, runs: &[&Metrics]) -> bool {
         self.resolve(runs).is_err() && !self.metric.may_appear_later(runs)
@@ -96,9 +116,14 @@ impl Requirement {
         const EXPECTED: &str =
             "expected a metric, one of < <= == >= >, and a threshold, in quotes, such as 'p99<100ms'";
         let text = text.trim();
+        let scope_end = match text.find('{') {
+            Some(start) => start + text[start..].find('}').ok_or("expected `}` at the end of the scope")?,
+            None => 0,
+        };
         // `!` is included so that `a!=1` is rejected, instead of being read as the metric `a!`.
-        let operator_index = text.find(['<', '>', '=', '!']).filter(|index| *index > 0).ok_or(EXPECTED)?;
-        let (name, rest) = text.split_at(operator_index);
+        let offset =
+            text[scope_end..].find(['<', '>', '=', '!']).filter(|index| *index > 0).ok_or(EXPECTED)?;
+        let (name, rest) = text.split_at(scope_end + offset);
         let (operator, accepted) =
             OPERATORS.into_iter().find(|(operator, _)| rest.starts_with(operator)).ok_or(EXPECTED)?;
         let no_number = || format!("expected a number from 0 after `{operator}`");
@@ -123,7 +148,7 @@ impl Requirement {
         // A bare zero is the same in every unit, so it selects the metric's own unit.
         let has_unit = number > 0.0 || unit != Unit::Number;
         let unit = has_unit.then_some(unit);
-        let metric = Selector::new(name.trim(), unit);
+        let metric = Selector::new(name.trim(), unit)?;
         Ok(Self { text: text.to_owned(), threshold, metric, accepted })
     }
 
@@ -166,6 +191,7 @@ impl Check {
             is_total: false,
             aggregate: Aggregate::Peak,
             percent_above: None,
+            scoped: None,
         };
         Self { requirement, column }
     }
@@ -231,6 +257,7 @@ impl Check {
     pub fn describe_observed(&self, metrics: &Metrics) -> String {
         let name = &self.column.name;
         match self.column.value(metrics) {
+            None if self.column.has_empty_scope(metrics) => format!("the scope of {name} holds no message"),
             None => format!("{name} has no samples"),
             Some(value) if value.is_infinite() => format!("{name} is infinite (undelivered messages)"),
             Some(traced)
@@ -264,10 +291,10 @@ impl Check {
     /// Whether it limits a count of messages that did not arrive.
     pub fn limits_losses(&self) -> bool {
         const LOSS_METRICS: [&str; 5] = ["refused", "refused-messages", "undelivered", "delivered", "losses"];
-        LOSS_METRICS.contains(&self.column.name.split('.').next().unwrap_or_default())
+        LOSS_METRICS.contains(&self.column.name.split(['.', '{']).next().unwrap_or_default())
     }
 
-    /// The percentage of the messages that may be refused or undelivered, if that is all that it limits.
+    /// The percentage of all messages that may be refused or undelivered, if that is all that it limits.
     pub fn allowed_loss_percent(&self) -> Option<f64> {
         let threshold = self.requirement.threshold;
         match (self.column.name.as_str(), self.column.unit, self.requirement.side()) {
@@ -281,6 +308,7 @@ impl Check {
     /// Like [`Self::allowed_loss_percent`], and also the percentage that a percentile allows to be late.
     pub fn allowed_percent(&self) -> Option<f64> {
         match self.column.percent_above {
+            _ if self.column.scoped.is_some() => None,
             Some(percent) if self.requirement.side() == Some(Side::Upper) => Some(percent),
             _ => self.allowed_loss_percent(),
         }
@@ -297,7 +325,10 @@ impl Check {
     /// The same requirement for a run that is `factor` times as long, in which a total may be that much higher.
     pub fn stretched(&self, factor: f64) -> Self {
         let mut check = self.clone();
-        if self.depends_on_duration() && self.requirement.side() != Some(Side::Lower) {
+        if self.depends_on_duration()
+            && !self.column.has_fixed_period()
+            && self.requirement.side() != Some(Side::Lower)
+        {
             // The run can end in any phase of a cycle, so it may have the events of one more trial.
             check.requirement.threshold *= factor.ceil() + 1.0;
             check.requirement.accepted = &[Less, Equal];
@@ -306,9 +337,9 @@ impl Check {
     }
 
     /// Whether a longer run would change what the requirement means. A total grows with the run, so only a
-    /// threshold of zero keeps its meaning.
+    /// threshold of zero keeps its meaning. Random faults would move out of a fixed period.
     pub fn depends_on_duration(&self) -> bool {
-        self.column.is_total && self.requirement.threshold > 0.0
+        (self.column.is_total && self.requirement.threshold > 0.0) || self.column.has_fixed_period()
     }
 }
 
@@ -361,12 +392,18 @@ mod tests {
     #[test]
     fn fuzz_requirements() {
         crate::support::fuzz::check_text(
-            &["p99.9 < 1.5ms", "undelivered<=0.1%", "goodput>=2k/s", "bytes==0x10MiB"],
+            &[
+                "p99.9 < 1.5ms",
+                "undelivered<=0.1%",
+                "goodput>=2k/s",
+                "bytes==0x10MiB",
+                "max{from=7,at=1s..2.5s}<1s",
+            ],
             |text| {
                 let Ok(parsed) = Requirement::parse(text) else { return false };
                 assert!(parsed.threshold.is_finite() && parsed.threshold.is_sign_positive());
                 // The threshold itself meets the requirement exactly if the operator allows equality.
-                assert_eq!(parsed.accepts(parsed.threshold), text.contains('='));
+                assert_eq!(parsed.accepts(parsed.threshold), text.rsplit('}').next().unwrap().contains('='));
                 true
             },
         );

@@ -127,6 +127,8 @@ fn follows(metric: &str, cycle: &Cycle) -> bool {
 
 fn depends_on(check: &Check, cycle: &Cycle) -> bool {
     let is_in_reach = match cycle.reach {
+        // It asks about that period, whatever comes later.
+        _ if check.column.has_fixed_period() => false,
         Reach::Everything => true,
         Reach::Latency => check.column.unit == Unit::Nanoseconds,
         Reach::RareLosses => check.limits_rare_losses(),
@@ -155,7 +157,8 @@ pub fn has_script(scenario: &Scenario) -> bool {
 /// Whether a miss in any part of a run, including its warm-up, is a miss of the whole run.
 pub fn cannot_be_diluted(check: &Check) -> bool {
     let name = check.column.name.as_str();
-    check.is_worst_case() && name != "max" && !UTILISATION.contains(&name)
+    check.column.has_fixed_period()
+        || (check.is_worst_case() && name != "max" && !UTILISATION.contains(&name))
 }
 
 /// The slowest cycle that still fills when the last entry of a script begins, and the warm-up in milliseconds that
@@ -203,6 +206,7 @@ pub fn lengthen(
     let keeps_warmup = load.is_log()
         || is_fixed(TRAFFIC.warmup_ms.path)
         || has_script(scenario)
+        || checks.iter().any(|check| check.column.has_fixed_period())
         || counts.iter().any(|series| series.is_repeated() || !series.is_placed());
     let keeps_duration = load.is_log()
         || is_fixed(TRAFFIC.duration_ms.path)

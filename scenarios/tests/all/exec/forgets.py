@@ -3,6 +3,9 @@
 fresh: refuses timestamps that are more than 30 s off.
 expires: drops ids after 30 s, but only when it adds one.
 evicts: keeps the latest 20 ids.
+crowded: drops ids after 3 s while it has more than 20.
+unlucky: drops the 173rd id of a sender when the next arrives.
+renews: treats a refused id as the latest.
 clears: drops all ids once it has more than 20.
 sheds: refuses new packets once it has 20 ids.
 senders: keeps the ids of the latest eight senders.
@@ -30,6 +33,8 @@ def refusal(key: str, stamp_ms: int, now_ms: int) -> str | None:
     if key in added_ms:
         if "hangs" in MODES:
             signal.pause()
+        if "renews" in MODES:
+            added_ms[key] = added_ms.pop(key)
         return "replay"
     if "collides" in MODES and key.endswith(("-10", "-20", "-30", "-40", "-50")):
         return "replay"
@@ -38,6 +43,12 @@ def refusal(key: str, stamp_ms: int, now_ms: int) -> str | None:
     added_ms[key] = now_ms
     if "clears" in MODES and len(added_ms) > CAPACITY:
         added_ms.clear()
+    if "unlucky" in MODES and key.endswith("-174"):
+        added_ms.pop(key[:-1] + "3", None)
+    if "crowded" in MODES:
+        for old, at_ms in list(added_ms.items()):
+            if now_ms - at_ms > 3_000 and len(added_ms) > CAPACITY:
+                del added_ms[old]
     senders = list(dict.fromkeys(old.split("-")[0] for old in added_ms))
     if "senders" in MODES and len(senders) > 8:
         for old in [old for old in added_ms if old.startswith(senders[0] + "-")]:

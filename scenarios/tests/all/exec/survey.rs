@@ -59,6 +59,27 @@ fn a_result_can_be_required_and_replayed() {
 
 #[test]
 #[ignore = "needs python3"]
+fn a_requirement_is_tested_directly() {
+    for (modes, time, packets, code, expected) in [
+        // Each limit holds on its own.
+        ("crowded", "10s", 40, exit::METRIC_MISSED, "it accepted a replay of packet 1 after 40 newer"),
+        ("crowded", "10s", 10, exit::SUCCESS, "each after 10 newer packets and 9.99"),
+        ("crowded fresh", "1h", 5_000, exit::METRIC_MISSED, "it accepted a replay of packet 1"),
+        ("unlucky", "0s", 200, exit::METRIC_MISSED, "it accepted a replay of packet 173"),
+        // The replays of the test must not count against a cache, and the budget does not limit it.
+        ("evicts renews", "0s", 15, exit::SUCCESS, "with as many replays in between"),
+        ("", "0s", 200, exit::SUCCESS, "it refused 201 replays"),
+    ] {
+        let options = format!(
+            "--survey-budget 50 --require 'remembers.time>={time}' --require 'remembers.packets>={packets}'"
+        );
+        let text = single_spaced(&project().assert_run(&exec(&options, modes), code, "direct"));
+        assert!(text.contains(expected) && text.contains("the shortest memory"), "{text}");
+    }
+}
+
+#[test]
+#[ignore = "needs python3"]
 fn a_survey_replaces_the_hints_about_ages_and_long_runs() {
     for (option, is_surveyed) in [("--survey-budget 5", true), ("--no-survey", false)] {
         let text = project().assert_run(&exec(&format!("-v {option}"), ""), exit::SUCCESS, "PASSED");

@@ -10,6 +10,7 @@ mod random;
 mod recovery;
 mod repetitions;
 mod rest;
+mod scopes;
 
 use crate::common::{assert_exit, exit, groundhog_in, single_spaced, stdout_json};
 use groundhog_sim::plan::{FaultKind, Plan, When};

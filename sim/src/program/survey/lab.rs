@@ -55,7 +55,7 @@ pub(super) struct Lab<'a> {
     pub usual_answer: Option<&'static str>,
     /// The work of a new packet in a burst.
     pub work_per_packet: u64,
-    stop: &'a Arc<AtomicBool>,
+    pub stop: &'a Arc<AtomicBool>,
     /// The originals of the longest burst so far.
     longest_burst: usize,
 }

@@ -2,10 +2,12 @@
 //!
 //! A survey runs a few *experiments*, in which one node sends packets to another and an attacker replays them.
 //! `search` and `worst_case` choose them, `bench` builds their plans, `lab` runs them, and `summary` words the result.
+//! `direct` adds experiments for what the user requires.
 
 mod bench;
 #[cfg(feature = "external")]
 pub(crate) mod cause;
+mod direct;
 mod experiment;
 mod lab;
 mod ladder;
@@ -18,6 +20,7 @@ use super::guarantee::Guarantee;
 use crate::plan::Plan;
 use crate::run::RunError;
 use bench::Bench;
+pub use direct::{DirectTest, DirectVerdict, RequiredMemory};
 use lab::Lab;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -89,6 +92,9 @@ pub struct Survey {
     /// In newer packets that each have another sender. It is empty unless it is lower than `packets`.
     senders: Limit,
     restarts: Limit,
+    /// The first replay that was accepted in a direct test.
+    required: Limit,
+    direct_tests: Vec<(RequiredMemory, DirectTest)>,
     full: Option<Full>,
     refusals: Option<Refusals>,
     searched_uptime_us: u64,
@@ -116,10 +122,22 @@ impl Survey {
     /// packets, and the work that they cause in an external program. Setting `stop` ends the survey early.
     #[doc(hidden)]
     pub fn run(base: &Plan, budget: u64, stop: &Arc<AtomicBool>) -> Self {
+        Self::run_with_requirements(base, budget, &[], stop)
+    }
+
+    /// Like [`Self::run`], and then tests each requirement [directly](Self::direct_test), whatever the budget is.
+    #[doc(hidden)]
+    pub fn run_with_requirements(
+        base: &Plan,
+        budget: u64,
+        required: &[RequiredMemory],
+        stop: &Arc<AtomicBool>,
+    ) -> Self {
         let survey = Self { budget, stated: Guarantee::of(base), ..Self::default() };
         let Some(bench) = Bench::new(base) else { return survey };
         let mut lab = Lab::new(bench, survey, stop);
         lab.search();
+        lab.test_directly(required);
         lab.survey
     }
 
@@ -154,7 +172,7 @@ impl Survey {
     }
 
     /// The plans that show the results, named `time`, `packets`, `senders`, `restarts`, `capacity` and `refusals`. A
-    /// plan that could not be run to its end is named `aborted`.
+    /// plan that could not be run to its end is named `aborted`, and one that misses a requirement `required`.
     pub fn plans(&self) -> Vec<(&'static str, &Plan)> {
         let plans = [
             ("time", self.time.plan.as_ref()),
@@ -163,6 +181,7 @@ impl Survey {
             ("restarts", self.restarts.plan.as_ref()),
             ("capacity", self.full.as_ref().map(|full| &full.plan)),
             ("refusals", self.refusals.as_ref().map(|refusals| &refusals.plan)),
+            ("required", self.required.plan.as_ref()),
             ("aborted", self.error.as_ref().map(|(_, plan)| plan)),
         ];
         plans.into_iter().filter_map(|(name, plan)| Some((name, plan?))).collect()
@@ -171,7 +190,7 @@ impl Survey {
     /// Whether the program accepted a replay, refused a new packet, or could not be run.
     #[doc(hidden)]
     pub fn has_findings(&self) -> bool {
-        let limits = [&self.time, &self.packets, &self.senders, &self.restarts];
+        let limits = [&self.time, &self.packets, &self.senders, &self.restarts, &self.required];
         let forgets = limits.iter().any(|limit| limit.accepted.is_some());
         forgets || self.full.is_some() || self.refusals.is_some() || self.error.is_some()
     }

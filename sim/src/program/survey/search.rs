@@ -19,7 +19,7 @@ const MAX_OVERLAP: u64 = 40;
 
 /// The number of replays in a patrol is within these limits. Each takes an action in its plan.
 const MIN_LINKS: u64 = 16;
-const MAX_LINKS: u64 = 100_000;
+pub(super) const MAX_LINKS: u64 = 100_000;
 
 /// A patrol through the uptime gets the budget divided by this.
 const UPTIME_BUDGET_DIVISOR: u64 = 4;
@@ -160,7 +160,7 @@ impl Lab<'_> {
     }
 
     /// The ticks for which a packet stays fresh, if its sender's clock has this lead.
-    fn fresh_ticks(&self, lead_us: u64) -> u64 {
+    pub fn fresh_ticks(&self, lead_us: u64) -> u64 {
         let Some(lag_us) = self.survey.fresh_for_us else { return u64::MAX };
         (just_within_us(lag_us) + lead_us) / self.bench.interval_us
     }

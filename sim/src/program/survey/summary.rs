@@ -70,7 +70,7 @@ impl Survey {
             Some(false) => ", but not across a restart",
             None => "; the effect of a restart is unknown",
         };
-        format!("for {time}, through {packets}{restart}")
+        format!("for {time}, through {packets}{restart} (the shortest memory that the search saw)")
     }
 
     /// The range in which new packets kept being sent and replayed.
@@ -121,7 +121,12 @@ impl Survey {
     #[doc(hidden)]
     pub fn failing_plan(&self) -> Option<&'static str> {
         let horizon_us = self.stated.horizon_ms * 1_000;
-        let mut limits = vec![("packets", &self.packets), ("senders", &self.senders), ("time", &self.time)];
+        let mut limits = vec![
+            ("required", &self.required),
+            ("packets", &self.packets),
+            ("senders", &self.senders),
+            ("time", &self.time),
+        ];
         if self.stated.restarts == Restarts::Remember {
             limits.push(("restarts", &self.restarts));
         }
@@ -196,6 +201,14 @@ impl fmt::Display for Survey {
                 }
                 write!(f, " after {}{source}{while_fresh}", newer_packets(packets))?;
             }
+        }
+        if let Some(packets) = self.required.accepted {
+            let packet = count(self.required.replay.earlier_packets + 1);
+            write!(
+                f,
+                "\nin the test of a requirement, it accepts a replay of packet {packet} after {}",
+                newer_packets(packets)
+            )?;
         }
         if let Some(refusals) = &self.refusals {
             write!(f, "\n{}", refusals.describe())?;

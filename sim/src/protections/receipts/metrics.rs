@@ -109,7 +109,11 @@ impl ReceiptsInstrument {
                 if kind.is_introduction() {
                     let rate = config.introductions_per_s.get().into();
                     let burst = config.timing.introduction_burst.get().into();
-                    metrics.sample(INTRODUCTIONS, device.introductions.take(metrics.now(), rate, burst));
+                    metrics.sample_on(
+                        INTRODUCTIONS,
+                        Some(node),
+                        device.introductions.take(metrics.now(), rate, burst),
+                    );
                 }
             }
             ReceiptEvent::HandlerStarted { .. } => metrics.update(HANDLERS, node, |running| running + 1),

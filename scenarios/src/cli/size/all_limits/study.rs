@@ -331,7 +331,10 @@ impl<'a> Study<'a> {
         for requirement in &self.question.require {
             let check = requirement.resolve(&[metrics]).map_err(|why| format!("--require {why}"))?;
             let is_diluted = has_script(&self.scenario) && !cannot_be_diluted(&check);
-            if !self.lengths.is_empty() && (is_diluted || check.depends_on_duration()) {
+            // A longer run moves only random faults.
+            let keeps_period =
+                check.column.has_fixed_period() && (has_script(&self.scenario) || !self.has_faults);
+            if !self.lengths.is_empty() && !keeps_period && (is_diluted || check.depends_on_duration()) {
                 let text = &requirement.text;
                 return Err(format!(
                     "--require '{text}' would change its meaning in a long run: add --vary KEY=LO..HI"
@@ -409,7 +412,8 @@ impl<'a> Study<'a> {
         let target = unchecked_target_with(self.name, &self.arguments.plan_options, &settings)?;
         let names_recovery = self.question.require.iter().any(Requirement::names_recovery);
         let confirmed_kinds = Requirement::kinds_to_confirm(&self.question.require);
-        Ok(Target { probes_recovery: Some(names_recovery), confirmed_kinds, ..target })
+        let scoped_metrics = Requirement::scoped_metrics(&self.question.require);
+        Ok(Target { probes_recovery: Some(names_recovery), confirmed_kinds, scoped_metrics, ..target })
     }
 
     /// `seeds` are offsets from `--from`.
@@ -450,7 +454,7 @@ impl<'a> Study<'a> {
         Ok(Runs {
             scenario: scenario_of(&target).clone(),
             seeds,
-            metrics: Metrics::of(&pooled.totals),
+            metrics: pooled.metrics(),
             series,
             adjustments: pooled.totals.adjustments(),
             repeat: run_command(self.name, &settings, &format!(" --from {first_seed} --seeds {seeds}")),

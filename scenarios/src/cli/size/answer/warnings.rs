@@ -211,8 +211,18 @@ impl Analysis<'_> {
         ))
     }
 
-    /// Warns of a required metric that no trial reported, which may be misspelled.
+    /// Warns of a required metric that no trial reported, which may be misspelled, or whose scope was empty.
     fn never_counted_warning(&self) -> Option<String> {
+        for trial in self.trials {
+            if let Some(check) = self.checks.iter().find(|check| check.column.has_empty_scope(&trial.metrics))
+            {
+                let observed = check.describe_observed(&trial.metrics);
+                return Some(format!(
+                    "At {}, {observed}, so the requirement is not met.",
+                    self.readable(trial.value)
+                ));
+            }
+        }
         let mut names = self.checks.iter().map(|check| &check.column.name);
         let name = names.find(|name| self.trials.iter().all(|trial| trial.metrics.get(name).is_none()))?;
         Some(format!("No trial counted {name}, so it was taken as 0."))

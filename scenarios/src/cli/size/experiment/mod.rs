@@ -48,7 +48,7 @@ pub struct Experiment<'a> {
     pub by: Vec<Axis>,
     pub requirements: Vec<Requirement>,
     /// The metrics to report besides the required ones.
-    pub show: Vec<String>,
+    pub show: Vec<Selector>,
     pub sampling: Sampling,
     /// The precision of the search, and whether a confirmation follows it.
     pub options: Options,
@@ -119,7 +119,7 @@ impl<'a> Experiment<'a> {
             by: question.by,
             requirements,
             lifts_refusal_bound,
-            show: question.show,
+            show: Selector::parse_list(&question.show).map_err(|why| format!("--show {why}"))?,
             sampling,
             options: Options { precision_percent, confirm: vary.is_range && !skips_confirmation },
             long_run,
@@ -140,10 +140,12 @@ impl<'a> Experiment<'a> {
             settings.push(Setting { key: REFUSAL_BOUND.to_owned(), value: "100".to_owned() });
         }
         let names_recovery = self.requirements.iter().any(Requirement::names_recovery)
-            || self.show.iter().any(|metric| Selector::parse(metric).is_recovery());
+            || self.show.iter().any(Selector::is_recovery);
         let target = target_with(self.name, self.plan_options, &settings, self.first_seed)?;
         let confirmed_kinds = Requirement::kinds_to_confirm(&self.requirements);
-        Ok(Target { probes_recovery: Some(names_recovery), confirmed_kinds, ..target })
+        let mut scoped_metrics = Requirement::scoped_metrics(&self.requirements);
+        scoped_metrics.extend(self.show.iter().filter_map(|metric| metric.scoped.clone()));
+        Ok(Target { probes_recovery: Some(names_recovery), confirmed_kinds, scoped_metrics, ..target })
     }
 
     /// The settings that the first seed of `target` does not apply as requested.

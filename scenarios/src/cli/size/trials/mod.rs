@@ -270,13 +270,13 @@ impl Measurements {
             columns.push(check.column.clone());
             self.checks.push(check);
         }
-        let mut shown: Vec<&str> = experiment.show.iter().map(String::as_str).collect();
-        if shown.is_empty() {
-            shown.extend(DEFAULT_COLUMNS);
-            shown.retain(|name| Selector::parse(name).resolve(samples).is_ok());
+        if experiment.show.is_empty() {
+            columns.extend(
+                DEFAULT_COLUMNS.iter().filter_map(|name| Selector::parse(name).ok()?.resolve(samples).ok()),
+            );
         }
-        for name in shown {
-            columns.push(Selector::parse(name).resolve(samples).map_err(|why| format!("--show: {why}"))?);
+        for metric in &experiment.show {
+            columns.push(metric.resolve(samples).map_err(|why| format!("--show: {why}"))?);
         }
         for column in columns {
             if !self.columns.contains(&column) {

@@ -145,6 +145,7 @@ impl OpenTrial {
         let keeps_question = Series::all(&self.trial.scenario).is_empty()
             && !load.is_log()
             && !has_script(&self.trial.scenario)
+            && self.target.scoped_metrics.is_empty()
             && !checks.iter().any(|check| check.depends_on_duration() || check.column.is_whole_run_ratio());
         if !is_worthwhile || !keeps_question || experiment.varied.path() == duration.path {
             return None;
@@ -197,12 +198,13 @@ impl OpenTrial {
     /// Updates the trial's metrics, if it has new seeds.
     pub fn measure(&mut self, experiment: &Experiment<'_>, checks: &[Check]) -> Result<()> {
         let trial = &mut self.trial;
-        let totals = &self.pooled.as_ref().expect("every trial runs at least one seed").totals;
+        let pooled = self.pooled.as_ref().expect("every trial runs at least one seed");
+        let totals = &pooled.totals;
         if totals.seeds == trial.seeds {
             return Ok(());
         }
         trial.seeds = totals.seeds;
-        trial.metrics = Metrics::of(totals);
+        trial.metrics = pooled.metrics();
         trial.adjustments = totals.adjustments();
         trial.violated = totals.causes.keys().next().copied();
         trial.violating_seeds = totals.causes.values().map(|cause| cause.seeds).sum();

@@ -283,8 +283,7 @@ impl Simulation<'_> {
         let done = Work { trials: 1, seeds: trial_of_run.len() as u64, length: open_trials[0].length() };
         self.pace.record(&done, started.elapsed());
         let is_complete = results_by_run.iter().all(ran_to_end);
-        let metrics_by_run: Vec<Metrics> =
-            results_by_run.iter().map(|target_results| Metrics::of(&target_results.totals)).collect();
+        let metrics_by_run: Vec<Metrics> = results_by_run.iter().map(TargetResults::metrics).collect();
         for (trial_index, target_results) in trial_of_run.iter().zip(results_by_run) {
             open_trials[*trial_index].add_results(target_results);
         }

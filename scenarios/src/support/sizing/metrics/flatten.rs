@@ -5,6 +5,7 @@
 
 use super::overload::keeps_rising;
 use super::{BY_EXPERIMENT, Metric, Metrics};
+use crate::support::sizing::scope::{Quantity, ScopedTotal};
 use groundhog_reports::Totals;
 use groundhog_sim::figures::{Cell, CellValue, Shape, add_row};
 use groundhog_sim::latency::Latency;
@@ -140,6 +141,21 @@ impl Metrics {
         metrics
     }
 
+    /// Adds a metric with a scope, from the same seeds as the others.
+    pub fn add_scoped(&mut self, total: &ScopedTotal) {
+        let ScopedTotal { ref metric, messages, counted, period_ns, ref latencies } = *total;
+        if messages == 0 {
+            self.empty_scopes.push(metric.name());
+        }
+        if metric.quantity == Quantity::Latency {
+            let undelivered = messages - latencies.len();
+            self.add_percentiles(&|label| format!("{label}{}", metric.suffix), latencies, undelivered);
+        } else {
+            let period = Period { seeds: self.seeds, messages, seconds: period_ns as f64 / 1e9 };
+            self.add(&metric.name(), period.count(counted));
+        }
+    }
+
     /// Makes the metrics of the measured time cover the warm-up, for runs that ended in it.
     fn measure_warmup(&mut self, totals: &Totals) {
         let offered = count_in(totals, WARMUP, "offered");
@@ -230,7 +246,7 @@ impl Metrics {
         if let Some(Shape::Latency(classes)) = latency {
             classes.values().for_each(|class| pooled.add(class));
         }
-        self.add_percentiles("", &pooled.from_intended, undelivered);
+        self.add_percentiles(&str::to_owned, &pooled.from_intended, undelivered);
     }
 
     /// Adds the refusals of the warm-up to those of the measured time, if they matter.
@@ -256,7 +272,11 @@ impl Metrics {
                 // that has samples.
                 for (class, latency) in classes {
                     let late = if latency.from_intended.is_empty() { 0 } else { undelivered };
-                    self.add_percentiles(&format!("{id}.{class}."), &latency.from_intended, late);
+                    self.add_percentiles(
+                        &|label| format!("{id}.{class}.{label}"),
+                        &latency.from_intended,
+                        late,
+                    );
                 }
             }
             Shape::Sizes(sizes) => {

@@ -57,6 +57,8 @@ pub struct Metrics {
     pub lower_bounds: Vec<String>,
     /// The ids of the faults' costs that a run without the fault has checked for every seed.
     pub confirmed: BTreeSet<&'static str>,
+    /// The names of the metrics whose scope holds no message.
+    pub empty_scopes: Vec<String>,
     /// Whether a receiver admitted mail, which is service even if its application never took any.
     has_admitted_mail: bool,
     /// The samples of each percentile, by metric name.

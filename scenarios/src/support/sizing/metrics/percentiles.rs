@@ -73,8 +73,13 @@ impl Metrics {
         percentile(delivered, 0, percent * RANK_SCALE / 100).map(|ns| ns as u64)
     }
 
-    /// Adds the percentiles of reports (`LADDER`), `p95` and `max`, each named with `prefix`.
-    pub(super) fn add_percentiles(&mut self, prefix: &str, delivered: &Histogram<u64>, undelivered: u64) {
+    /// Adds the percentiles of reports (`LADDER`), `p95` and `max`, each under the name that `name_of` makes of its label.
+    pub(super) fn add_percentiles(
+        &mut self,
+        name_of: &dyn Fn(&str) -> String,
+        delivered: &Histogram<u64>,
+        undelivered: u64,
+    ) {
         let ladder = LADDER.iter().map(|step| (step.label, u64::from(step.per_100_000)));
         // Iterating over a histogram visits its empty buckets too, so do that only once.
         let buckets: Arc<[_]> = delivered
@@ -86,7 +91,7 @@ impl Metrics {
             let is_max = per_100_000 == RANK_SCALE;
             let has_enough_samples = || allowed(delivered.len() + undelivered, per_100_000, RANK_SCALE);
             let is_sparse = !is_max && !has_enough_samples();
-            let name = metric_name(&format!("{prefix}{label}"));
+            let name = metric_name(&name_of(label));
             self.add(&name, Metric::Time { ns, is_sparse });
             if !is_max {
                 self.percentiles.insert(

@@ -160,6 +160,7 @@ impl StreamsInstrument {
                 metrics.set(SENDER_TABLE, node, *streams);
             }
             EngineEvent::Quota { stream, charge, .. } => self.sample_quota(node, stream, &charge, metrics),
+            EngineEvent::TableUse { used } => super::usage::record_readings(node, used, metrics),
             _ => {}
         }
     }
@@ -171,7 +172,7 @@ impl StreamsInstrument {
         let buckets = self.quotas.entry(node).or_default().entry(stream).or_default();
         // A bucket takes nothing if too few tokens are left.
         let messages_in_use = buckets.messages.take(metrics.now(), quota.messages_per_s, quota.message_burst);
-        metrics.sample(QUOTA_BURST, messages_in_use);
+        metrics.sample_on(QUOTA_BURST, Some(node), messages_in_use);
         if charge.refused.is_none() {
             let bytes_in_use = buckets.bytes.take_many(
                 charge.data_bytes,
@@ -179,7 +180,7 @@ impl StreamsInstrument {
                 quota.bytes_per_s,
                 quota.byte_burst,
             );
-            metrics.sample(QUOTA_BYTES, bytes_in_use);
+            metrics.sample_on(QUOTA_BYTES, Some(node), bytes_in_use);
         }
     }
 }

@@ -4,6 +4,7 @@
 //! crash. The run is divided into time slices, and each holds the peak use of each limit over all nodes.
 
 use super::*;
+use crate::metrics::{Gauge, Metrics};
 use crate::sorted::SortedMap;
 use groundhog_engine::streams::TableUse;
 
@@ -20,6 +21,18 @@ const LIMITS: [(&str, &str, &str); 6] = [
     ("mail-in-custody", "mail in custody", "mails"),
 ];
 
+const fn use_per_limit(used: TableUse) -> UsePerLimit {
+    let TableUse { streams, fullest_slot, pool, inbox, own, custody } = used;
+    [fullest_slot, pool, inbox, own, streams, custody]
+}
+
+/// Keeps one node's report for the trace.
+pub(super) fn record_readings(node: NodeId, used: TableUse, metrics: &mut Metrics) {
+    for ((id, title, unit), value) in LIMITS.into_iter().zip(use_per_limit(used)) {
+        metrics.record_reading(Gauge::new(id, title, unit), Some(node), value.into());
+    }
+}
+
 /// Tracks the table use of all nodes.
 #[derive(Default)]
 pub struct Usage {
@@ -31,9 +44,7 @@ pub struct Usage {
 
 impl Usage {
     fn record(&mut self, node: NodeId, used: TableUse, now: &Now<'_>) {
-        let TableUse { streams, fullest_slot, pool, inbox, own, custody } = used;
-        // In the order of `LIMITS`.
-        let used = [fullest_slot, pool, inbox, own, streams, custody];
+        let used = use_per_limit(used);
         let slice = self.current_slice(now);
         *slice = max_each(*slice, used);
         self.latest.insert(node, used);
