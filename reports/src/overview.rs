@@ -3,6 +3,7 @@
 //! The terminal and the HTML report show the same lines. Each function that builds one returns `None` if the
 //! runs have nothing to report for it.
 
+use crate::effects::has_seen_every_recovery;
 use crate::format::{count, counted, duration};
 use crate::report::ScenarioFacts;
 use crate::sizing::Unit;
@@ -11,7 +12,7 @@ use groundhog_sim::cases::{CHECKED, SKIPPED};
 use groundhog_sim::figures::{Cell, Figure, LimitUse, Shape};
 use groundhog_sim::ledger::loss::LossCause;
 use groundhog_sim::metrics::{
-    BACKLOG, OTHER_CAUSES, PEAK_BACKLOG, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT,
+    BACKLOG, OTHER_CAUSES, PEAK_BACKLOG, REASONS, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT,
 };
 use groundhog_sim::plan::Plan;
 use groundhog_sim::protection;
@@ -78,7 +79,9 @@ pub(crate) fn explain_pass(plan: &Plan, totals: &Totals) -> String {
     };
     let is_checked =
         |id| named_count(totals, CHECKED, id) > Some(0) && named_count(totals, SKIPPED, id) <= Some(0);
-    if !totals.faults.is_empty() && is_checked("recovery/ready") && is_checked("recovery/delivers") {
+    let has_recovered =
+        is_checked("recovery/ready") && is_checked("recovery/delivers") && has_seen_every_recovery(totals);
+    if !totals.faults.is_empty() && has_recovered {
         text += ", and every node recovered";
     }
     if totals.dispatched < totals.intended {
@@ -91,7 +94,20 @@ pub(crate) fn explain_pass(plan: &Plan, totals: &Totals) -> String {
 
 /// The lost messages by cause, without those that were never sent to an external program.
 pub(crate) fn undelivered(totals: &Totals) -> BTreeMap<&'static str, u64> {
-    let mut losses = totals.losses.clone();
+    without_unsent(totals, totals.losses.clone())
+}
+
+/// Like [`undelivered`], by the finer reasons that the rest of a report uses, if the runs have recorded them all.
+pub(crate) fn undelivered_by_reason(totals: &Totals) -> BTreeMap<&'static str, u64> {
+    let is_complete =
+        |reasons: &&BTreeMap<_, u64>| reasons.values().sum::<u64>() == totals.losses.values().sum::<u64>();
+    without_unsent(
+        totals,
+        metric_counts(totals, REASONS).filter(is_complete).unwrap_or(&totals.losses).clone(),
+    )
+}
+
+fn without_unsent(totals: &Totals, mut losses: BTreeMap<&'static str, u64>) -> BTreeMap<&'static str, u64> {
     if tested(totals).is_external() {
         losses.remove(LossCause::NOT_READY.id());
         losses.remove(LossCause::SENDER_CRASH.id());
@@ -319,6 +335,9 @@ fn changed_limits(totals: &Totals) -> Option<String> {
 
 /// A value of the key `path`: its word if the key has words, and otherwise the number.
 fn setting_value(path: &str, value: u64) -> String {
+    if (path, value) == ("config.quota_messages_per_s", 0) {
+        return "unlimited".to_owned();
+    }
     let protections = protection::all();
     let mut keys = protections.iter().flat_map(|protection| protection.vocabulary().keys());
     let text = keys.find(|key| key.path == path).map(|key| key.format(value.cast_signed()));

@@ -111,7 +111,7 @@ impl<'a> MetricKey<'a> {
             [.., "samples" | "min_ns" | "limit"] | [.., UNCORRECTED | "production", _] => true,
             // These describe the test, and not the protection.
             ["events" | "simulated_ns"] | [CHECKED | SKIPPED | UNSERVED | "coverage", ..] => true,
-            [id, "met" | "idle"] => id.starts_with(EFFECT_PREFIX),
+            [id, "met" | "idle" | "links"] => id.starts_with(EFFECT_PREFIX),
             _ => self.counts_handlers() || self.id().starts_with("groundhog-"),
         }
     }

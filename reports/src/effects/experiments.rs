@@ -4,7 +4,10 @@ use super::label;
 use crate::format::count;
 use crate::overview::format_period;
 use crate::totals::Totals;
-use groundhog_sim::metrics::{FaultEffect, Removal};
+use groundhog_sim::figures::Shape;
+use groundhog_sim::metrics::{
+    CUSTODY_STALL, Delays, FaultEffect, LOCKOUT, REMOVAL_PREFIX, Removal, SHORTENED_SUFFIX,
+};
 
 impl Totals {
     /// The result of the runs without one kind of fault, if they were asked for.
@@ -16,7 +19,8 @@ impl Totals {
 }
 
 /// The changes that differ from the traced costs, such as `30 fewer messages are refused`.
-pub(super) fn disagreement(effect: &FaultEffect, removal: &Removal) -> Option<String> {
+pub(super) fn disagreement(totals: &Totals, kind: &str, effect: &FaultEffect) -> Option<String> {
+    let removal = totals.removal(kind)?;
     let mut clauses = Vec::new();
     for ((outcome, traced), fewer) in
         Removal::COUNTS.into_iter().zip(Removal::traced(effect)).zip(removal.fewer)
@@ -25,15 +29,45 @@ pub(super) fn disagreement(effect: &FaultEffect, removal: &Removal) -> Option<St
             clauses.push(describe_change(outcome, fewer, clauses.is_empty()));
         }
     }
+    if removal.faster.messages > effect.delayed {
+        clauses.push(describe_delays(removal.faster, "sooner"));
+    }
+    // Any change of a run delays some messages, which matters only if the kind would otherwise seem harmless.
+    if removal.slower.messages > 0 && clauses.is_empty() && effect.undelivered() + effect.delayed == 0 {
+        clauses.push(describe_delays(removal.slower, "later"));
+    }
     if removal.sooner_ns > 0 {
         let bound = if removal.is_lower_bound { "at least " } else { "" };
         clauses.push(format!(
-            "the recovery from another fault is {bound}{} shorter",
+            "{} is {bound}{} shorter",
+            shortened_recovery(totals, kind),
             format_period(removal.sooner_ns)
         ));
     }
     let last = clauses.pop()?;
     Some(if clauses.is_empty() { last } else { format!("{}, and {last}", clauses.join(", ")) })
+}
+
+fn describe_delays(delays: Delays, direction: &str) -> String {
+    let time = format_period(delays.longest_ns);
+    match delays.messages {
+        1 => format!("1 message arrives {time} {direction}"),
+        messages => format!("{} messages arrive up to {time} {direction}", count(messages)),
+    }
+}
+
+/// Each seed can name another kind, and results of earlier releases name none.
+fn shortened_recovery(totals: &Totals, kind: &str) -> String {
+    let total = totals.figures.get(format!("{REMOVAL_PREFIX}{kind}{SHORTENED_SUFFIX}").as_str());
+    let Some(Shape::Counts(others)) = total.map(|total| &total.figure.shape) else {
+        return "the recovery from another fault".to_owned();
+    };
+    let describe = |other: &&str| match *other {
+        LOCKOUT => "the lockout".to_owned(),
+        CUSTODY_STALL => "the custody stall".to_owned(),
+        other => format!("the recovery from the {}", label(other)),
+    };
+    Vec::from_iter(others.keys().map(describe)).join(" or ")
 }
 
 fn describe_change(outcome: &str, fewer: i64, is_first: bool) -> String {

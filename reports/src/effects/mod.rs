@@ -14,7 +14,7 @@ use groundhog_sim::cases::{CHECKED, UNSERVED};
 use groundhog_sim::figures::{Cell, LimitUse, Shape};
 use groundhog_sim::metrics::{
     CUSTODY_STALL, EFFECT_PREFIX, FLOOD, FULL_DISK, FaultEffect, LARGEST_FLOOD, LOCKOUT, LOWER_BOUNDS,
-    OTHER_CAUSES, OVER_BUDGET, Removal, lockout_ns,
+    MAIL_TAKING, OTHER_CAUSES, OVER_BUDGET, RANGE_PREFIX, Removal, TimeRange, lockout_ns,
 };
 use std::cmp::Reverse;
 
@@ -42,6 +42,8 @@ pub(crate) struct Effect {
     measured: FaultEffect,
     is_recovery_lower_bound: bool,
     removal: Option<Removal>,
+    /// What changes without it, if that is not what was traced to it.
+    disagreement: Option<String>,
 }
 
 /// What is known about a kind to which no cost is traced.
@@ -76,23 +78,18 @@ impl Effect {
         self.kind == CUSTODY_STALL || COST_COLUMNS.iter().any(|(_, value)| value(&self.measured) > 0)
     }
 
-    /// What changes without it, if that is not what was traced to it.
-    fn disagreement(&self) -> Option<String> {
-        experiments::disagreement(&self.measured, self.removal.as_ref()?)
-    }
-
     fn is_confirmed(&self) -> bool {
         self.removal.is_some_and(|removal| removal.is_complete())
     }
 
-    /// The messages that met it, and failed or were late for no recorded cause. The experiment settles the failures.
+    /// The messages that met it, and failed or were late for no recorded cause. The experiment settles them.
     fn messages_in_doubt(&self) -> u64 {
-        self.measured.untraced_late + if self.is_confirmed() { 0 } else { self.measured.untraced }
+        if self.is_confirmed() { 0 } else { self.measured.untraced + self.measured.untraced_late }
     }
 
     /// `None` if tracing or the experiment has found a cost.
     fn standing(&self) -> Option<Standing> {
-        if self.has_cost() || self.disagreement().is_some() {
+        if self.has_cost() || self.disagreement.is_some() {
             None
         } else if self.messages_in_doubt() > 0 {
             Some(Standing::Unknown)
@@ -134,11 +131,20 @@ impl Effect {
             .map(|(name, value)| (name, value(&self.measured)))
             .filter(|(_, messages)| *messages > 0);
         let costs = Vec::from_iter(costs.map(|(name, messages)| format!("{} {name}", count(messages))));
-        match (self.standing(), self.disagreement()) {
+        match (self.standing(), &self.disagreement) {
             _ if !costs.is_empty() => costs.join(", "),
             (Some(standing), _) => standing.label().to_owned(),
             (None, Some(change)) if !self.has_cost() => format!("without it, {change}"),
             (None, _) => self.recovery(),
+        }
+    }
+
+    /// How often it struck, with the unit if that is not the fault as a whole.
+    fn strikes(&self) -> String {
+        match self.measured {
+            FaultEffect { links: links @ 2.., .. } => counted(links, "link"),
+            FaultEffect { struck: 0, packets: 0, .. } => BLANK.to_owned(),
+            FaultEffect { struck, packets, .. } => count(struck + packets),
         }
     }
 
@@ -161,6 +167,12 @@ fn is_lower_bound(totals: &Totals, metric: &str) -> bool {
     matches!(shape, Some(Shape::Counts(metrics)) if metrics.contains_key(metric))
 }
 
+/// Whether the runs have seen the end of every recovery and lockout.
+pub(crate) fn has_seen_every_recovery(totals: &Totals) -> bool {
+    !is_lower_bound(totals, &format!("{LOCKOUT}.longest"))
+        && effects(totals).iter().all(|effect| !effect.is_recovery_lower_bound)
+}
+
 /// An entry for each kind of fault in the plans, the worst first. Delays only break ties.
 pub(crate) fn effects(totals: &Totals) -> Vec<Effect> {
     let measured = totals.figures.iter().filter_map(|(id, total)| FaultEffect::read(id, &total.figure));
@@ -169,7 +181,8 @@ pub(crate) fn effects(totals: &Totals) -> Vec<Effect> {
         let is_unlisted = measured.unrecovered > 0 && !totals.figures.contains_key(LOWER_BOUNDS);
         let is_listed = is_lower_bound(totals, &format!("{EFFECT_PREFIX}{kind}.recovery"));
         let removal = totals.removal(kind);
-        Effect { kind, measured, is_recovery_lower_bound: is_listed || is_unlisted, removal }
+        let disagreement = experiments::disagreement(totals, kind, &measured);
+        Effect { kind, measured, is_recovery_lower_bound: is_listed || is_unlisted, removal, disagreement }
     }));
     effects.sort_by_key(|Effect { kind, measured, .. }| {
         (Reverse((measured.undelivered() + measured.duplicated, measured.delayed)), *kind)
@@ -180,8 +193,8 @@ pub(crate) fn effects(totals: &Totals) -> Vec<Effect> {
 /// A row for each kind that had a cost. Columns without a number are left out.
 pub(crate) fn cost_table(effects: &[Effect], is_detailed: bool) -> Section {
     let costly = Vec::from_iter(effects.iter().filter(|effect| effect.has_cost()));
-    let mut headings = vec!["fault"];
-    let mut rows = Vec::from_iter(costly.iter().map(|effect| vec![label(effect.kind)]));
+    let mut headings = vec!["fault", "struck"];
+    let mut rows = Vec::from_iter(costly.iter().map(|effect| vec![label(effect.kind), effect.strikes()]));
     let mut add_column = |(heading, value): CostColumn, format: fn(u64) -> String| {
         let values = costly.iter().map(|effect| value(&effect.measured));
         if values.clone().any(|value| value > 0) {
@@ -191,7 +204,6 @@ pub(crate) fn cost_table(effects: &[Effect], is_detailed: bool) -> Section {
             }
         }
     };
-    add_column(("struck", |effect| effect.struck + effect.packets), count);
     COST_COLUMNS.into_iter().for_each(|column| add_column(column, count));
     if is_detailed {
         add_column(("overtaken", |effect| effect.overtaken), count);
@@ -208,7 +220,7 @@ pub(crate) fn lines(totals: &Totals, effects: &[Effect]) -> Vec<(String, String)
     for effect in effects {
         let sentence =
             |change| (EXPERIMENT.to_owned(), format!("without the {}, {change}", label(effect.kind)));
-        lines.extend(effect.disagreement().map(sentence));
+        lines.extend(effect.disagreement.as_ref().map(sentence));
     }
     let removals = Vec::from_iter(effects.iter().filter_map(|effect| Some((effect.kind, effect.removal?))));
     lines.push((EXPERIMENT.to_owned(), experiments::omissions(&removals)));
@@ -226,6 +238,9 @@ pub(crate) fn lines(totals: &Totals, effects: &[Effect]) -> Vec<(String, String)
             FLOOD => flood_remark(totals),
             FULL_DISK => disk_space(totals).map(full_disk_remark),
             CUSTODY_STALL => custody_remark(totals, effect),
+            MAIL_TAKING if effect.has_cost() => {
+                Some("an application took no mail, or took it late".to_owned())
+            }
             _ => None,
         });
         if measured.overrun_ns > 0 {
@@ -234,10 +249,33 @@ pub(crate) fn lines(totals: &Totals, effects: &[Effect]) -> Vec<(String, String)
         }
         lines.push((label(kind), remarks.join("; ")));
     }
+    if let Some(kinds) = kinds_with(totals, effects, |range| range.is_probed && !range.is_never_served) {
+        let remark =
+            format!("a second run timed the recovery from the {kinds}, by repeating failed messages");
+        lines.push(("probed".to_owned(), remark));
+    }
+    if let Some(kinds) = kinds_with(totals, effects, |range| range.is_never_served) {
+        lines.push((
+            UNSERVED.to_owned(),
+            format!("after the {kinds}, a sender was still not served when its probes ended"),
+        ));
+    }
     lines.extend(cases::unserved(totals).map(|remark| (UNSERVED.to_owned(), remark)));
     lines.extend(rest_remark(totals).map(|remark| ("rest".to_owned(), remark)));
     lines.retain(|(_, text)| !text.is_empty());
     lines
+}
+
+/// Names the kinds with a cost whose recoveries `is_wanted` selects.
+fn kinds_with(totals: &Totals, effects: &[Effect], is_wanted: fn(TimeRange) -> bool) -> Option<String> {
+    let range = |kind: &str| {
+        let id = format!("{RANGE_PREFIX}{EFFECT_PREFIX}{kind}.recovery");
+        TimeRange::read(&totals.figures.get(id.as_str())?.figure)
+    };
+    let wanted =
+        effects.iter().filter(|effect| effect.has_cost() && range(effect.kind).is_some_and(is_wanted));
+    let kinds = Vec::from_iter(wanted.map(|effect| label(effect.kind)));
+    (!kinds.is_empty()).then(|| kinds.join(" and the "))
 }
 
 /// The sum of one column of a table.

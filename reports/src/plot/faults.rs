@@ -84,15 +84,26 @@ impl<'a> Faults<'a> {
 
     /// Adds background bands for the faults, and for the recoveries from them.
     pub fn shade(&self, plot: &mut Plot) {
-        self.shade_faults(plot);
+        let faults = self.fault_bands(&plot.y_axis);
         let y_range = (plot.y_axis.from, plot.y_axis.until);
         // Overlapping shades would hide the data, so only the kind with the longest recovery gets one.
         let longest = self.recoveries.iter().max_by_key(|(_, spans)| spans.iter().map(Span::length_ns).max());
         if let Some((kind, _)) = longest {
             let name = format!("recovery from {}", label(kind));
             let shade = |band| Band { name: name.clone(), opacity: BASE_OPACITY, y_range, ..band };
-            plot.bands.extend(self.recovery_bands(kind, 0).into_iter().map(shade));
+            let bands = self.recovery_bands(kind, 0).into_iter().map(shade);
+            plot.bands.extend(bands.flat_map(|band| self.parts_between(&faults, &band)));
         }
+        plot.bands.extend(faults);
+    }
+
+    /// The visible parts of `band` that none of `faults` covers. Two shades in one place would look like one.
+    fn parts_between(&self, faults: &[Band], band: &Band) -> Vec<Band> {
+        let (from, until) = band.x_range;
+        let starts = [from].into_iter().chain(faults.iter().map(|fault| fault.x_range.1.max(from)));
+        let ends = faults.iter().map(|fault| fault.x_range.0.min(until)).chain([until]);
+        let gaps = starts.zip(ends).filter(|(start, end)| end - start >= to_f64(self.column_ns));
+        gaps.map(|x_range| Band { x_range, ..band.clone() }).collect()
     }
 
     /// Names each fault above the moment at which it begins, if there are few enough to tell apart.
@@ -124,8 +135,8 @@ impl<'a> Faults<'a> {
         bars.iter().map(band).collect()
     }
 
-    /// Adds bands that darken with the number of active faults.
-    fn shade_faults(&self, plot: &mut Plot) {
+    /// Bands that darken with the number of active faults, in order of time.
+    fn fault_bands(&self, y_axis: &Axis) -> Vec<Band> {
         let column_of = |ns: u64| (ns.min(self.until_ns) / self.column_ns) as usize;
         let is_short = |spans: &[Span]| {
             let bars = merge_into_bars(spans, self.column_ns);
@@ -152,22 +163,24 @@ impl<'a> Faults<'a> {
         // Adjacent columns with the same active faults form one band.
         let x_of = |column: u64| to_f64(column) * to_f64(self.column_ns);
         let mut start_column = 0;
+        let mut bands = Vec::new();
         for columns in active_by_column.chunk_by(|left, right| left == right) {
             let end_column = start_column + columns.len() as u64;
             let active = &columns[0];
             if !active.is_empty() {
                 let shaded_faults = active.len().min(MAX_SHADED_FAULTS);
-                plot.bands.push(Band {
+                bands.push(Band {
                     name: legend.clone(),
                     tooltip: tooltip(active.iter().map(|index| spans[*index])),
                     colour: FAULT,
                     opacity: BASE_OPACITY + OPACITY_PER_FAULT * to_f64(shaded_faults as u64),
                     x_range: (x_of(start_column), x_of(end_column)),
-                    y_range: (plot.y_axis.from, plot.y_axis.until),
+                    y_range: (y_axis.from, y_axis.until),
                 });
             }
             start_column = end_column;
         }
+        bands
     }
 
     /// A timeline with a row for each kind that struck, whose caption says what it cost. Returns `None` if none

@@ -11,8 +11,8 @@ use groundhog_sim::figures::{ByName, Cell, CellValue, LimitUse, Shape};
 use groundhog_sim::latency::{LADDER, Latency, percentile};
 use groundhog_sim::metrics::{
     BACKLOG_TROUGHS, FAULT_SIZES, FOOTPRINT, FaultEffect, LARGEST_FLOOD, LOCKOUT, LOWER_BOUNDS, MET_TRAFFIC,
-    OTHER_CAUSES, OUTCOMES, RECOVERY, REMOVAL_PREFIX, RISING_GAUGES, STEADY_LATENCY, UNMET_ENTRIES, WARMUP,
-    WARMUP_REFUSALS, lockout_ns,
+    OTHER_CAUSES, OUTCOMES, RANGE_PREFIX, REASONS, RECOVERY, REMOVAL_PREFIX, RISING_GAUGES, STEADY_LATENCY,
+    UNMET_ENTRIES, WARMUP, WARMUP_REFUSALS, lockout_ns,
 };
 use groundhog_sim::program::Survey;
 use hdrhistogram::Histogram;
@@ -22,8 +22,8 @@ use std::collections::BTreeMap;
 /// The tables of lost messages, of each metric, of limits, of cases by invariant, and of deviations.
 pub(crate) fn sections(totals: &Totals) -> Vec<Section> {
     let mut sections = vec![
-        counts_with_shares("messages", &overview::undelivered(totals))
-            .with_id_and_title("not delivered", "Lost, by cause"),
+        counts_with_shares("messages", &overview::undelivered_by_reason(totals))
+            .with_id_and_title("not delivered", "Not delivered, by reason"),
     ];
     sections.extend(totals.metrics().filter_map(|(id, total)| metric_section(id, total)));
     for section in &mut sections {
@@ -104,8 +104,9 @@ fn limit_row(total: &FigureTotal, used: LimitUse, seeds: u64) -> Vec<StyledCell>
 }
 
 /// Metrics that only carry data for other parts of Groundhog, and are never shown as tables.
-const INTERNAL_METRICS: [&str; 10] = [
+const INTERNAL_METRICS: [&str; 11] = [
     OUTCOMES,
+    REASONS,
     UNMET_ENTRIES,
     LARGEST_FLOOD,
     LOWER_BOUNDS,
@@ -125,6 +126,7 @@ fn metric_section(id: &'static str, total: &FigureTotal) -> Option<Section> {
         || id == OTHER_CAUSES
         || (id == LOCKOUT && lockout_ns(figure).is_some())
         || id.starts_with(REMOVAL_PREFIX)
+        || id.starts_with(RANGE_PREFIX)
         || FaultEffect::read(id, figure).is_some();
     if is_shown_elsewhere || INTERNAL_METRICS.contains(&id) {
         return None;

@@ -14,7 +14,7 @@ use crate::support::registration::REGISTERED;
 use crate::support::target::unknown_name_error;
 use clap::Args;
 use groundhog_reports::{Exit, table};
-use groundhog_sim::metrics::{EFFECT_PREFIX, REMOVAL_PREFIX};
+use groundhog_sim::metrics::{EFFECT_PREFIX, RANGE_PREFIX, REMOVAL_PREFIX};
 use groundhog_sim::plan::script;
 use std::collections::BTreeMap;
 
@@ -83,6 +83,7 @@ impl<'t> Index<'t> {
         }
         let name = name.strip_prefix(EFFECT_PREFIX).unwrap_or(name);
         let name = if name.starts_with(REMOVAL_PREFIX) { "experiment" } else { name };
+        let name = if name.starts_with(RANGE_PREFIX) { "recovery" } else { name };
         // The fields of a script are described with its kinds.
         let is_field = name.split('.').next() == Some(script::SECTION) && self.look_up(name).is_none();
         let name = if is_field { script::SECTION } else { name };

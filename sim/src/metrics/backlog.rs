@@ -49,11 +49,20 @@ pub(super) struct Backlog {
     stretches: PagedMap<u64, Stretch>,
     /// When the latest stretch began, and the first stretch that began then.
     latest_start: Option<(SimTime, NonZeroU32)>,
+    /// The messages that were waiting for a paused sender, and so were added only later.
+    past_waits: Vec<Range<Part>>,
 }
 
 impl Backlog {
     pub fn new(window: Option<Range<SimTime>>, slices: Slices) -> Self {
-        Self { window, slices, unsettled: 0, stretches: PagedMap::default(), latest_start: None }
+        Self {
+            window,
+            slices,
+            unsettled: 0,
+            stretches: PagedMap::default(),
+            latest_start: None,
+            past_waits: Vec::new(),
+        }
     }
 
     pub fn unsettled(&self) -> u64 {
@@ -63,6 +72,10 @@ impl Backlog {
     pub fn add(&mut self, now: SimTime) {
         self.unsettled += 1;
         self.record_level(now);
+    }
+
+    pub fn add_past_wait(&mut self, wait: Range<SimTime>) {
+        self.past_waits.push(self.part(wait.start)..self.part(wait.end));
     }
 
     /// Removes a message that is delivered.
@@ -145,6 +158,13 @@ impl Backlog {
             if stretch.start.phase != Phase::Later {
                 at_end = last;
             }
+        }
+        for Range { start, end } in &self.past_waits {
+            for level in &mut highest[usize::from(start.slice)..usize::from(end.slice)] {
+                *level += 1;
+            }
+            at_start += u64::from(start.phase == Phase::WarmUp && end.phase != Phase::WarmUp);
+            at_end += u64::from(start.phase != Phase::Later && end.phase == Phase::Later);
         }
         let peak = highest.iter().copied().max().unwrap_or(0);
         let edges = Shape::Counts([("at-start", at_start), ("at-end", at_end)].into());

@@ -160,7 +160,11 @@ impl Journey {
         let route = &self.route;
         let (loss, fault) = match &self.setback {
             Some(setback) if self.keeper != Some(Keeper::Receiver) => return Setback::clone(setback),
-            _ if route.is_mail => (STILL_HELD, causes.custody_stall(route.receiver).or(self.diverted_by)),
+            _ if route.is_mail => {
+                let is_admitted = self.keeper == Some(Keeper::Receiver);
+                let application = if is_admitted { causes.slow_application(route.receiver) } else { None };
+                (STILL_HELD, application.or(causes.custody_stall(route.receiver)).or(self.diverted_by))
+            }
             _ => (UNEXPLAINED, causes.delay(route)),
         };
         let failure = Failure { kind: FailureKind::Waiting, reason: "in-flight", loss, is_routine: false };

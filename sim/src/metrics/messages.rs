@@ -10,7 +10,7 @@ use super::journey::{Failure, FailureKind, Journey, Setback};
 use super::record::{MessageLog, MessageRecord};
 use super::series::MessageSeries;
 use super::slices::Slices;
-use super::{OUTCOMES, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, WARMUP, WARMUP_REFUSALS};
+use super::{OUTCOMES, REASONS, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, WARMUP, WARMUP_REFUSALS};
 use crate::figures::{Figure, Shape};
 use crate::latency::Latency;
 use crate::ledger::causes::{Causes, Route};
@@ -96,7 +96,8 @@ impl Messages {
     }
 
     fn record_activity(&mut self, now: SimTime) {
-        self.activity.get_or_insert(now..now).end = now;
+        let activity = self.activity.get_or_insert(now..now);
+        *activity = activity.start.min(now)..activity.end.max(now);
     }
 
     pub fn count_outcome(&mut self, name: &'static str, messages: u64) {
@@ -114,7 +115,13 @@ impl Messages {
         self.series.offer(offered_at);
         self.counts_at(offered_at).offered += 1;
         self.record_activity(offered_at);
-        self.backlog.add(offered_at);
+        let now = self.effects.causes.now;
+        self.backlog.add(now);
+        if offered_at < now {
+            self.effects.causes.record_late_handover(from, offered_at);
+            self.backlog.add_past_wait(offered_at..now);
+            self.record_activity(now);
+        }
     }
 
     pub fn record(&mut self, message: MessageId) -> Option<&mut MessageRecord> {
@@ -205,10 +212,12 @@ impl Messages {
     pub fn conclude(&mut self, outcome: &mut Outcome) {
         let undelivered = std::mem::take(&mut self.undelivered);
         let mut losses = BTreeMap::new();
+        let mut reasons = BTreeMap::new();
         for (message, journey @ Journey { route, .. }) in undelivered.iter() {
             let mut setback = journey.conclusion(&self.effects.causes);
             setback.met.extend(setback.fault);
             self.effects.never_delivered(message, route, &setback);
+            *reasons.entry(setback.failure.reason).or_default() += 1;
             let Setback { failure, fault, at: failed_at, latest_at: ended_at, latest_failure, met } = setback;
             self.count_outcome(failure.kind.id(), 1);
             if failure.kind == FailureKind::Waiting
@@ -241,6 +250,10 @@ impl Messages {
                 };
             }
         }
+        if !reasons.is_empty() {
+            let figure = Figure::new("Not delivered, by reason", "messages", Shape::Counts(reasons));
+            outcome.figures.insert(REASONS, figure);
+        }
         // The monitor of a third-party protection may have counted its messages itself.
         if outcome.intended == 0 {
             outcome.intended = self.counts.iter().map(|counts| counts.offered).sum();
@@ -255,6 +268,7 @@ impl Messages {
             }
             let Causes { spans, now, .. } = &self.effects.causes;
             log.faults = spans.iter().map(|(_, period)| (period.kind, period.span(*now))).collect();
+            log.usual_latency_ns = self.effects.causes.usual_latency_ns();
         }
     }
 

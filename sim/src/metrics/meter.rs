@@ -54,11 +54,17 @@ impl Meter {
         Self { instrument, metrics }
     }
 
-    /// Reads one event, and returns the messages that are no longer in flight because of it.
-    pub fn event(&mut self, now: SimTime, event: &Event<'_>) -> impl Iterator<Item = Settled> {
+    /// Reads one event, and returns the messages that are no longer in flight because of it. If the event offers a
+    /// message, the workload meant to send that at `intended_at`.
+    pub fn event(
+        &mut self,
+        now: SimTime,
+        event: &Event<'_>,
+        intended_at: SimTime,
+    ) -> impl Iterator<Item = Settled> {
         let metrics = &mut self.metrics;
         metrics.now = now;
-        record_common_event(metrics, now, event);
+        record_common_event(metrics, now, event, intended_at);
         self.instrument.event(event, metrics);
         std::iter::from_fn(|| metrics.messages.settled.pop())
     }
@@ -142,12 +148,12 @@ impl Meter {
 }
 
 /// Records what an event means for the metrics of any protection.
-fn record_common_event(metrics: &mut Metrics, now: SimTime, event: &Event<'_>) {
+fn record_common_event(metrics: &mut Metrics, now: SimTime, event: &Event<'_>, intended_at: SimTime) {
     metrics.causes().event(now, event);
     match *event {
         Event::Intended { message, node, to, lane } => {
             let class = metrics.lanes.get(usize::from(lane.0)).unwrap_or(&"traffic");
-            metrics.messages.offer(message, Route::new(now, node, to, lane), class)
+            metrics.messages.offer(message, Route::new(intended_at, node, to, lane), class)
         }
         Event::FrameSent { message: Some(message), from, to, channel, .. } => {
             if let Some((journey, _)) = metrics.messages.journey(message) {

@@ -40,8 +40,8 @@ pub(crate) use capacity::{CapacityMeter, LossLimit};
 pub use capacity::{RECOVERY, UTILISATION};
 #[doc(hidden)]
 pub use effects::{
-    ConfirmedKinds, EFFECT_PREFIX, FaultEffect, LOCKOUT, OTHER_CAUSES, REMOVAL_PREFIX, Removal,
-    UNMET_ENTRIES, confirm_costs, lockout_ns, unmet_entries,
+    ConfirmedKinds, Delays, EFFECT_PREFIX, FaultEffect, LOCKOUT, OTHER_CAUSES, RANGE_PREFIX, REMOVAL_PREFIX,
+    Removal, SHORTENED_SUFFIX, TimeRange, UNMET_ENTRIES, confirm_costs, lockout_ns, unmet_entries,
 };
 pub(crate) use effects::{UnseenRecovery, adopt_recoveries, outages, plan_without};
 pub use gauge::Gauge;
@@ -78,6 +78,9 @@ pub const THROUGHPUT: &str = "throughput";
 /// [`ADMITTED_MAIL`].
 #[doc(hidden)]
 pub const OUTCOMES: &str = "groundhog-outcomes";
+/// Counts of the undelivered messages of the whole run, by the reason of their first failure.
+#[doc(hidden)]
+pub const REASONS: &str = "groundhog-reasons";
 /// The mail that a receiver has admitted, whether or not its application took it.
 #[doc(hidden)]
 pub const ADMITTED_MAIL: &str = "admitted-mail";
@@ -115,6 +118,9 @@ pub const FLOOD: &str = "flood";
 /// The kind of a [`FaultEffect`] in which a node's full custody refuses mail.
 #[doc(hidden)]
 pub const CUSTODY_STALL: &str = "custody-stall";
+/// The kind of a [`FaultEffect`] in which a node's application takes no mail, or takes it late.
+#[doc(hidden)]
+pub const MAIL_TAKING: &str = "mail-taking";
 /// The reason of a message whose batch failed because the store had used up its budget.
 #[doc(hidden)]
 pub const OVER_BUDGET: &str = "over-budget";

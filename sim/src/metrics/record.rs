@@ -48,6 +48,7 @@ pub struct MessageLog {
     pub(super) faults: Vec<(&'static str, Span)>,
     /// By node and gauge id. Only a run with a timeline keeps them, and a third party's samples have no node.
     pub gauges: Option<BTreeMap<(Option<NodeId>, &'static str), GaugeTrack>>,
+    pub(super) usual_latency_ns: u64,
 }
 
 impl MessageLog {

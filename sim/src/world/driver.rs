@@ -134,6 +134,9 @@ impl World {
         {
             // Entries for a paused machine wait until it resumes.
             self.node(node).held_while_paused.push(entry);
+            if let QueueEntry::Act { index, ordinal } = entry {
+                self.pacer.overdue.add(index, ordinal, self.timeline.now());
+            }
             return;
         }
         match entry {
@@ -147,11 +150,13 @@ impl World {
             // stopped by then, and only its backlog is processed.
             QueueEntry::Act { .. } if self.drain.is_some() || self.is_in_aftermath() => {}
             QueueEntry::Act { index, ordinal } => {
+                self.pacer.overdue.begin_action(index, ordinal);
                 // The pacer queues the action's later messages, and the protection performs this one.
                 self.pacer.schedule_next(index, &mut self.timeline);
                 self.ineffective.is_current_action = false;
                 self.protection().act(self, index, ordinal);
                 self.ineffective.end_action(index as usize);
+                self.pacer.overdue.end_action();
             }
             QueueEntry::FaultBegin(index) => self.begin_fault(index as usize),
             QueueEntry::FaultEnd(index) => self.end_fault(index as usize),

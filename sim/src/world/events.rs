@@ -40,10 +40,11 @@ impl World {
             self.meter.as_ref().map(Meter::spans),
             clock_difference_ms,
         );
+        let intended_at = self.intended_at();
         if let Some(meter) = &mut self.meter {
             // A message is settled once it has been delivered or lost. A closed-loop sender then sends
             // another in its place.
-            for settled in meter.event(self.timeline.now(), event) {
+            for settled in meter.event(self.timeline.now(), event, intended_at) {
                 self.pacer.replace_settled(settled, &mut self.timeline);
             }
             self.capacity.set_backlog(self.timeline.now(), meter.backlog());

@@ -203,7 +203,7 @@ impl World {
     /// traffic, which the world schedules itself.
     pub fn act_again(&mut self, at: SimTime, index: u32, ordinal: u32) {
         if !self.pacer.controls(index) {
-            self.timeline.schedule(at, QueueEntry::Act { index, ordinal });
+            self.pacer.overdue.schedule(at, index, ordinal, &mut self.timeline);
         }
     }
 

@@ -5,6 +5,8 @@
 //!
 //! In an *open loop*, messages are sent at generated times, whatever happens to earlier ones. In a *closed
 //! loop*, a fixed number of messages is in flight, and each is replaced when it is delivered or lost.
+//!
+//! A paused machine carries out its actions late. The pacer keeps the times at which they were due.
 
 use crate::metrics::Settled;
 use crate::plan::Plan;
@@ -33,11 +35,44 @@ struct Flow {
     send_times: Option<SendTimes>,
 }
 
+/// The actions that a pause has held up.
+#[derive(Default)]
+pub(super) struct Overdue {
+    /// When each was due, by its index and its ordinal.
+    due_at: SortedMap<(u32, u32), SimTime>,
+    /// Set while one of them is carried out.
+    current: Option<SimTime>,
+}
+
+impl Overdue {
+    pub fn add(&mut self, index: u32, ordinal: u32, due_at: SimTime) {
+        self.due_at.entry((index, ordinal)).or_insert(due_at);
+    }
+
+    pub fn begin_action(&mut self, index: u32, ordinal: u32) {
+        self.current = self.due_at.remove(&(index, ordinal));
+    }
+
+    pub const fn end_action(&mut self) {
+        self.current = None;
+    }
+
+    /// Each repetition schedules the next one, so a late one may do that after the next was due.
+    pub fn schedule(&mut self, at: SimTime, index: u32, ordinal: u32, timeline: &mut Timeline) {
+        if at < timeline.now()
+            && let Some(previous) = self.current
+        {
+            self.add(index, ordinal, at.max(previous));
+        }
+        timeline.schedule(at, QueueEntry::Act { index, ordinal });
+    }
+}
+
 impl Flow {
     /// Schedules the flow's next message, unless the flow has ended by then.
-    fn schedule(&mut self, at: SimTime, action_index: u32, timeline: &mut Timeline) {
+    fn schedule(&mut self, at: SimTime, action_index: u32, overdue: &mut Overdue, timeline: &mut Timeline) {
         if at < self.end {
-            timeline.schedule(at, QueueEntry::Act { index: action_index, ordinal: self.scheduled });
+            overdue.schedule(at, action_index, self.scheduled, timeline);
             self.scheduled += 1;
         }
     }
@@ -54,6 +89,7 @@ pub(crate) struct Pacer {
     sizes: SortedMap<ActionId, Vec<u16>>,
     /// The measurement window, if the plan has traffic.
     pub window: Option<Range<SimTime>>,
+    pub(super) overdue: Overdue,
 }
 
 impl Pacer {
@@ -96,11 +132,13 @@ impl Pacer {
             return;
         }
         match flow.send_times.as_mut().and_then(Iterator::next) {
-            Some(offset_ns) => flow.schedule(flow.start.plus_ns(offset_ns), action_index, timeline),
+            Some(offset_ns) => {
+                flow.schedule(flow.start.plus_ns(offset_ns), action_index, &mut self.overdue, timeline)
+            }
             // A closed loop starts with all of its messages at once.
             None => {
                 for _ in 0..flow.count {
-                    flow.schedule(flow.start, action_index, timeline);
+                    flow.schedule(flow.start, action_index, &mut self.overdue, timeline);
                 }
             }
         }
@@ -112,12 +150,17 @@ impl Pacer {
             && let Some(flow) = self.flows.get_mut(action_index)
         {
             let pause_ns = if settled.is_delivered { TURNAROUND_NS } else { BACKOFF_NS };
-            flow.schedule(timeline.now().plus_ns(pause_ns), *action_index, timeline);
+            flow.schedule(timeline.now().plus_ns(pause_ns), *action_index, &mut self.overdue, timeline);
         }
     }
 }
 
 impl super::World {
+    /// When the workload meant to send a message that it hands to its sender now.
+    pub(crate) fn intended_at(&self) -> SimTime {
+        self.pacer.overdue.current.unwrap_or(self.now())
+    }
+
     /// The size of a message whose action specifies `planned` bytes.
     pub(crate) fn message_bytes(&self, message: MessageId, planned: u32) -> u32 {
         let sizes = self.pacer.sizes.get(&message.action);

@@ -229,7 +229,8 @@ impl Campaign {
             let kinds = &self.targets[target].confirmed_kinds;
             let run = |variant: &Plan| {
                 monitor.track_run(worker, target, plan.seed, || {
-                    simulate_unchecked(variant, &self.run_settings).ok()
+                    let (outcome, _, log) = simulate_unchecked(variant, &self.run_settings).ok()?;
+                    Some((outcome, log))
                 })
             };
             confirm_costs(plan, outcome, kinds, &run);

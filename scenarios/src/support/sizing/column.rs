@@ -330,6 +330,13 @@ impl Column {
         if self.is_lower_bound(metrics) { format!("over {value}") } else { value }
     }
 
+    /// The bottom and the top of the range in which the true value is. Most values are exact.
+    pub fn range(&self, metrics: &Metrics) -> Option<[f64; 2]> {
+        let value = self.value(metrics)?;
+        let range = metrics.ranges.get(self.name.trim_end_matches("[0]"));
+        Some(range.map_or([value; 2], |range| range.map(|ns| ns as f64)))
+    }
+
     pub fn is_lower_bound(&self, metrics: &Metrics) -> bool {
         metrics.lower_bounds.iter().any(|name| name == self.name.trim_end_matches("[0]"))
     }

@@ -196,23 +196,43 @@ impl Check {
         Self { requirement, column }
     }
 
-    /// Whether the requirement is met. It is not if there was nothing to measure, and a lower bound never meets an
-    /// upper limit.
+    /// Whether the requirement is met. It is not if there was nothing to measure. A lower bound never meets an
+    /// upper limit, and a range must meet the requirement at both ends.
     pub fn holds(&self, metrics: &Metrics) -> bool {
         let is_lower_bound = self.column.is_lower_bound(metrics)
             || self.by_experiment(metrics).is_some_and(|column| column.is_lower_bound(metrics));
         if is_lower_bound && self.requirement.side() != Some(Side::Lower) {
             return false;
         }
-        self.value(metrics).is_some_and(|value| self.requirement.accepts(value))
+        self.range(metrics).is_some_and(|range| range.iter().all(|end| self.requirement.accepts(*end)))
     }
 
-    /// The value that is compared with the threshold. An upper limit on the cost of a fault applies to the traced
-    /// cost and to that of the experiment, so it is the higher one.
+    /// The value that is compared with the threshold.
     pub fn value(&self, metrics: &Metrics) -> Option<f64> {
-        let traced = self.column.value(metrics)?;
-        let measured = self.by_experiment(metrics).and_then(|column| column.value(metrics));
-        Some(measured.map_or(traced, |measured| measured.max(traced)))
+        let [bottom, top] = self.range(metrics)?;
+        Some(if self.requirement.side() == Some(Side::Lower) { bottom } else { top })
+    }
+
+    /// An upper limit on the cost of a fault applies to the traced cost and to that of the experiment, so this is the
+    /// range of the higher one.
+    fn range(&self, metrics: &Metrics) -> Option<[f64; 2]> {
+        let traced = self.column.range(metrics)?;
+        let measured = self.by_experiment(metrics).and_then(|column| column.range(metrics));
+        Some(measured.map_or(traced, |measured| [0, 1].map(|end| measured[end].max(traced[end]))))
+    }
+
+    /// The value of a column, or its range if the threshold is within that.
+    fn format(&self, column: &Column, metrics: &Metrics) -> String {
+        match column.range(metrics) {
+            Some([bottom, top])
+                if bottom < top
+                    && (bottom..=top).contains(&self.requirement.threshold)
+                    && !column.is_lower_bound(metrics) =>
+            {
+                format!("between {} and {}", column.unit.format(Some(bottom)), column.unit.format(Some(top)))
+            }
+            _ => column.format(metrics),
+        }
     }
 
     /// If it is an upper limit on a cost that a run without the fault has measured, that measurement.
@@ -234,7 +254,11 @@ impl Check {
             );
         }
         let (column, outcome) = match cost.trim_end_matches("[0]") {
-            "refused" | "lost" | "unsent" | "waiting" if metrics.confirmed.contains(id) => return None,
+            "refused" | "lost" | "unsent" | "waiting" | "delayed" | "latency"
+                if metrics.confirmed.contains(id) =>
+            {
+                return None;
+            }
             "refused" | "lost" | "unsent" | "waiting" | "recovery" => ("untraced", "never arrived"),
             "delayed" | "overtaken" | "latency" => ("untraced-late", "arrived late"),
             _ => return None,
@@ -264,13 +288,13 @@ impl Check {
                 if let Some(column) = self.by_experiment(metrics)
                     && (column.value(metrics) > Some(traced) || column.is_lower_bound(metrics)) =>
             {
-                let measured = column.format(metrics);
+                let measured = self.format(&column, metrics);
                 format!(
                     "{name} is {} as traced, but {measured} by a run without that fault",
-                    self.column.format(metrics)
+                    self.format(&self.column, metrics)
                 )
             }
-            Some(_) => format!("{name} is {}", self.column.format(metrics)),
+            Some(_) => format!("{name} is {}", self.format(&self.column, metrics)),
         }
     }
 

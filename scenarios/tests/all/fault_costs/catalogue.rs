@@ -75,8 +75,8 @@ fn exhaustive_costs_agree_with_the_run_without_faults() {
                     continue;
                 }
                 let faulty = ObservedRun::new(&faulty_plan);
-                // Custody can stall only while another fault turns messages into mail.
-                let reported = faulty.reported_cost(&[kind, "custody-stall"]);
+                // Mail can be held up only while another fault turns messages into mail.
+                let reported = faulty.reported_cost(&[kind, "custody-stall", "mail-taking"]);
                 let real = faulty.real_cost(&healthy);
                 if !agrees(reported, real) {
                     let untraced = faulty.reported.get(kind).map_or(0, |effect| effect.untraced);

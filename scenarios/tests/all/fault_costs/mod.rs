@@ -11,7 +11,7 @@ use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::metrics::FaultEffect;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunOptions, run};
-use groundhog_sim::units::MessageId;
+use groundhog_sim::units::{MessageId, SimTime};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,6 +31,12 @@ struct ObservedRun {
 
 impl ObservedRun {
     fn new(plan: &Value) -> Self {
+        // A paused sender gets its messages late. The times of steady traffic, which has options, are not known here.
+        let bursts = plan["actions"].as_array().unwrap().iter().filter(|action| action["options"].is_null());
+        let pace = |burst: &Value| {
+            Some((burst["id"].as_u64()?, (burst["at_us"].as_u64()?, burst["every_us"].as_u64()?)))
+        };
+        let paces = BTreeMap::from_iter(bursts.filter_map(pace));
         let plan = Plan::from_json(&plan.to_string()).expect("the plan is valid");
         let (sender, receiver) = std::sync::mpsc::channel();
         let mut offers = BTreeMap::new();
@@ -38,7 +44,10 @@ impl ObservedRun {
         let mut options = RunOptions::default();
         options.ledger.sink = Some(Box::new(move |line: &Line<'_>| {
             if let Event::Intended { message, .. } = *line.event {
-                offers.insert(message, line.at);
+                let due_at = paces.get(&message.action.0.into()).map_or(line.at, |(at_us, every_us)| {
+                    SimTime::from_us(at_us + every_us.saturating_mul(message.ordinal.into()))
+                });
+                offers.insert(message, due_at.min(line.at));
                 awaited.insert(message);
                 sender.send((message, None)).unwrap();
             }

@@ -4,7 +4,8 @@ use super::Scripted;
 use crate::common::{exit, single_spaced, stdout};
 use groundhog_sim::plan::{Dice, Plan};
 use groundhog_sim::run::{RunOptions, run_recorded};
-use std::collections::BTreeMap;
+use groundhog_sim::units::MessageId;
+use std::collections::{BTreeMap, BTreeSet};
 
 const RECEIPTS: &str = "protection = 'receipts'";
 const GUARD: &str = "protection = 'guard'";
@@ -42,7 +43,7 @@ fn a_cost_that_only_the_experiment_finds_is_reported_and_limited() {
     let crash = "do = 'power-failure', at_us = '305s', node = 0";
     let scenario = Scripted::new(GUARD, &[send, QUARANTINE, crash]);
     let sentence =
-        "without the crash, 3 fewer messages are refused, and the recovery from another fault is 3";
+        "without the crash, 3 fewer messages are refused, and the recovery from the record truncated is 3";
     let text = scenario.assert("run test.toml", exit::SUCCESS, sentence);
     assert!(!text.contains("met no message"), "{text}");
     for limit in ["refused<=2", "recovery<100s"] {
@@ -159,6 +160,13 @@ fn outcomes(plan: &Plan) -> BTreeMap<&'static str, u64> {
     counts
 }
 
+fn line_of_harmless_kinds(report: &str) -> String {
+    let mut lines = report.lines().skip_while(|line| !line.starts_with("  no cost "));
+    let first = lines.next().unwrap_or_default();
+    let continued = lines.take_while(|line| line.starts_with("   "));
+    single_spaced(&continued.fold(first.to_owned(), |text, line| text + line))
+}
+
 /// Deletes each kind that a report calls harmless from its file. Returns how many there were.
 fn check_harmless_kinds(seed: u64) -> usize {
     let dice = &mut Dice::new(seed, "overlapping faults", 0);
@@ -177,10 +185,7 @@ fn check_harmless_kinds(seed: u64) -> usize {
     let scenario = without("");
     let report = stdout(&scenario.command("run test.toml"));
     assert!(report.starts_with("PASSED") && !report.contains("no cost traced"), "{report}");
-    let mut lines = report.lines().skip_while(|line| !line.starts_with("  no cost "));
-    let first = lines.next().unwrap_or_default();
-    let continued = lines.take_while(|line| line.starts_with("   "));
-    let listed = single_spaced(&continued.fold(first.to_owned(), |text, line| text + line));
+    let listed = line_of_harmless_kinds(&report);
 
     let mut plan = scenario.plan("");
     let original = outcomes(&plan);
@@ -212,6 +217,77 @@ fn deleting_a_harmless_kind_changes_no_outcome() {
 #[ignore = "exhaustive: 100 scripts"]
 fn exhaustive_deleting_a_harmless_kind_changes_no_outcome() {
     let kinds: usize = (100..200).map(check_harmless_kinds).sum();
+    println!("{kinds} kinds were called harmless");
+    assert!(kinds >= 25);
+}
+
+/// Like [`FAULTS`], for faults that hold messages from node 1 to node 0. Only streams has the last.
+const HOLDS: [(&str, &str); 8] = [
+    ("stalled channel", "do = 'stalled-channel', from = 1, to = 0"),
+    ("stalled receiver", "do = 'stalled-receiver', from = 1, to = 0"),
+    ("delay", "do = 'delay', from = 1, to = 0, us = '100ms'"),
+    ("machine paused", "do = 'machine-paused', node = 0"),
+    ("machine paused", "do = 'machine-paused', node = 1"),
+    ("stuck disk", "do = 'stuck-disk', node = 0"),
+    ("slow processor", "do = 'slow-processor', node = 0, factor = 500"),
+    ("stalled handler", "do = 'stalled-handler', node = 0, class = 'application'"),
+];
+
+fn latencies_ns(plan: &Plan) -> BTreeMap<MessageId, u64> {
+    let (_, _, log) = run_recorded(plan, RunOptions::default()).unwrap();
+    let delivered = log.records().filter(|record| record.failure.is_none());
+    delivered.map(|record| (record.message, record.ended_at.0 - record.offered_at.0)).collect()
+}
+
+/// Like [`check_harmless_kinds`], for latencies. Their noise is the longest latency without faults, and the largest
+/// change in another task order.
+fn check_delays_of_harmless_kinds(seed: u64) -> usize {
+    let dice = &mut Dice::new(seed, "overlapping holds", 0);
+    let (protection, holds) = match seed % 6 {
+        0 => ("guard", &HOLDS[..7]),
+        1 => ("registry", &HOLDS[..7]),
+        2 => ("receipts", &HOLDS[..7]),
+        _ => ("streams", &HOLDS[..]),
+    };
+    let faults = Vec::from_iter((0..3).map(|_| {
+        let (kind, fields) = *dice.pick(holds).unwrap();
+        let at_us = dice.between(300_000, 600_000);
+        (kind, format!("{fields}, at_us = {at_us}, lasts_us = {}", dice.between(300_000, 600_000)))
+    }));
+    let keeping = |is_kept: &dyn Fn(&str) -> bool| {
+        let mut entries =
+            vec!["do = 'send', at_us = '100ms', node = 1, to = 0, count = 8, every_us = '100ms'"];
+        entries.extend(faults.iter().filter(|(kind, _)| is_kept(kind)).map(|(_, entry)| entry.as_str()));
+        Scripted::new(&format!("protection = '{protection}'\ntime.chaos_ms = '2s'"), &entries)
+    };
+    let scenario = keeping(&|_| true);
+    let report = stdout(&scenario.command("run test.toml"));
+    assert!(report.starts_with("PASSED") && !report.contains("no cost traced"), "{report}");
+    let listed = line_of_harmless_kinds(&report);
+    let harmless =
+        BTreeSet::from_iter(faults.iter().map(|(kind, _)| *kind).filter(|kind| listed.contains(kind)));
+    if harmless.is_empty() {
+        return 0;
+    }
+    let plan = scenario.plan("");
+    let original = latencies_ns(&plan);
+    let largest_change_ns = |other: &Plan| {
+        let changes =
+            latencies_ns(other).into_iter().filter_map(|(id, ns)| Some(original.get(&id)?.abs_diff(ns)));
+        changes.max().unwrap()
+    };
+    let by_order = (1..4).map(|schedule_seed| largest_change_ns(&Plan { schedule_seed, ..plan.clone() }));
+    let noise_ns = by_order.chain(latencies_ns(&keeping(&|_| false).plan("")).into_values()).max().unwrap();
+    for kind in &harmless {
+        let change_ns = largest_change_ns(&keeping(&|other| other != *kind).plan(""));
+        assert!(change_ns <= noise_ns, "seed {seed}, {kind}: {change_ns} ns, noise {noise_ns} ns\n{report}");
+    }
+    harmless.len()
+}
+
+#[test]
+fn deleting_a_harmless_kind_changes_no_delay() {
+    let kinds: usize = (0..100).map(check_delays_of_harmless_kinds).sum();
     println!("{kinds} kinds were called harmless");
     assert!(kinds >= 25);
 }

@@ -5,6 +5,7 @@ mod edited_plans;
 mod excuses;
 mod guard_records;
 mod large;
+mod measured;
 mod node_state;
 mod random;
 mod recovery;

@@ -49,8 +49,8 @@ pub(crate) struct Stamp {
 
 impl Route {
     /// The timestamp that the sender has put on the message.
-    pub const fn stamp(&self) -> Stamp {
-        Stamp { node: self.sender, at: self.offered_at }
+    pub fn stamp(&self, causes: &Causes) -> Stamp {
+        Stamp { node: self.sender, at: self.handed_over_at(causes) }
     }
 }
 
@@ -95,7 +95,7 @@ impl Causes {
     pub fn too_old(&self, route: &Route, stamp: Stamp, expiry: SimTime, judge: NodeId) -> Option<PeriodId> {
         if self.now < expiry {
             self.skew(Stamp { node: judge, at: self.now }, stamp)
-        } else if route.offered_at < expiry {
+        } else if route.handed_over_at(self) < expiry {
             self.delay(route)
         } else {
             None

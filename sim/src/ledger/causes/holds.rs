@@ -1,7 +1,7 @@
 //! Records when faults held up each queue, and for how long that kept a message waiting.
 
 use super::{Causes, Route};
-use crate::ledger::spans::PeriodId;
+use crate::ledger::spans::{Lifetime, PeriodId};
 use crate::units::{Lane, NodeId, SimTime};
 use hdrhistogram::Histogram;
 use rustc_hash::FxHashMap;
@@ -11,7 +11,7 @@ use std::sync::OnceLock;
 
 /// A message is late if it takes more than this many times the [`USUAL_QUANTILE`] of the latencies of the earlier
 /// messages that no fault affected.
-const LATE_FACTOR: u64 = 2;
+pub(crate) const LATE_FACTOR: u64 = 2;
 const USUAL_QUANTILE: f64 = 0.9;
 
 /// Something that messages wait for.
@@ -42,13 +42,21 @@ struct Hold {
     by: PeriodId,
 }
 
+/// For how long one fault has held a message.
+struct Share {
+    by: PeriodId,
+    ns: u64,
+    /// The part of it before the fault's release. The rest is due to the backlog that it left.
+    direct_ns: u64,
+}
+
 pub(super) struct Holds {
     /// In order of their end. Those of one fault do not overlap.
     by_queue: FxHashMap<Queue, Vec<Hold>>,
     /// When each fault last held anything itself, and not through the backlog that it left.
     released_at: FxHashMap<PeriodId, SimTime>,
     usual_latencies: Histogram<u64>,
-    late_after_ns: OnceLock<u64>,
+    usual_ns: OnceLock<u64>,
 }
 
 impl Holds {
@@ -57,7 +65,7 @@ impl Holds {
             by_queue: FxHashMap::default(),
             released_at: FxHashMap::default(),
             usual_latencies: Histogram::new(1).expect("one significant digit is valid"),
-            late_after_ns: OnceLock::new(),
+            usual_ns: OnceLock::new(),
         }
     }
 
@@ -72,8 +80,8 @@ impl Holds {
         holds.insert(index, Hold { during, by });
     }
 
-    /// Each hold of a queue within `wait`, with the nanoseconds that it took.
-    fn during(&self, queue: Queue, wait: Range<SimTime>) -> impl Iterator<Item = (PeriodId, u64)> {
+    /// The part of each hold of a queue that is within `wait`.
+    fn during(&self, queue: Queue, wait: Range<SimTime>) -> impl Iterator<Item = (PeriodId, Range<SimTime>)> {
         let holds = self.by_queue.get(&queue).map_or(&[][..], Vec::as_slice);
         let Range { start, end } = wait;
         holds
@@ -81,9 +89,7 @@ impl Holds {
             .rev()
             .take_while(move |hold| hold.during.end > start)
             .filter(move |hold| hold.during.start <= end)
-            .map(move |Hold { during, by }| {
-                (*by, during.end.min(end).0.saturating_sub(during.start.max(start).0))
-            })
+            .map(move |Hold { during, by }| (*by, during.start.max(start)..during.end.min(end)))
     }
 }
 
@@ -105,14 +111,19 @@ impl Causes {
     /// Records that a message which a fault has held is delivered now. Those behind it had to wait as well.
     pub fn hold_followers(&mut self, route: &Route, by: PeriodId) {
         let Some(hop) = route.hops.last().filter(|_| !route.is_mail) else { return };
-        self.holds.add(
-            Queue::Lane { from: hop.from, to: hop.to, lane: route.lane },
-            hop.sent_at..self.now,
-            by,
-        );
-        if let Some(arrived_at) = hop.arrived_at() {
-            self.holds.add(Queue::Handler(hop.to, route.lane), arrived_at..self.now, by);
+        let lane = Queue::Lane { from: hop.from, to: hop.to, lane: route.lane };
+        self.holds.add(lane, hop.sent_at..self.now, by);
+        let Some(arrived_at) = hop.arrived_at() else { return };
+        let handler = Queue::Handler(hop.to, route.lane);
+        // Whatever else has held it at its receiver has kept the lane full for as long.
+        let unread = Queue::Receiver { from: hop.from, to: hop.to, lane: route.lane };
+        for queue in [unread, Queue::Work(hop.to), handler] {
+            let others = self.holds.during(queue, arrived_at..self.now).filter(|(other, _)| *other != by);
+            for (other, held) in Vec::from_iter(others) {
+                self.holds.add(lane, held, other);
+            }
         }
+        self.holds.add(handler, arrived_at..self.now, by);
     }
 
     /// The fault that holds a queue now.
@@ -125,22 +136,36 @@ impl Causes {
         if self.holds.by_queue.is_empty() {
             return None;
         }
-        let mut held: SmallVec<[(PeriodId, u64); 4]> = SmallVec::new();
+        let mut shares: SmallVec<[Share; 4]> = SmallVec::new();
         self.visit_waits(route, |queue, wait| {
-            for (by, ns) in self.holds.during(queue, wait) {
-                match held.iter_mut().find(|(other, _)| *other == by) {
-                    Some((_, total_ns)) => *total_ns += ns,
-                    None => held.push((by, ns)),
-                }
+            for (by, held) in self.holds.during(queue, wait) {
+                let index = shares.iter().position(|share| share.by == by).unwrap_or_else(|| {
+                    shares.push(Share { by, ns: 0, direct_ns: 0 });
+                    shares.len() - 1
+                });
+                shares[index].ns += held.end.0.saturating_sub(held.start.0);
+                shares[index].direct_ns +=
+                    held.end.min(self.holds.released_at[&by]).0.saturating_sub(held.start.0);
             }
         });
         // Under overload a backlog never drains, but a fault cannot have added more to it than its own duration.
-        for (by, ns) in &mut held {
+        for Share { by, ns, .. } in &mut shares {
             *ns = (*ns).min(self.holds.released_at[by].0.saturating_sub(self.spans.get(*by).from.0));
         }
-        let total_ns: u64 = held.iter().map(|(_, ns)| ns).sum();
-        let (longest, _) = held.into_iter().max_by_key(|(_, ns)| *ns)?;
-        (total_ns > (self.now.0 - route.offered_at.0) / 2).then_some(longest)
+        let elapsed_ns = self.now.0 - route.offered_at.0;
+        let total_ns: u64 = shares.iter().map(|share| share.ns).sum();
+        let direct_ns: u64 = shares.iter().map(|share| share.direct_ns).sum();
+        // A backlog explains only the time in which no fault held the message itself.
+        let unexplained_ns = elapsed_ns.saturating_sub(direct_ns);
+        let longest = shares.iter().max_by_key(|share| share.ns.min(share.direct_ns + unexplained_ns))?;
+        (total_ns > elapsed_ns / 2).then_some(longest.by)
+    }
+
+    /// For how long the node's application has left mail untaken since `since`.
+    pub fn untaken_ns(&self, node: NodeId, since: SimTime) -> u64 {
+        let holds = self.holds.during(Queue::Inbox(node), since..self.now);
+        let untaken = holds.filter(|(by, _)| self.spans.get(*by).lifetime == Lifetime::UntilUndone);
+        untaken.map(|(_, held)| held.end.0.saturating_sub(held.start.0)).sum()
     }
 
     /// The fault that has made a message late so far.
@@ -152,8 +177,11 @@ impl Causes {
     fn visit_waits(&self, route: &Route, mut visitor: impl FnMut(Queue, Range<SimTime>)) {
         let lane = route.lane;
         let mut node = route.sender;
-        let mut sent_at = route.offered_at;
-        let mut arrived_at = route.offered_at;
+        let mut sent_at = route.handed_over_at(self);
+        let mut arrived_at = sent_at;
+        if route.offered_at < sent_at {
+            visitor(Queue::Machine(node), route.offered_at..sent_at);
+        }
         for hop in &route.hops {
             visitor(Queue::Machine(node), sent_at..hop.sent_at);
             visitor(Queue::Work(node), arrived_at..hop.sent_at);
@@ -181,13 +209,16 @@ impl Causes {
     pub fn record_usual_latency(&mut self, route: &Route) {
         // A latency beyond the histogram's range is no usual one.
         let _ = self.holds.usual_latencies.record(self.now.0 - route.offered_at.0);
-        self.holds.late_after_ns.take();
+        self.holds.usual_ns.take();
+    }
+
+    /// The [`USUAL_QUANTILE`] of the latencies that no fault has affected, or 0 if there are none.
+    pub fn usual_latency_ns(&self) -> u64 {
+        *self.holds.usual_ns.get_or_init(|| self.holds.usual_latencies.value_at_quantile(USUAL_QUANTILE))
     }
 
     /// Without any usual latency so far, every message is late.
     pub fn is_late(&self, route: &Route) -> bool {
-        let compute =
-            || self.holds.usual_latencies.value_at_quantile(USUAL_QUANTILE).saturating_mul(LATE_FACTOR);
-        self.now.0 - route.offered_at.0 > *self.holds.late_after_ns.get_or_init(compute)
+        self.now.0 - route.offered_at.0 > self.usual_latency_ns().saturating_mul(LATE_FACTOR)
     }
 }

@@ -10,7 +10,7 @@ mod route;
 pub(crate) use clocks::ClockError;
 #[cfg(feature = "streams")]
 pub(crate) use clocks::Stamp;
-pub(crate) use holds::Queue;
+pub(crate) use holds::{LATE_FACTOR, Queue};
 pub(crate) use route::Route;
 
 use super::event::Event;
@@ -61,6 +61,8 @@ pub(crate) struct NodeCauses {
     /// Whether it has left the network.
     pub has_left: bool,
     clock_errors: Vec<clocks::ErrorShare>,
+    /// The times in which messages were due while it was paused, in order.
+    overdue: Vec<std::ops::Range<SimTime>>,
 }
 
 pub(crate) struct Causes {
@@ -197,8 +199,13 @@ impl Causes {
 
     /// Why the node's custody is full, if it is.
     pub fn custody_stall(&self, node: NodeId) -> Option<PeriodId> {
-        let stall = self.spans.open_at(Site::Inbox(node)).next()?;
+        let stall = self.spans.open_at_inbox(node, Lifetime::UntilRecovery)?;
         self.node(node).custody_filled_by.or(Some(stall))
+    }
+
+    /// Why the node's application takes no mail now, or takes it late.
+    pub fn slow_application(&self, node: NodeId) -> Option<PeriodId> {
+        self.spans.open_at_inbox(node, Lifetime::UntilUndone)
     }
 
     /// Why two running nodes cannot reach each other.

@@ -26,6 +26,7 @@ impl Hop {
 }
 
 pub(crate) struct Route {
+    /// When the workload meant to send it. A paused sender [gets it later](Self::handed_over_at).
     pub offered_at: SimTime,
     pub sender: NodeId,
     pub receiver: NodeId,
@@ -35,9 +36,25 @@ pub(crate) struct Route {
     pub is_mail: bool,
 }
 
+impl Causes {
+    /// Records that a sender gets a message now that was due at `offered_at`.
+    pub fn record_late_handover(&mut self, sender: NodeId, offered_at: SimTime) {
+        let now = self.now;
+        let overdue = &mut self.node_mut(sender).overdue;
+        let earlier = overdue.pop_if(|wait| wait.end == now);
+        overdue.push(earlier.map_or(offered_at, |wait| wait.start.min(offered_at))..now);
+    }
+}
+
 impl Route {
     pub fn new(offered_at: SimTime, sender: NodeId, receiver: NodeId, lane: Lane) -> Self {
         Self { offered_at, sender, receiver, lane, hops: SmallVec::new(), is_mail: false }
+    }
+
+    /// When its sender got it. Storing that would add 8 bytes to each undelivered message.
+    pub fn handed_over_at(&self, causes: &Causes) -> SimTime {
+        let mut waits = causes.node(self.sender).overdue.iter();
+        waits.rfind(|wait| wait.contains(&self.offered_at)).map_or(self.offered_at, |wait| wait.end)
     }
 
     pub fn send(&mut self, now: SimTime, from: NodeId, to: NodeId, channel: u8) {
@@ -58,8 +75,10 @@ impl Route {
     /// The faults that the message has met so far. Every message depends on the server.
     pub fn met(&self, causes: &Causes) -> Periods {
         let mut met = Periods::new();
+        let handed_over_at = self.handed_over_at(causes);
         let mut visit = |site, sender, channel| {
-            causes.spans.visit(site, self.offered_at, |id, period| {
+            let since = if site == Site::Node(self.sender) { self.offered_at } else { handed_over_at };
+            causes.spans.visit(site, since, |id, period| {
                 if period.struck_at.is_some() && period.applies_to(sender, channel) && !met.contains(&id) {
                     met.push(id);
                 }

@@ -111,7 +111,7 @@ impl FaultSpans {
             history.latest.push(id);
         }
         self.periods.push(period);
-        if !matches!(lifetime, Lifetime::Timed | Lifetime::Downtime | Lifetime::UntilRecovery) {
+        if matches!(lifetime, Lifetime::Instant | Lifetime::Change | Lifetime::Packets | Lifetime::Flood) {
             self.close(from, id);
         }
         id
@@ -171,6 +171,10 @@ impl FaultSpans {
 
     pub(crate) fn open_at(&self, site: Site) -> impl Iterator<Item = PeriodId> {
         self.by_site.get(&site).map_or(&[][..], |history| &history.open).iter().copied()
+    }
+
+    pub(crate) fn open_at_inbox(&self, node: NodeId, lifetime: Lifetime) -> Option<PeriodId> {
+        self.open_at(Site::Inbox(node)).find(|id| self.get(*id).lifetime == lifetime)
     }
 
     /// The latest period of each kind at a site, the newest first.

@@ -32,6 +32,8 @@ pub(crate) enum Lifetime {
     Downtime,
     /// It ends when the protection recovers.
     UntilRecovery,
+    /// It ends only if a later action undoes it.
+    UntilUndone,
     Instant,
     /// It takes no time, but changes a clock or a store, which later messages meet.
     Change,
@@ -164,6 +166,11 @@ impl Period {
     /// When the recovery from it began. `None` while it lasts. A state that ends only by recovery counts as a whole.
     pub fn recovering_since(&self) -> Option<SimTime> {
         if self.lifetime == Lifetime::UntilRecovery { Some(self.from) } else { self.ended_at }
+    }
+
+    /// The length of a state that has ended by recovery.
+    pub fn exact_recovery_ns(&self) -> Option<u64> {
+        if self.lifetime == Lifetime::UntilRecovery { Some(self.closed_at?.0 - self.from.0) } else { None }
     }
 
     /// When the plan ends it, if it still lasts.

@@ -3,17 +3,23 @@
 //! Tracing blames one fault for each cost, so it misses a fault that acts through another. The experiment replaces a
 //! traced count only if the two differ by more than the *noise*: the range of a result over several task orders.
 
-use super::recoveries::{self, Recovery};
-use super::summary::{FaultEffect, metric_id};
+use super::delays::{Delays, Latencies};
+use super::range::TimeRange;
+use super::recoveries::{self, LOCKOUT, Recovery};
+use super::summary::{EFFECT_PREFIX, FaultEffect, metric_id};
 use super::without::plan_without;
 use crate::figures::{Cell, Figure, Shape};
-use crate::metrics::{ENDED_EARLY, OUTCOMES};
+use crate::metrics::{CUSTODY_STALL, ENDED_EARLY, MessageLog, OUTCOMES};
 use crate::outcome::Outcome;
 use crate::plan::{Dice, Plan};
 use std::array::from_fn;
 
 /// The id of a metric that [`Removal::read`] reads is this, followed by the kind of fault.
 pub const REMOVAL_PREFIX: &str = "groundhog-without-";
+
+/// Added to such an id, it names the counts of the runs in which [`Removal::sooner_ns`] is of each other kind, or of
+/// the [`LOCKOUT`].
+pub const SHORTENED_SUFFIX: &str = "-shortens";
 
 /// The other task orders that measure the noise.
 const OTHER_ORDERS: u64 = 3;
@@ -25,6 +31,7 @@ const MAX_OPTIONAL_EVENTS: u64 = 1_000_000;
 const MIN_CHANGE_NS: u64 = 100_000_000;
 const CHANGE_DIVISOR: u64 = 10;
 
+/// Results of earlier releases lack the last four.
 const COLUMNS: &[&str] = &[
     "fewer-refused",
     "fewer-lost",
@@ -40,6 +47,10 @@ const COLUMNS: &[&str] = &[
     "lower-bounds",
     "skipped",
     "failed",
+    "faster",
+    "faster-by",
+    "slower",
+    "slower-by",
 ];
 
 /// A number for each of [`Removal::COUNTS`].
@@ -59,6 +70,10 @@ pub struct Removal {
     pub is_skipped: bool,
     /// Whether a plan has no such fault to remove, or its run without it did not finish.
     pub has_failed: bool,
+    /// The messages that arrive sooner. Their number is the traced one unless the experiment finds more.
+    pub faster: Delays,
+    /// The messages that arrive later.
+    pub slower: Delays,
 }
 
 impl Removal {
@@ -77,16 +92,23 @@ impl Removal {
 
     /// Whether the experiment has found nothing but the traced costs.
     pub fn agrees_with(&self, effect: &FaultEffect) -> bool {
-        self.fewer == Self::traced(effect) && self.sooner_ns == 0
+        self.fewer == Self::traced(effect)
+            && self.sooner_ns == 0
+            && self.faster.messages <= effect.delayed
+            && self.slower.messages == 0
     }
 
     /// The kind of fault and the result of its experiment, if the metric with this id holds one.
     pub fn read(id: &'static str, figure: &Figure) -> Option<(&'static str, Self)> {
         let kind = id.strip_prefix(REMOVAL_PREFIX)?;
-        let Shape::Table { columns: COLUMNS, rows } = &figure.shape else { return None };
-        let numbers = Vec::from_iter(rows.get(&0)?.iter().map(Cell::number));
+        let Shape::Table { columns, rows } = &figure.shape else { return None };
+        if !COLUMNS.starts_with(columns) {
+            return None;
+        }
+        let mut numbers = Vec::from_iter(rows.get(&0)?.iter().map(Cell::number));
+        numbers.resize(COLUMNS.len(), 0);
         let (fewer, rest) = numbers.split_at_checked(Self::COUNTS.len())?;
-        let (more, &[sooner_ns, lower_bounds, skipped, failed]) =
+        let (more, &[sooner_ns, lower_bounds, skipped, failed, faster, faster_ns, slower, slower_ns]) =
             rest.split_at_checked(Self::COUNTS.len())?
         else {
             return None;
@@ -97,6 +119,8 @@ impl Removal {
             is_lower_bound: lower_bounds > 0,
             is_skipped: skipped > 0,
             has_failed: failed > 0,
+            faster: Delays { messages: faster, longest_ns: faster_ns },
+            slower: Delays { messages: slower, longest_ns: slower_ns },
         };
         Some((kind, removal))
     }
@@ -107,6 +131,9 @@ impl Removal {
         cells.push(Cell::Longest { ns: self.sooner_ns });
         cells
             .extend([self.is_lower_bound, self.is_skipped, self.has_failed].map(|is| Cell::Count(is.into())));
+        for Delays { messages, longest_ns } in [self.faster, self.slower] {
+            cells.extend([Cell::Count(messages), Cell::Longest { ns: longest_ns }]);
+        }
         let table = Shape::Table { columns: COLUMNS, rows: [(0, cells)].into() };
         Figure::new("What changes without a kind of fault", "", table)
     }
@@ -122,29 +149,31 @@ pub struct ConfirmedKinds {
     pub has_others: bool,
 }
 
-/// Adds a [`Removal`] for each of `kinds` to the outcome of a plan that has passed. `run` simulates another plan.
-pub fn confirm_costs(
-    plan: &Plan,
-    outcome: &mut Outcome,
-    kinds: &ConfirmedKinds,
-    run: &dyn Fn(&Plan) -> Option<Outcome>,
-) {
+/// Simulates a plan, and records its messages.
+type Simulate<'a> = &'a dyn Fn(&Plan) -> Option<(Outcome, MessageLog)>;
+
+/// Adds a [`Removal`] for each of `kinds` to the outcome of a plan that has passed.
+pub fn confirm_costs(plan: &Plan, outcome: &mut Outcome, kinds: &ConfirmedKinds, run: Simulate<'_>) {
     let is_required = |kind: &str| kinds.required.iter().any(|required| required == kind);
     let effects = outcome.figures.iter().filter_map(|(id, figure)| FaultEffect::read(id, figure));
-    let effects = Vec::from_iter(effects.filter(|(kind, _)| kinds.has_others || is_required(kind)));
+    // A custody stall follows from other faults, which have experiments of their own.
+    let is_optional = |kind: &str| kinds.has_others && kind != CUSTODY_STALL;
+    let effects = Vec::from_iter(effects.filter(|(kind, _)| is_optional(kind) || is_required(kind)));
     if effects.is_empty() || !outcome.has_passed() || outcome.figures.contains_key(ENDED_EARLY) {
         return;
     }
     // Real processes are slow however few events they have.
     let is_large = plan.protection.is_external()
         || outcome.events.saturating_mul(effects.len() as u64) > MAX_OPTIONAL_EVENTS;
-    let mut laboratory = Laboratory { plan, results: Results::of(outcome), run, other_orders: Vec::new() };
+    let mut laboratory =
+        Laboratory { plan, results: Results::of(outcome), run, latencies: None, other_orders: Vec::new() };
     for (kind, effect) in effects {
-        let as_traced = Removal { fewer: Removal::traced(&effect), ..Removal::default() };
+        let faster = Delays { messages: effect.delayed, longest_ns: 0 };
+        let as_traced = Removal { fewer: Removal::traced(&effect), faster, ..Removal::default() };
         let removal = if is_large && !is_required(kind) {
             Removal { is_skipped: true, ..as_traced }
         } else {
-            laboratory.remove(kind, as_traced.fewer).unwrap_or(Removal { has_failed: true, ..as_traced })
+            laboratory.remove(kind, as_traced, outcome).unwrap_or(Removal { has_failed: true, ..as_traced })
         };
         outcome.figures.insert(metric_id(REMOVAL_PREFIX, kind), removal.figure());
     }
@@ -175,25 +204,29 @@ impl Results {
 struct Laboratory<'a> {
     plan: &'a Plan,
     results: Results,
-    run: &'a dyn Fn(&Plan) -> Option<Outcome>,
+    run: Simulate<'a>,
+    /// An outcome lacks them, so the first experiment repeats the plan.
+    latencies: Option<Latencies>,
     /// Filled when a difference first needs the noise.
-    other_orders: Vec<Results>,
+    other_orders: Vec<(Results, Latencies)>,
 }
 
 impl Laboratory<'_> {
-    fn run_to_end(&self, plan: &Plan) -> Option<Results> {
-        (self.run)(plan).filter(|outcome| outcome.cut.is_none()).as_ref().map(Results::of)
+    fn run_to_end(&self, plan: &Plan) -> Option<(Results, Latencies)> {
+        let (outcome, log) = (self.run)(plan).filter(|(outcome, _)| outcome.cut.is_none())?;
+        Some((Results::of(&outcome), Latencies::of(&log)))
     }
 
-    fn remove(&mut self, kind: &str, traced: Counts) -> Option<Removal> {
+    /// Corrects the traced `removal`. If it shortens another recovery, `outcome` gets the details.
+    fn remove(&mut self, kind: &str, mut removal: Removal, outcome: &mut Outcome) -> Option<Removal> {
         let mut plan = plan_without(self.plan, &[kind])?;
         let mut at_stake = self.results.recoveries.clone();
         at_stake.retain(|recovery| recovery.kind != Some(kind) && recovery.ns > MIN_CHANGE_NS);
         if at_stake.is_empty() {
             plan.set_probes_recovery(false);
         }
-        let without = self.run_to_end(&plan)?;
-        let mut removal = Removal { fewer: traced, ..Removal::default() };
+        let (without, latencies) = self.run_to_end(&plan)?;
+        self.compare_delays(&latencies, &mut removal)?;
         for (index, fewer) in removal.fewer.iter_mut().enumerate() {
             let measured = self.results.counts[index] - without.counts[index];
             let count = |results: &Results| results.counts[index].unsigned_abs();
@@ -201,7 +234,9 @@ impl Laboratory<'_> {
                 *fewer = measured;
             }
         }
-        for Recovery { kind, ns, is_lower_bound } in at_stake {
+        let mut shortened = None;
+        let mut saved = TimeRange::default();
+        for Recovery { kind, ns, range, is_lower_bound } in at_stake {
             let sooner_ns = ns.saturating_sub(without.recovery_ns(kind));
             let is_change = match without.recovery(kind) {
                 // The other kind strikes only after the removed one.
@@ -213,19 +248,68 @@ impl Laboratory<'_> {
                 }
             };
             if is_change {
-                removal.sooner_ns = removal.sooner_ns.max(sooner_ns);
+                if sooner_ns > removal.sooner_ns {
+                    removal.sooner_ns = sooner_ns;
+                    shortened = Some(kind.unwrap_or(LOCKOUT));
+                }
                 removal.is_lower_bound |= is_lower_bound;
+                let remaining = without.recovery(kind).map(|recovery| recovery.range).unwrap_or_default();
+                saved.at_least_ns =
+                    saved.at_least_ns.max(range.at_least_ns.saturating_sub(remaining.at_most_ns));
+                saved.at_most_ns =
+                    saved.at_most_ns.max(range.at_most_ns.saturating_sub(remaining.at_least_ns));
             }
+        }
+        if let Some(other) = shortened {
+            let figure =
+                Figure::new("Recoveries that are shorter", "runs", Shape::Counts([(other, 1)].into()));
+            outcome.figures.insert(metric_id(REMOVAL_PREFIX, &format!("{kind}{SHORTENED_SUFFIX}")), figure);
+            saved.store(outcome, &format!("{EFFECT_PREFIX}{kind}.recovery-by-experiment"));
         }
         Some(removal)
     }
 
-    fn noise(&mut self, result: &dyn Fn(&Results) -> u64) -> Option<u64> {
+    fn compare_delays(&mut self, without: &Latencies, removal: &mut Removal) -> Option<()> {
+        if self.latencies.is_none() {
+            let mut plan = self.plan.clone();
+            plan.set_probes_recovery(false);
+            self.latencies = Some(self.run_to_end(&plan)?.1);
+        }
+        let with = self.latencies.as_ref()?;
+        let faster = with.delays_beyond(without);
+        let slower = without.delays_beyond(with);
+        let traced = removal.faster.messages;
+        if faster.messages <= traced && slower.messages == 0 {
+            return Some(());
+        }
+        self.run_other_orders()?;
+        let with = self.latencies.as_ref()?;
+        let changes = self
+            .other_orders
+            .iter()
+            .flat_map(|(_, other)| [with.delays_beyond(other), other.delays_beyond(with)]);
+        let noise = changes.map(|delays| delays.messages).max()?;
+        if faster.messages > traced + noise {
+            removal.faster = faster;
+        }
+        if slower.messages > noise {
+            removal.slower = slower;
+        }
+        Some(())
+    }
+
+    fn run_other_orders(&mut self) -> Option<()> {
         for order in self.other_orders.len() as u64..OTHER_ORDERS {
             let schedule_seed = Dice::new(self.plan.schedule_seed, "noise", order).bits();
             self.other_orders.push(self.run_to_end(&Plan { schedule_seed, ..self.plan.clone() })?);
         }
-        let values = || self.other_orders.iter().chain([&self.results]).map(result);
+        Some(())
+    }
+
+    fn noise(&mut self, result: &dyn Fn(&Results) -> u64) -> Option<u64> {
+        self.run_other_orders()?;
+        let values =
+            || self.other_orders.iter().map(|(results, _)| results).chain([&self.results]).map(result);
         Some(values().max()? - values().min()?)
     }
 }

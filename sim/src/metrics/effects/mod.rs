@@ -6,14 +6,18 @@
 //! A message *meets* a fault if it is in flight while the fault is in effect at its sender, its receiver, a relay or
 //! a link that it uses. That shows what a fault has tested, and never assigns a cost.
 
+mod delays;
 mod experiment;
 pub(crate) mod outages;
+mod range;
 mod recoveries;
 mod summary;
 mod unmet_entries;
 mod without;
 
-pub use experiment::{ConfirmedKinds, REMOVAL_PREFIX, Removal, confirm_costs};
+pub use delays::Delays;
+pub use experiment::{ConfirmedKinds, REMOVAL_PREFIX, Removal, SHORTENED_SUFFIX, confirm_costs};
+pub use range::{RANGE_PREFIX, TimeRange};
 pub use recoveries::{LOCKOUT, lockout_ns};
 pub(crate) use recoveries::{UnseenRecovery, adopt_recoveries};
 pub use summary::{EFFECT_PREFIX, FaultEffect, OTHER_CAUSES};
@@ -97,10 +101,7 @@ impl FaultEffects {
     /// Counts a message that is delivered now. Returns the fault that made it late, and all that it met.
     pub fn deliver(&mut self, message: MessageId, journey: &Journey) -> (Option<PeriodId>, Periods) {
         let route = &journey.route;
-        self.outages.serve(route, &self.causes, |fault, at| {
-            let last_cost_at = self.last_cost_at.entry(fault).or_default();
-            *last_cost_at = at.max(*last_cost_at);
-        });
+        self.outages.serve(route, &self.causes);
         if is_probe(message) {
             return (None, Periods::new());
         }
@@ -121,7 +122,7 @@ impl FaultEffects {
                     self.causes.hold_followers(route, holder);
                 }
                 delayed_by = Some(fault);
-                self.last_cost_at.insert(fault, self.causes.now);
+                self.record_late_arrival(journey, fault);
                 let latency_ns = self.causes.now.0 - route.offered_at.0;
                 let effect = self.costs_of(fault);
                 effect.delayed += 1;
@@ -134,6 +135,23 @@ impl FaultEffects {
         met.extend(delayed_by);
         self.count_by_kind(&met, |effect| &mut effect.met);
         (delayed_by, met)
+    }
+
+    /// Extends the recovery from `fault` until now. If the message is mail that its application has left untaken, the
+    /// recovery from its receiver's absence lasts for the rest of its wait.
+    fn record_late_arrival(&mut self, journey: &Journey, fault: PeriodId) {
+        let now = self.causes.now;
+        if let Some(absence) = journey.diverted_by
+            && let Some(since) = self.causes.spans.get(absence).ended_at
+            && let untaken_ns @ 1.. = self.causes.untaken_ns(journey.route.receiver, since)
+        {
+            let last_cost_at = self.last_cost_at.entry(absence).or_default();
+            *last_cost_at = SimTime(now.0 - untaken_ns).max(*last_cost_at);
+            if absence == fault {
+                return;
+            }
+        }
+        self.last_cost_at.insert(fault, now);
     }
 
     fn deliver_untraced(&mut self, journey: &Journey, met: &[PeriodId]) {

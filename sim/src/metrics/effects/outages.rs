@@ -5,7 +5,7 @@
 
 use crate::ledger::causes::{Causes, Route};
 use crate::ledger::spans::{Lifetime, PeriodId};
-use crate::sorted::SharedSort;
+use crate::sorted::{SharedSort, SortedMap};
 use crate::units::{Lane, MessageId, NodeId, SimTime};
 use rustc_hash::FxHashMap;
 
@@ -84,12 +84,22 @@ struct FlowState {
     open: Vec<Outage>,
 }
 
+/// The longest times after which the senders of one kind of fault were served again.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Served {
+    pub after_ns: u64,
+    /// Of the senders whose probes had failed until then.
+    pub after_probes_ns: u64,
+}
+
 #[derive(Default)]
 pub(crate) struct Outages {
     flows: FxHashMap<Flow, FlowState>,
     /// The outages that are over, but whose ends were not seen.
     unseen: Vec<Outage>,
-    /// The longest outage without a fault.
+    /// By the kind of fault, if there is one.
+    pub(super) served: SortedMap<Option<&'static str>, Served>,
+    /// The longest time for which messages failed without a fault.
     pub(super) longest_untraced_ns: u64,
     /// Whether probes look for the ends that matter.
     pub has_probes: bool,
@@ -138,26 +148,30 @@ impl Outages {
         true
     }
 
-    /// Records a delivery. If probes have failed until now, it calls `recovered` with their fault and the upper bound.
-    pub(super) fn serve(
-        &mut self,
-        route: &Route,
-        causes: &Causes,
-        mut recovered: impl FnMut(PeriodId, SimTime),
-    ) {
+    /// Records a delivery.
+    pub(super) fn serve(&mut self, route: &Route, causes: &Causes) {
         let FlowState { newest_served, open } = self.flows.entry(Flow::of(route)).or_default();
         *newest_served = Some(route.offered_at).max(*newest_served);
         let last_failed_at = open.last().map(|outage| outage.failed_at);
         for mut outage in open.extract_if(.., |outage| outage.offered_at <= route.offered_at) {
             // Mail can be offered long before a pass accepts it.
-            let served_at = if route.is_mail { causes.now } else { route.offered_at.max(outage.failed_at) };
+            let served_at =
+                if route.is_mail { causes.now } else { route.handed_over_at(causes).max(outage.failed_at) };
             outage.served_at = Some(served_at);
             let Some(since) = outage.recovering_since(causes) else { continue };
-            if is_probe(outage.message) && Some(outage.failed_at) == last_failed_at {
-                match outage.fault {
-                    Some(fault) => recovered(fault, served_at),
-                    None => self.longest_untraced_ns = self.longest_untraced_ns.max(served_at.0 - since.0),
-                }
+            let period = outage.fault.map(|fault| causes.spans.get(fault));
+            if period.is_some_and(|period| period.exact_recovery_ns().is_some()) {
+                continue;
+            }
+            let is_latest = Some(outage.failed_at) == last_failed_at;
+            let served = self.served.entry(period.map(|period| period.kind)).or_default();
+            let after_ns = served_at.0.saturating_sub(since.0);
+            // Otherwise a later fault of the same kind has taken the outage over.
+            if is_latest || outage.is_end_hidden {
+                served.after_ns = served.after_ns.max(after_ns);
+            }
+            if is_probe(outage.message) && is_latest {
+                served.after_probes_ns = served.after_probes_ns.max(after_ns);
             } else if !outage.ends_within(outage.failed_at.0.saturating_sub(since.0), since) {
                 self.unseen.push(outage);
             }

@@ -1,6 +1,7 @@
 //! Decides which recovery times are only lower bounds, and replaces them with those of a run with probes.
 
 use super::outages::{Outage, Outages};
+use super::range::TimeRange;
 use super::summary::{EFFECT_PREFIX, FaultEffect, metric_id};
 use crate::figures::{Cell, Figure, Shape};
 use crate::ledger::causes::Causes;
@@ -29,6 +30,7 @@ pub(super) struct Recovery {
     /// `None` for a [`LOCKOUT`].
     pub kind: Option<&'static str>,
     pub ns: u64,
+    pub range: TimeRange,
     pub is_lower_bound: bool,
 }
 
@@ -40,7 +42,8 @@ pub(super) fn all(outcome: &Outcome) -> Vec<Recovery> {
             None => return None,
         };
         let metric = kind.map_or(LONGEST_LOCKOUT, recovery_metric);
-        Some(Recovery { kind, ns, is_lower_bound: lower_bounds::contains(outcome, metric) })
+        let range = TimeRange::of(outcome, metric).unwrap_or(TimeRange::between(ns, ns));
+        Some(Recovery { kind, ns, range, is_lower_bound: lower_bounds::contains(outcome, metric) })
     };
     outcome.figures.iter().filter_map(recovery).collect()
 }
@@ -49,14 +52,24 @@ fn recovery_metric(kind: &str) -> &'static str {
     metric_id(EFFECT_PREFIX, &format!("{kind}.recovery"))
 }
 
-/// Marks the lower bounds among the times in `costs`, and returns the outages that probes could measure.
+/// Extends the times in `costs` to the probes that were served, and records their ranges and which are lower bounds.
+/// Returns the outages that probes could measure.
 pub(super) fn report(
-    outages: Outages,
+    mut outages: Outages,
     causes: &Causes,
-    costs: &SortedMap<&'static str, FaultEffect>,
+    costs: &mut SortedMap<&'static str, FaultEffect>,
     outcome: &mut Outcome,
 ) -> Vec<UnseenRecovery> {
-    for (kind, effect) in costs {
+    let served = std::mem::take(&mut outages.served);
+    let mut ranges = SortedMap::new();
+    let mut extend = |kind: Option<&'static str>, ns: &mut u64| {
+        let served = served.get(&kind).copied().unwrap_or_default();
+        ranges.insert(kind, TimeRange::between(*ns, served.after_ns));
+        *ns = served.after_probes_ns.max(*ns);
+    };
+    extend(None, &mut outages.longest_untraced_ns);
+    for (kind, effect) in costs.iter_mut() {
+        extend(Some(*kind), &mut effect.recovery_ns);
         lower_bounds::set(outcome, recovery_metric(kind), effect.unrecovered > 0);
         lower_bounds::set(outcome, metric_id(EFFECT_PREFIX, &format!("{kind}.latency")), effect.waiting > 0);
     }
@@ -80,7 +93,13 @@ pub(super) fn report(
         if outage.is_open() || outage.is_end_hidden || !(has_probes || outage.has_ended_with_fault(causes)) {
             lower_bounds::set(outcome, kind.map_or(LONGEST_LOCKOUT, recovery_metric), true);
         }
+        ranges.entry(kind).or_default().is_never_served |= has_probes && outage.is_open();
         unseen.push(UnseenRecovery { outage, since, seen_ns });
+    }
+    if causes.plan.ending().probes_recovery {
+        for (kind, range) in ranges {
+            range.store(outcome, kind.map_or(LONGEST_LOCKOUT, recovery_metric));
+        }
     }
     unseen
 }
@@ -114,6 +133,16 @@ pub(crate) fn adopt_recoveries(outcome: &mut Outcome, probed: &Outcome) {
         } else {
             continue;
         };
+        let was_unseen = lower_bounds::contains(outcome, metric);
         lower_bounds::set(outcome, metric, lower_bounds::contains(probed, metric));
+        if let Some((seen, range)) = TimeRange::of(outcome, metric).zip(TimeRange::of(probed, metric)) {
+            let adopted = TimeRange {
+                at_least_ns: range.at_least_ns.max(seen.at_least_ns),
+                at_most_ns: range.at_most_ns.max(seen.at_least_ns),
+                is_probed: was_unseen && range.at_least_ns > seen.at_most_ns,
+                ..range
+            };
+            adopted.store(outcome, metric);
+        }
     }
 }

@@ -4,7 +4,7 @@
 use super::{FaultEffects, UNMET_ENTRIES, UnseenRecovery, recoveries, unmet_entries};
 use crate::figures::{Cell, Figure, Shape, Span};
 use crate::ledger::causes::Causes;
-use crate::ledger::spans::{Lifetime, Period, counted_kind};
+use crate::ledger::spans::{CommonFault, Lifetime, Period, counted_kind};
 use crate::metrics::TIMELINE;
 use crate::outcome::Outcome;
 use crate::sorted::{SharedSort, SortedMap, SortedSet};
@@ -64,6 +64,8 @@ pub struct FaultEffect {
     pub untraced: u64,
     /// Likewise for the messages that arrived late.
     pub untraced_late: u64,
+    /// Those of the faults that struck a link. An entry of a script can strike every link of a node.
+    pub links: u64,
 }
 
 /// The columns that hold times. The others hold counts.
@@ -88,6 +90,7 @@ const COLUMNS: &[&str] = &[
     "duplicated",
     "untraced",
     "untraced-late",
+    "links",
 ];
 
 impl FaultEffect {
@@ -110,6 +113,7 @@ impl FaultEffect {
             &mut self.duplicated,
             &mut self.untraced,
             &mut self.untraced_late,
+            &mut self.links,
         ]
     }
 
@@ -165,14 +169,19 @@ impl FaultEffect {
         self.packets += period.packets;
         if period.packets == 0 && period.parent.is_none() {
             self.struck += 1;
+            self.links += u64::from(matches!(period.effect(), Some(CommonFault::Link { .. })));
             self.idle += u64::from(last_cost_at.is_none());
+        }
+        if period.lifetime == Lifetime::UntilUndone && period.closed_at.is_none() {
+            self.unrecovered += u64::from(self.waiting + self.delayed > 0);
         }
         // A node that has left for good, or a run that was stopped, is no failure to recover.
         let Some(since) = period.recovering_since() else { return };
         // The period is still open if its node has booted without becoming ready, or if custody is still full.
         self.unrecovered += u64::from(period.closed_at.is_none());
         let recovered_at = period.closed_at.unwrap_or(causes.now).max(last_cost_at.unwrap_or_default());
-        self.recovery_ns = self.recovery_ns.max(recovered_at.0 - since.0);
+        self.recovery_ns =
+            self.recovery_ns.max(period.exact_recovery_ns().unwrap_or(recovered_at.0 - since.0));
         if period.lifetime == Lifetime::Flood {
             let faults_end = SimTime::from_us(causes.plan.quiesce_us);
             self.overrun_ns = self.overrun_ns.max(since.0.saturating_sub(faults_end.0));
@@ -210,6 +219,7 @@ impl FaultEffects {
             }
             if let (Some(from), Some(&until)) = (period.ended_at, last_cost_at.get(&id))
                 && from < until
+                && period.exact_recovery_ns().is_none()
             {
                 let label = format!("recovery from {}", period.span(until).label);
                 recovery_spans.entry(period.kind).or_default().push(Span { label, from, until });
@@ -231,10 +241,11 @@ impl FaultEffects {
                 figures.push((metric_id(prefix, kind), Figure::new("Faults", TIMELINE, Shape::Spans(spans))));
             }
         }
+        let unseen = recoveries::report(outages, &causes, &mut costs, outcome);
         figures.extend(costs.iter().map(|(kind, effect)| (metric_id(EFFECT_PREFIX, kind), effect.figure())));
         for (id, figure) in figures {
             outcome.figures.entry(id).or_insert(figure);
         }
-        recoveries::report(outages, &causes, &costs, outcome)
+        unseen
     }
 }

@@ -23,23 +23,24 @@ pub(super) fn of_refusal(
     refused: &Refused,
     settings: &Config,
 ) -> Option<PeriodId> {
-    let Route { sender, receiver, offered_at, .. } = *route;
+    let Route { sender, receiver, .. } = *route;
+    let handed_over_at = route.handed_over_at(causes);
     let damage = || causes.damage(receiver, record_name(&peer_key(&refused.peer)));
     // A node changes its release only at a restart, and a legacy counter then starts again.
     let legacy_restart = |node| causes.node(node).stop.filter(|_| settings.is_legacy(node, Life(0)));
     match &refused.reason {
         Refusal::NotDurable(error) => of_commit_error(causes, receiver, error),
-        Refusal::NotFresh(NotFresh::Future { .. }) => causes.too_new(route.stamp(), receiver),
+        Refusal::NotFresh(NotFresh::Future { .. }) => causes.too_new(route.stamp(causes), receiver),
         Refusal::NotFresh(NotFresh::Stale { .. }) => {
-            let expiry = offered_at.plus_ns(settings.limits.max_age_ms.saturating_mul(1_000_000));
-            causes.too_old(route, route.stamp(), expiry, receiver)
+            let expiry = handed_over_at.plus_ns(settings.limits.max_age_ms.saturating_mul(1_000_000));
+            causes.too_old(route, route.stamp(causes), expiry, receiver)
         }
         Refusal::Quarantined { .. } | Refusal::Unsupported | Refusal::Unproven => {
             damage().or_else(|| legacy_restart(sender).max(legacy_restart(receiver)))
         }
         // The floor has passed the message, or its number was used before.
         Refusal::Seen(_) => causes
-            .stop_since(receiver, offered_at)
+            .stop_since(receiver, handed_over_at)
             .or_else(|| legacy_restart(sender))
             .or(causes.node(sender).latest_damage)
             .or_else(|| causes.delay(route)),

@@ -11,8 +11,8 @@ use groundhog_sim::figures::{Cell, CellValue, Shape, add_row};
 use groundhog_sim::latency::Latency;
 use groundhog_sim::metrics::{
     ADMITTED_MAIL, BACKLOG, BACKLOG_TROUGHS, EFFECT_PREFIX, ENDED_EARLY, LOWER_BOUNDS, MET_TRAFFIC, OUTCOMES,
-    QUARTERS, RECOVERY, REFUSED_MESSAGES, RISING_GAUGES, Removal, SETTING, STEADY_LATENCY, THROUGHPUT,
-    WARMUP, WARMUP_REFUSALS,
+    QUARTERS, RANGE_PREFIX, RECOVERY, REFUSED_MESSAGES, RISING_GAUGES, Removal, SETTING, STEADY_LATENCY,
+    THROUGHPUT, TimeRange, WARMUP, WARMUP_REFUSALS,
 };
 use std::collections::BTreeMap;
 
@@ -180,6 +180,11 @@ impl Metrics {
             match *id {
                 // `add_short_names` adds these two under names such as `goodput` and `p99`.
                 THROUGHPUT | STEADY_LATENCY => {}
+                _ if let Some(name) = id.strip_prefix(RANGE_PREFIX)
+                    && let Some(range) = TimeRange::read(&total.figure) =>
+                {
+                    self.ranges.insert(name.to_owned(), [range.at_least_ns, range.at_most_ns]);
+                }
                 _ if id.starts_with(RESERVED_PREFIX) => {}
                 // These only echo the configuration.
                 _ if total.figure.unit == SETTING => {}
@@ -208,6 +213,8 @@ impl Metrics {
                     whole_run.count(fewer.max(0).unsigned_abs()),
                 );
             }
+            self.add(&format!("{id}.delayed{BY_EXPERIMENT}"), whole_run.count(removal.faster.messages));
+            self.add(&format!("{id}.latency{BY_EXPERIMENT}"), time_metric(Some(removal.faster.longest_ns)));
             let recovery = format!("{id}.{RECOVERY}{BY_EXPERIMENT}");
             self.add(&recovery, time_metric(Some(removal.sooner_ns)));
             if removal.is_lower_bound {

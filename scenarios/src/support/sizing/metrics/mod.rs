@@ -55,6 +55,8 @@ pub struct Metrics {
     pub fault_sizes: Vec<FaultSize>,
     /// The names of the durations that some run did not see to their end.
     pub lower_bounds: Vec<String>,
+    /// The bottom and the top of each time that is known only within a range, in nanoseconds.
+    pub ranges: BTreeMap<String, [u64; 2]>,
     /// The ids of the faults' costs that a run without the fault has checked for every seed.
     pub confirmed: BTreeSet<&'static str>,
     /// The names of the metrics whose scope holds no message.

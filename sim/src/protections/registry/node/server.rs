@@ -136,16 +136,16 @@ impl Application {
         match refusal {
             NotReserved::Expired { .. } => {
                 // A message is valid until the end of its last second.
-                let expiry_s = route.offered_at.0 / NS_PER_S + valid_for_s + 1;
+                let expiry_s = route.handed_over_at(causes).0 / NS_PER_S + valid_for_s + 1;
                 causes.too_old(
                     route,
-                    route.stamp(),
+                    route.stamp(causes),
                     units::SimTime(expiry_s.saturating_mul(NS_PER_S)),
                     route.receiver,
                 )
             }
             NotReserved::TooFarAhead { .. } if valid_for_s <= self.config.lifetime_limit_s() => {
-                causes.too_new(route.stamp(), route.receiver)
+                causes.too_new(route.stamp(causes), route.receiver)
             }
             NotReserved::OldCertificate { .. } => causes.delay(route),
             NotReserved::TooFarAhead { .. }

@@ -123,12 +123,13 @@ impl Tracer {
                 let stall = causes.custody_stall(node);
                 let fault = match why {
                     MailGone::LostEverywhere | MailGone::CarrierLost => Some(loss_of_mail(node, causes)),
-                    _ => stall,
+                    _ => stall.or(causes.slow_application(node)),
                 };
                 metrics.trace(message, |causes, route| {
                     let flood = causes.spans.latest(Site::Node(node), MAIL_FLOOD.kind);
-                    let is_newer =
-                        flood.is_some_and(|id| causes.spans.get(id).closed_at >= Some(route.offered_at));
+                    let is_newer = flood.is_some_and(|id| {
+                        causes.spans.get(id).closed_at >= Some(route.handed_over_at(causes))
+                    });
                     if why == MailGone::PushedOut && is_newer { flood } else { fault }
                 });
             }
@@ -186,7 +187,7 @@ impl Tracer {
                 // A message is overtaken if it is held, or if its sender restarts and skips the rest of its lease.
                 Condition::BelowWindow(stream) => causes
                     .delay(route)
-                    .or_else(|| causes.stop_since(route.sender, route.offered_at))
+                    .or_else(|| causes.stop_since(route.sender, route.handed_over_at(causes)))
                     .or_else(|| damage_at_either_end(stream)),
                 Condition::UnusableRecord(table, stream) => causes.damage(node, record(table, stream)),
                 Condition::FullTable(stream) => {
@@ -211,20 +212,18 @@ impl Tracer {
     ) -> Option<PeriodId> {
         // A relay signs its hop, so a frame has up to two timestamps and delegations.
         let last_hop = route.hops.iter().rfind(|hop| hop.to == node && hop.from != route.sender);
-        let mut stamps = std::iter::once(route.stamp())
+        let mut stamps = std::iter::once(route.stamp(causes))
             .chain(last_hop.map(|hop| Stamp { node: hop.from, at: hop.sent_at }));
+        let signed_at = route.handed_over_at(causes);
         match untimely {
             // Without a valid delegation, it would not have passed with true clocks either.
-            _ if stamps.clone().any(|stamp| self.delegation(&causes.plan, stamp).1 <= route.offered_at) => {
-                None
-            }
+            _ if stamps.clone().any(|stamp| self.delegation(&causes.plan, stamp).1 <= signed_at) => None,
             Untimely::EarlyTransaction => stamps.find_map(|stamp| causes.too_new(stamp, node)),
             Untimely::EarlyDelegation => {
                 stamps.find_map(|stamp| causes.too_new(self.delegation(&causes.plan, stamp).0, node))
             }
             Untimely::LateTransaction => {
-                let expiry =
-                    route.offered_at.plus_ns(self.config.transaction_lifetime_ms.saturating_mul(NS_PER_MS));
+                let expiry = signed_at.plus_ns(self.config.transaction_lifetime_ms.saturating_mul(NS_PER_MS));
                 stamps.find_map(|stamp| causes.too_old(route, stamp, expiry, node))
             }
             Untimely::LateDelegation => {

@@ -1,4 +1,5 @@
-//! Records when each node's custody is full, and whether a scripted loss of mail has filled it.
+//! Records when each node's custody is full, whether a scripted loss of mail has filled it, and for how long a slow
+//! application has left mail in it.
 //!
 //! If the keys of `[mail]` have generated the loss, the mail that is refused counts under the custody stall.
 
@@ -16,6 +17,7 @@ use groundhog_engine::streams::window::Digest;
 use groundhog_engine::units::WallMs;
 
 struct HeldMail {
+    admitted_at: SimTime,
     spent: WallMs,
     lost_by: Option<PeriodId>,
 }
@@ -49,15 +51,18 @@ impl CustodyCauses {
                 Some((node, false)) => {
                     let custody = self.0.entry(node).or_default();
                     custody.admitted_at = causes.now;
-                    custody
-                        .entries
-                        .insert(transaction.digest, HeldMail { spent: spent(&transaction), lost_by: None });
+                    custody.entries.insert(
+                        transaction.digest,
+                        HeldMail { admitted_at: causes.now, spent: spent(&transaction), lost_by: None },
+                    );
                     end_stall(node, causes);
                 }
                 None => {}
             },
             Observed::Mail { node, transaction, step: MailStep::Taken, .. } => {
-                self.0.entry(node).or_default().entries.remove(&transaction.digest);
+                if let Some(mail) = self.0.entry(node).or_default().entries.remove(&transaction.digest) {
+                    record_late_take(node, mail.admitted_at, causes);
+                }
             }
             Observed::Mail {
                 node,
@@ -90,8 +95,20 @@ impl CustodyCauses {
     }
 }
 
+fn record_late_take(node: NodeId, admitted_at: SimTime, causes: &mut Causes) {
+    let mut holds = Vec::new();
+    causes.spans.visit(Site::Inbox(node), admitted_at, |id, period| {
+        if period.lifetime == Lifetime::UntilUndone {
+            holds.push((period.from.max(admitted_at)..period.closed_at.unwrap_or(causes.now), id));
+        }
+    });
+    for (during, by) in holds {
+        causes.hold(Queue::Inbox(node), during, by);
+    }
+}
+
 fn end_stall(node: NodeId, causes: &mut Causes) {
-    let Some(stall) = causes.spans.open_at(Site::Inbox(node)).next() else { return };
+    let Some(stall) = causes.spans.open_at_inbox(node, Lifetime::UntilRecovery) else { return };
     let by = causes.node(node).custody_filled_by.unwrap_or(stall);
     causes.hold(Queue::Inbox(node), causes.spans.get(stall).from..causes.now, by);
     causes.spans.close(causes.now, stall);

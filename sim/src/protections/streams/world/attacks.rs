@@ -15,6 +15,7 @@ pub(crate) const HOSTILE_PEER: Attack = Attack::new("hostile-peer", Lifetime::Fl
 pub(crate) const DEPARTURE: Attack = Attack::new("departure", Lifetime::Instant);
 pub(crate) const SECOND_RUNTIME: Attack = Attack::new("second-runtime", Lifetime::Change);
 pub(crate) const LOST_MAIL: Attack = Attack::new("lost-mail", Lifetime::Instant);
+pub(crate) const MAIL_TAKING: Attack = Attack::new(metrics::MAIL_TAKING, Lifetime::UntilUndone);
 
 /// The kind under which the costs of an action are counted.
 pub(super) fn kind_of(act: &Entry) -> Option<&'static str> {
@@ -31,8 +32,7 @@ pub(super) fn kind_of(act: &Entry) -> Option<&'static str> {
         Act::Leave { .. } => DEPARTURE,
         Act::Mail(MailAct::Flood { .. }) => MAIL_FLOOD,
         Act::Mail(MailAct::Lose {} | MailAct::LoseOne {}) => LOST_MAIL,
-        // Custody fills if the application is slower than the plan's settings say.
-        Act::Mail(MailAct::Taking { .. }) => return Some(metrics::CUSTODY_STALL),
+        Act::Mail(MailAct::Taking { .. }) => MAIL_TAKING,
         Act::Mail(MailAct::Unreachable { .. }) | Act::Send(_) | Act::RotateDelegatee {} | Act::Join {} => {
             return None;
         }

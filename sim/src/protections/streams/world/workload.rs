@@ -146,9 +146,10 @@ impl StreamsWorld<'_> {
         let first_hop = if burst.route == Route::Search { self.hop_towards(node, burst.to) } else { None };
         let signed_for = first_hop.unwrap_or(burst.to);
         let bytes = self.message_bytes(message, burst.bytes);
+        let intended_at = self.intended_at();
         // The queue is part of the node's volatile state, which a crash discards.
         let queue = &mut self.volatile(node).jobs[burst.class.index()];
-        queue.push(SendJob { message, bytes, signed_for, intended_at: now, give_up_at });
+        queue.push(SendJob { message, bytes, signed_for, intended_at, give_up_at });
     }
 
     /// Explains in the timeline what the events of a new message do not show.

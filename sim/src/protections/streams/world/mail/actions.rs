@@ -1,8 +1,10 @@
 //! Runs the plan's actions on a node's mail. They lose the mail, make its carriers unreachable, change how
 //! soon the application takes it, or flood the carriers.
 
+use crate::metrics::Site;
 use crate::protections::streams::MailAct;
 use crate::protections::streams::event::transaction::MailGone;
+use crate::protections::streams::world::attacks::MAIL_TAKING;
 use crate::protections::streams::world::prelude::*;
 use groundhog_engine::streams::window::Digest;
 
@@ -44,8 +46,21 @@ impl StreamsWorld<'_> {
                 let state = self.node_state(node);
                 state.take_delay_us = after_us;
                 state.volatile.untaken.wake();
+                self.record_taking(node, after_us);
             }
             MailAct::Flood { .. } => self.flood_with_mail(action, ordinal),
+        }
+    }
+
+    /// An application is at fault while it is slower than the plan's settings say.
+    fn record_taking(&mut self, node: NodeId, after_us: Option<u64>) {
+        let usual_us = self.streams().plan.config.mail.map(|mail| mail.take_after_us);
+        let is_slow = after_us.is_none() || after_us > usual_us;
+        let Some(causes) = self.causes() else { return };
+        match causes.slow_application(node) {
+            None if is_slow => _ = causes.attack(MAIL_TAKING, Site::Inbox(node)),
+            Some(period) if !is_slow => causes.spans.close(causes.now, period),
+            _ => {}
         }
     }
 
