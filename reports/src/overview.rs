@@ -3,7 +3,6 @@
 //! The terminal and the HTML report show the same lines. Each function that builds one returns `None` if the
 //! runs have nothing to report for it.
 
-use crate::effects::has_seen_every_recovery;
 use crate::format::{count, counted, duration};
 use crate::report::ScenarioFacts;
 use crate::sizing::Unit;
@@ -67,7 +66,7 @@ const CHECKS_OF_LOSSES: [(&str, &str); 5] = [
 ];
 
 /// What held in a run that has passed, and what was checked about its losses. It continues a sentence.
-pub(crate) fn explain_pass(plan: &Plan, totals: &Totals) -> String {
+pub(crate) fn explain_pass(plan: &Plan, totals: &Totals, has_seen_every_recovery: bool) -> String {
     // Only a built-in protection is known to report every act.
     let has_acted_once = plan.protection.can_check_rest() && totals.intended > 0 && totals.duplicates() == 0;
     let mut text = if !totals.deviations.is_empty() {
@@ -80,7 +79,7 @@ pub(crate) fn explain_pass(plan: &Plan, totals: &Totals) -> String {
     let is_checked =
         |id| named_count(totals, CHECKED, id) > Some(0) && named_count(totals, SKIPPED, id) <= Some(0);
     let has_recovered =
-        is_checked("recovery/ready") && is_checked("recovery/delivers") && has_seen_every_recovery(totals);
+        is_checked("recovery/ready") && is_checked("recovery/delivers") && has_seen_every_recovery;
     if !totals.faults.is_empty() && has_recovered {
         text += ", and every node recovered";
     }

@@ -66,7 +66,9 @@ fn single_run_summary(
     }
     let totals = &report.scenarios[0].totals;
     if report.exit == Exit::Passed {
-        writer.paragraph(&format!("{}.", overview::capitalised(&overview::explain_pass(plan, totals))));
+        let explanation =
+            overview::explain_pass(plan, totals, crate::effects::has_seen_every_recovery(totals));
+        writer.paragraph(&format!("{}.", overview::capitalised(&explanation)));
     }
     if !plan.swarm.is_empty() {
         writer.item("swarm", &describe_swarm(&plan.swarm));

@@ -60,7 +60,7 @@ pub struct Arguments {
     #[command(flatten)]
     pub plan_options: PlanOptions,
     /// Exit with 5 unless a metric, over all seeds, meets a requirement such as 'p99<100ms'; repeatable. A scope
-    /// selects messages by from, to, class and at, as in 'undelivered{to=2,at=16s..19s}==0'
+    /// selects messages by from, to, class and at, as in 'undelivered{to=1,at=16s..19s}==0'
     #[arg(long, value_name = "EXPR", value_parser = Requirement::parse)]
     require: Vec<Requirement>,
     /// Check only invariants of one kind.

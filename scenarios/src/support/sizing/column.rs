@@ -176,10 +176,11 @@ fn check_names_in_scope(metric: &ScopedMetric, runs: &[&Metrics]) -> Result<(), 
     }
     let Some(class) = &metric.scope.class else { return Ok(()) };
     let names = runs.iter().flat_map(|metrics| metrics.iter()).map(|(name, _)| name);
-    let classes =
+    let mut classes =
         BTreeSet::from_iter(names.filter_map(|name| name.strip_prefix("latency.")?.strip_suffix(".max")));
     let is_empty = runs.iter().all(|metrics| metrics.empty_scopes.contains(&metric.name()));
     if is_empty && !classes.is_empty() && class != MAIL_CLASS && !classes.contains(class.as_str()) {
+        classes.insert(MAIL_CLASS);
         return Err(format!("unknown class `{class}`: expected {}", Vec::from_iter(classes).join(", ")));
     }
     Ok(())
@@ -198,6 +199,8 @@ fn zero_counter_or_error(name: &str, runs: &[&Metrics]) -> Result<Metric, String
     }
     let measured = runs.iter().flat_map(|metrics| metrics.iter()).map(|(name, _)| name);
     let mut known: Vec<&str> = measured.chain(possible_names.iter().map(String::as_str)).collect();
+    // A scoped metric is measured whatever its name.
+    known.retain(|name| !name.contains('{'));
     // The first of equally near names wins: prefer `p99` to `latency.control.p99`.
     known.sort_by_key(|name| name.len());
     // The costs of both kinds of crash are counted together.

@@ -144,7 +144,7 @@ impl ScopedMetric {
         let conditions = rest.strip_suffix('}').ok_or("expected `}` at the end of the scope")?;
         let quantity = Quantity::of(base).ok_or_else(|| {
             format!(
-                "`{base}` takes no scope; offered, delivered, undelivered, refused, refused-messages.REASON, \
+                "`{base}` is unknown or takes no scope; offered, delivered, undelivered, refused, refused-messages.REASON, \
                  losses.CAUSE, max and percentiles such as p99 do"
             )
         })?;

@@ -141,7 +141,7 @@ fn a_scope_is_judged_over_all_seeds_and_must_hold_a_message() {
         ("p99{to=2<1s", exit::ERROR, "expected `}`"),
         ("p99{class=contrl}<1s", exit::ERROR, "unknown class `contrl`"),
         ("losses.partiton{to=2}==0", exit::ERROR, "the nearest is `losses.partition`"),
-        ("recovery{to=2}<1s", exit::ERROR, "`recovery` takes no scope"),
+        ("recovery{to=2}<1s", exit::ERROR, "`recovery` is unknown or takes no scope"),
         ("delivered{to=2}>1/s", exit::ERROR, "a rate needs a period"),
     ] {
         scenario.assert(&format!("run test.toml --seeds 2 --require {requirement}"), code, expected);
