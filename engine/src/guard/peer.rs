@@ -41,7 +41,7 @@ pub(super) struct Peer {
     pub(super) is_unsupported: bool,
     pub(super) is_dormant: bool,
     /// When a message was last accepted. Initially, when the peer was first seen or restored.
-    accepted_at: MonotonicNs,
+    pub(super) accepted_at: MonotonicNs,
 }
 
 /// A failed batch reports a digest of all peers, so this hash enters the fingerprints of simulated runs.

@@ -42,6 +42,8 @@ pub struct PeerSnapshot {
     pub is_unsupported: bool,
     /// Whether only its regime is kept.
     pub is_dormant: bool,
+    /// The time since its last accepted message, or else since it was first seen or restored.
+    pub idle_ms: u64,
 }
 
 impl PeerSnapshot {
@@ -55,6 +57,7 @@ impl PeerSnapshot {
             quarantine_left_ms: peer.quarantine_left_ms(now, config),
             is_unsupported: peer.is_unsupported,
             is_dormant: peer.is_dormant,
+            idle_ms: u64::try_from(now.since(peer.accepted_at).as_millis()).unwrap_or(u64::MAX),
         }
     }
 }

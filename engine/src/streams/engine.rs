@@ -13,7 +13,7 @@ use super::link_local::{Link, Namespaces};
 use super::message::MessageKind;
 use super::quota::{QuotaConfig, payer};
 use super::record::Introducer;
-use super::slots::{DEFAULT_SUCCESSORS, NoFreeSlot, Occupancy, SlotLease, SlotLimits};
+use super::slots::{Charges, DEFAULT_SUCCESSORS, NoFreeSlot, Occupancy, SlotLease, SlotLimits};
 use super::tables::{ArrivingTransaction, BadStream, Counters, Snapshot, Tables, TransitionOutcome};
 use super::transaction::spent_with_bugs;
 use super::tuning::Tuning;
@@ -29,7 +29,7 @@ use crate::identity::Did;
 use crate::identity::delegation::Signer;
 use crate::identity::signing::Crypto;
 use crate::store::{self, FileStore, StoreConfig};
-use crate::units::{MonotonicNs, Sequence, count};
+use crate::units::{MonotonicNs, Sequence, WallMs, count};
 use futures_util::future::BoxFuture;
 use std::num::NonZeroU64;
 use std::sync::Arc;
@@ -412,7 +412,7 @@ impl Streams {
 
     /// How many streams each introducer has, staged ones included.
     #[cfg(test)]
-    pub(in crate::streams) fn charges(&self) -> super::slots::Charges {
+    pub(in crate::streams) fn charges(&self) -> Charges {
         self.read(|tables| tables.charges().clone()).expect("a test has a store")
     }
 
@@ -452,6 +452,12 @@ impl Streams {
     pub fn snapshot(&self) -> Option<Snapshot> {
         let connections = self.occupancy.connections();
         self.read(|tables| tables.snapshot(connections))
+    }
+
+    /// What each introducer has of its share at `now`. Returns `None` if the node has no store.
+    #[doc(hidden)]
+    pub fn unspent_charges(&self, now: WallMs) -> Option<Charges> {
+        self.read(|tables| tables.unspent_charges(now))
     }
 
     /// Calls `read` with the tables locked. Returns `None` if the node has no store.

@@ -1,6 +1,7 @@
 //! The guard's scenarios reach every refusal reason and report correct metrics.
 
-use crate::common::{groundhog_in, stdout_json};
+use crate::common::folder::Folder;
+use crate::common::{exit, groundhog_in, stdout_json};
 use serde_json::Value;
 
 /// The metrics of a run that must pass.
@@ -58,4 +59,22 @@ fn a_stale_replay_of_a_lost_message_is_not_an_outage() {
     let table = &metrics["starts"]["table"];
     assert_eq!(table["columns"][REFUSED_COLUMN], "messages refused before");
     assert_eq!(table["rows"]["0"][REFUSED_COLUMN], 0);
+}
+
+#[test]
+fn a_new_lease_must_remove_idle_peers() {
+    let scenario = r#"
+        format = 1
+        name = "lease"
+        protection = "guard"
+        nodes = 2
+        script = [{ do = "send", at_us = "1s", node = 1, to = 0 }, { do = "send", at_us = "2h", node = 0, to = 1 }]
+    "#;
+    let folder = Folder::with("lease.toml", scenario);
+    folder.run("run lease.toml", exit::SUCCESS);
+    folder.assert_prints(
+        "run lease.toml --bug never-forgets --no-shrink",
+        exit::FAILED,
+        "node 0 kept an idle peer",
+    );
 }

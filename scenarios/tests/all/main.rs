@@ -48,6 +48,7 @@ mod recipes;
 mod released;
 mod replay;
 mod replay_disk;
+mod restarts;
 mod script;
 mod self_test;
 mod shrink;

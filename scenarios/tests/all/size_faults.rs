@@ -232,8 +232,9 @@ fn a_sharp_limit_leaves_room_for_a_message_that_a_crash_catches_in_flight() {
 
 #[test]
 fn a_violation_in_few_seeds_is_not_taken_for_a_limit() {
-    let command = "steady-guard --bug counter-in-memory --vary crashes.at_time=0,1 --require undelivered<=50% --seeds 16";
-    let result = run_search(command, "crashes.target=any", exit::FAILED);
+    let command = "steady-guard --bug uncertain-replay-scored --vary crashes.at_time=0,1 --require undelivered<=50% --seeds 16";
+    let result =
+        run_search(command, "crashes.target=any crashes.recent_replays={choices=[0,0,0,2]}", exit::FAILED);
     assert_eq!(result["status"], "inconclusive", "{result}");
     assert!(
         result["answer"].as_str().is_some_and(|answer| answer.contains("may violate it too")),

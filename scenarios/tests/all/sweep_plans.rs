@@ -32,6 +32,12 @@ fn assert_passes(arguments: &[&str]) -> Value {
 }
 
 #[test]
+fn a_call_that_the_end_of_the_faults_releases_has_no_crash_point() {
+    let case = concat!(env!("CARGO_MANIFEST_DIR"), "/corpus/abandoned-during-clean-up.json");
+    assert_passes(&["sweep", case, "--node", "1", "--from", "0.003", "--depth", "0"]);
+}
+
+#[test]
 fn retirement_batch_retires_and_restarts_three_streams() {
     let text = assert_passes(&["run", "retirement-batch"]).to_string();
     for expected in ["\"stream/retired\":3", "\"retirement/began-again\":3"] {

@@ -397,3 +397,11 @@ fn an_admission_may_wait_behind_the_verifications_of_later_messages() {
         traffic.senders=8 traffic.rate_per_s=4000 traffic.duration_ms=1s guard.max_age_ms=3000";
     assert_passes("steady-guard", "0", settings);
 }
+
+#[test]
+fn rest_waits_for_the_frames_of_retries_on_a_slow_link() {
+    let settings = "nodes=2 crypto=keyed-hash crashes.at_poll=15 crashes.power_per_mille=1000 links.spokes=3 \
+        links.bandwidth_bytes_per_s=4 links.loss_per_mille=15 time.chaos_ms=604800000 time.rest=1 time.fit_faults=1";
+    // The link is so slow that only retries arrive.
+    assert_verdict("NOTHING CHECKED", "crash-after-receipt", "9000490", settings);
+}

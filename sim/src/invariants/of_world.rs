@@ -25,6 +25,14 @@ pub(crate) const RESOURCES: About = About {
     states: "An idle node has no file open except one lock for each directory and a guard's journal, and its engine has no more tasks than when it became ready, apart from those in a handler that hangs. After a failed open or a clean shutdown, a streams engine holds no file, lock or task. An engine holds its store's lock from the open until its last batch.",
 };
 
+pub(crate) const RESTART: About = About {
+    id: "store/restart",
+    kind: InvariantKind::Mechanism,
+    states: "If an idle node crashed or lost power, it would open its store and find everything that it still relies on. \
+             No table would exceed its limit. Unless a disk error or a power failure has left work undone, nothing \
+             that it has removed would come back, and a newcomer would find the same room.",
+};
+
 pub(crate) const REST: About = About {
     id: "recovery/rest",
     kind: InvariantKind::Outcome,

@@ -128,6 +128,10 @@ pub trait Program: Send + Sync + 'static {
     #[doc(hidden)]
     const CHECKS_REST: bool = false;
 
+    /// Whether its nodes compare their memory with their store for `store/restart`. Only the guard does.
+    #[doc(hidden)]
+    const CHECKS_RESTART: bool = false;
+
     /// The refusals from which a saboteur chooses, besides the expected ones.
     #[doc(hidden)]
     const OTHER_REFUSALS: &'static [&'static str] = &[];

@@ -208,6 +208,9 @@ impl World {
         let bytes = call.request.payload().map_or(0, |(_, bytes)| bytes.len());
         let bytes = u32::try_from(bytes).expect("a write is below 4 GiB");
         let error = answer.as_ref().err().map(|error| error.kind);
+        if injected && let Some(audit) = &mut self.restart_audit {
+            audit.note_fault(node, operation, error.is_some());
+        }
         // Name the files in the timeline's line for the next event.
         self.ledger.annotate(|| Annotation::Files(self.disks[node.index()].files_of(&call.request)));
         if injected

@@ -107,6 +107,7 @@ impl World {
     ///
     /// One instant can hold a whole workload, so a request to stop ends it early.
     fn process_instant(&mut self, stop: &AtomicBool) -> u64 {
+        self.compare_due_stores();
         let mut processed = 0;
         // The first entry advances time. The others are those that are due at that same time.
         while processed == 0 || (!self.ended && self.timeline.is_due()) {

@@ -18,6 +18,9 @@ impl World {
             self.ineffective.is_current_action = true;
         }
         self.recovery.event(self.timeline.now(), event);
+        if let Some(audit) = &mut self.restart_audit {
+            audit.event(event);
+        }
         self.note_result(event);
         if let Some(prober) = &mut self.prober {
             prober.event(self.timeline.now(), event);

@@ -33,9 +33,11 @@ impl World {
         outcome.fault_spans.retain(|span| !self.faults.without_effect.contains(&span.fault));
         if is_complete {
             self.audit_resources();
+            self.compare_all_stores();
             self.ineffective.report(&self.plan, &mut outcome);
         }
         self.report_resources(&mut outcome);
+        self.report_restarts(&mut outcome);
         if let Some(drain) = &self.drain {
             drain.report(&mut outcome);
         }

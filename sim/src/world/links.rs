@@ -138,6 +138,9 @@ impl World {
                 }
                 // The world uses this time to tell whether any frame may still be in flight.
                 self.last_arrival_due = self.last_arrival_due.max(scheduled.deliver_at);
+                if message.is_some() {
+                    self.postpone_rest(scheduled.deliver_at);
+                }
                 self.timeline
                     .schedule(scheduled.deliver_at, QueueEntry::Deliver { to, frame: scheduled.handle });
                 None

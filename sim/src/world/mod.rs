@@ -49,6 +49,8 @@ mod ready_tasks;
 pub(crate) mod recently_accepted;
 mod record;
 mod resources;
+#[cfg_attr(not(feature = "default"), allow(dead_code, reason = "only the built-in stores use all of it"))]
+pub(crate) mod restarts;
 mod results;
 #[cfg(feature = "external")]
 pub(crate) mod run_state;
@@ -160,6 +162,8 @@ pub struct World {
     explanations: Explanations,
     /// Present if the invariant `engine/resources` is checked.
     resource_audit: Option<ResourceAudit>,
+    /// Present if the invariant `store/restart` is checked.
+    restart_audit: Option<Box<restarts::RestartAudit>>,
     /// Whether the disk operations of a node that is not ready yet take practically no time.
     has_instant_boots: bool,
     /// Present once the run has passed its planned end with unfinished work.

@@ -168,7 +168,9 @@ impl World {
         let is_target = target.node == node && target.life == life;
         let is_startup_only = target.opening;
         let is_in_probed_stage = !is_startup_only || self.nodes[node.index()].status == Status::Opening;
-        is_target && is_in_probed_stage && !self.quiesced && self.is_alive(node, life)
+        // Quiescence cancels every crash before it releases the calls of a stuck disk.
+        let may_crash = self.now().as_us() < self.plan.quiesce_us;
+        is_target && is_in_probed_stage && may_crash && self.is_alive(node, life)
     }
 
     /// Adds a crash point to the results. `due_faults` holds the indices of the plan's faults that are due at

@@ -60,6 +60,10 @@ impl ReadyTasks {
         .await;
     }
 
+    pub(super) fn polls(&self) -> u64 {
+        self.polls.load(Ordering::Relaxed)
+    }
+
     /// Whether any task is ready.
     pub fn any_ready(&self) -> bool {
         self.ready_count.load(Ordering::Relaxed) != 0

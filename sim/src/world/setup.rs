@@ -21,7 +21,8 @@ use super::timeline::{QueueEntry, Timeline};
 use super::view::Explanations;
 use super::{DATA_DIRECTORY, Shared, World};
 use crate::executor;
-use crate::invariants::of_world::RESOURCES;
+use crate::invariants::About;
+use crate::invariants::of_world::{RESOURCES, RESTART};
 use crate::ledger::actor::Actor;
 use crate::ledger::{Ledger, LedgerOptions};
 use crate::metrics::{CapacityMeter, Meter};
@@ -62,8 +63,12 @@ impl World {
         let lanes = readers.names.lanes;
         let meter = instrument.map(|instrument| Meter::new(instrument, &plan, pacer.window.clone(), lanes));
         let ledger = Ledger::new(readers, unhashed, sink);
-        let audits_resources = plan.protection.vocabulary().invariants.contains(&RESOURCES)
-            && selected_invariants.takes(RESOURCES.id, RESOURCES.kind);
+        let is_checked = |about: About| {
+            plan.protection.vocabulary().invariants.contains(&about)
+                && selected_invariants.takes(about.id, about.kind)
+        };
+        let resource_audit = is_checked(RESOURCES).then(ResourceAudit::default);
+        let restart_audit = is_checked(RESTART).then(Box::default);
         let world = Arc::new_cyclic(|shared| {
             Mutex::new(Some(Box::new(World {
                 protection_state,
@@ -91,7 +96,8 @@ impl World {
                 recovery: Recovery::new(&plan),
                 link_delays: LinkDelays::default(),
                 explanations: Explanations::default(),
-                resource_audit: audits_resources.then(ResourceAudit::default),
+                resource_audit,
+                restart_audit,
                 has_instant_boots: plan.protection.has_instant_boots(&plan),
                 drain: None,
                 liveness: Liveness::new(&plan, &selected_invariants),

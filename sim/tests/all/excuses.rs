@@ -18,6 +18,12 @@ enum Logger {
     Careful,
     Dead,
     Refuses,
+    /// Refuses for ever once its clock has been ahead.
+    StopsOnceAhead,
+    /// Has a task that wakes every second.
+    Ticks {
+        refuses: bool,
+    },
     PanicsAtRetry,
     RepeatsRetry,
 }
@@ -38,7 +44,16 @@ impl Program for Logger {
             if logger == Self::Dead {
                 return peer.exit_and_restart("broken");
             }
+            if let Self::Ticks { .. } = logger {
+                let host = peer.host().clone();
+                peer.start("ticker", async move {
+                    loop {
+                        host.sleep(std::time::Duration::from_secs(1)).await;
+                    }
+                });
+            }
             peer.ready();
+            let mut was_ahead = false;
             loop {
                 let work = peer.next().await;
                 let now_ms = peer.host().wall_now().0;
@@ -54,8 +69,12 @@ impl Program for Logger {
                 };
                 let is_fresh = now_ms < u64::from_be_bytes(packet.bytes[..].try_into().unwrap()) + 1_000;
                 let is_logged = write_log(&peer).await;
+                was_ahead |= !is_fresh;
                 match logger {
-                    Self::Careful if is_intact && is_logged && is_fresh => peer.act(packet),
+                    Self::Careful | Self::Ticks { refuses: false } if is_intact && is_logged && is_fresh => {
+                        peer.act(packet)
+                    }
+                    Self::StopsOnceAhead if !was_ahead => peer.act(packet),
                     Self::PanicsAtRetry if packet.id().ordinal > 0 => panic!("at a retry"),
                     Self::RepeatsRetry if packet.id().ordinal > 0 => peer.act(packet),
                     _ => peer.refuse(packet, "unavailable"),
@@ -111,11 +130,7 @@ fn assert_violates(outcome: &Outcome, invariant: &str, text: &str) {
 
 #[test]
 fn a_fault_excuses_only_a_node_that_serves_without_it() {
-    for (reason, fault, capacity) in [
-        ("damaged-data", Some(flipped_bit()), 0),
-        ("clock-ahead", Some(clock_step(86_400_000)), 0),
-        ("no-space", None, 4_096),
-    ] {
+    for (reason, fault, capacity) in [("damaged-data", Some(flipped_bit()), 0), ("no-space", None, 4_096)] {
         let careful = run(Logger::Careful, fault.as_ref(), capacity);
         assert_eq!(careful.violations, [], "{reason}");
         assert_eq!(careful.counted_in(UNSERVED, Some(1), reason), 1, "{reason}");
@@ -126,10 +141,25 @@ fn a_fault_excuses_only_a_node_that_serves_without_it() {
 
 #[test]
 fn a_clock_excuses_only_until_it_is_correct() {
-    let careful = run(Logger::Careful, Some(&clock_step(20_000)), 0);
-    assert!(careful.has_passed() && !careful.figures.contains_key(UNSERVED), "{:?}", careful.violations);
-    assert_eq!(careful.intended, 2, "retries are in no metric");
-    assert_violates(&run(Logger::Refuses, Some(&clock_step(20_000)), 0), "recovery/delivers", "unavailable");
+    for step in [clock_step(20_000), clock_step(86_400_000)] {
+        let careful = run(Logger::Careful, Some(&step), 0);
+        assert!(careful.has_passed() && !careful.figures.contains_key(UNSERVED), "{:?}", careful.violations);
+        assert_eq!(careful.intended, 2, "retries are in no metric");
+        assert_violates(&run(Logger::StopsOnceAhead, Some(&step), 0), "recovery/delivers", "unavailable");
+    }
+}
+
+#[test]
+fn a_clock_that_is_too_expensive_to_await_is_tested_by_a_run_without_it() {
+    let step = clock_step(86_400_000);
+    let careful = run(Logger::Ticks { refuses: false }, Some(&step), 0);
+    assert_eq!(careful.violations, []);
+    assert_eq!(careful.counted_in(UNSERVED, Some(1), "clock-ahead"), 1);
+    assert_violates(
+        &run(Logger::Ticks { refuses: true }, Some(&step), 0),
+        "recovery/delivers",
+        "even without",
+    );
 }
 
 #[test]

@@ -278,7 +278,7 @@ impl Tables {
     }
 
     /// The stream counts of the introducers, without the streams that are spent at `now`.
-    fn unspent_charges(&self, now: WallMs) -> Charges {
+    pub fn unspent_charges(&self, now: WallMs) -> Charges {
         let mut charges = self.charges.clone();
         if !self.config.bugs.has(Bug::NeverRetired) {
             for (introducer, spent_streams) in self.spent_times.count_spent(now) {

@@ -25,6 +25,7 @@ const RULES: &[(&str, &str)] = &[
     ("links/scheduler", "protections/streams/conformance/scheduler.rs"),
     ("registry/matches-model", "protections/registry/invariants/reference.rs"),
     ("store/directory", "protections/streams/invariants/directory.rs"),
+    ("store/restart", "world/restarts.rs"),
     ("streams/defaults", "protections/streams/conformance/defaults.rs"),
     ("streams/fork-evidence", "protections/streams/conformance/verification/evidence.rs"),
     ("streams/lease", "protections/streams/invariants/lease.rs"),

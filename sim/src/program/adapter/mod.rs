@@ -20,7 +20,7 @@ use super::tested_topics::TestedTopics;
 use super::transport::{self, Transport};
 use super::{Abilities, Act, Judge, Peer, Program, drills, judged, record_damage, settle_time, workload};
 use crate::accounts::account;
-use crate::invariants::of_world::{READY, RESOURCES, REST};
+use crate::invariants::of_world::{READY, RESOURCES, REST, RESTART};
 use crate::invariants::{About, Invariant, InvariantSelection, NoPanic, NoThread, PerBoot};
 use crate::ledger::names::{AccountOf, Names};
 use crate::ledger::{Readers, mask::EventMask};
@@ -99,6 +99,9 @@ fn describe_invariants<P: Program>(program: &P) -> Vec<About> {
     let mut checked_by_world = if P::RELEASES_RESOURCES { vec![RESOURCES, READY] } else { vec![READY] };
     if P::CHECKS_REST {
         checked_by_world.push(REST);
+    }
+    if P::CHECKS_RESTART {
+        checked_by_world.push(RESTART);
     }
     all_invariants(program, Guarantee::default())
         .iter()

@@ -20,6 +20,7 @@ mod node;
 mod observed;
 mod opening;
 mod probes;
+mod restart;
 mod tampering;
 mod two_stores;
 mod visit;
@@ -158,6 +159,7 @@ impl Program for Guard {
     const BUGS: &'static [(Bug, &'static str)] = invariants::BUGS;
     const RELEASES_RESOURCES: bool = true;
     const CHECKS_REST: bool = true;
+    const CHECKS_RESTART: bool = true;
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
     const COVERAGE: &'static [Point] = invariants::COVERAGE;
     // `guard/true-refusal` and `guard/verdict` check each of these.

@@ -6,7 +6,7 @@ use super::calls::{ObservedGuard, Provenance};
 use super::causes::{of_issue_error, of_refusal};
 use super::format::LEGACY_VERSION;
 use super::tampering::Tampering;
-use super::{Config, Observed, inherited, opening, probes, visit};
+use super::{Config, Observed, inherited, opening, probes, restart, visit};
 use crate::ledger::alias::AliasKind;
 use crate::plan::traffic;
 use crate::program::{Message, Packet, Peer, Work};
@@ -81,6 +81,10 @@ pub(super) async fn run(peer: Peer) {
     };
     peer.node.on_visit(&guard, visit::run);
     peer.node.on_snapshot(&guard, |observed, now| observed.guard.snapshot(now));
+    let has_journal = settings.has_journal(peer.id(), peer.life());
+    let opening = restart::Opening { limits: settings.limits, config, has_journal };
+    peer.node
+        .on_restart_check(&guard, move |observed, copy| restart::compare(&observed.guard, opening, copy));
     if settings.is_probed(peer.id()) {
         peer.start("prober", probes::run(peer.clone(), settings, Arc::clone(&guard)));
     }

@@ -122,7 +122,11 @@ impl ledger::Monitor for StreamsMonitor {
             *self.model.lacks_slot.at(node) = *lacks_slot;
         } else if let Some(pass) = value.downcast_ref() {
             match pass {
-                DrainPass::Began { fetched } => self.model.fetched_mail.at(node).clone_from(fetched),
+                DrainPass::Began { fetched } => {
+                    self.model.fetched_mail.at(node).clone_from(fetched);
+                    // This pass may admit what the previous one has skipped.
+                    self.model.skipped_mail.at(node).clear();
+                }
                 DrainPass::Ended { skipped } => self.model.skipped_mail.at(node).clone_from(skipped),
             }
         }

@@ -42,7 +42,7 @@ pub use workload::store_acts::{RecordOf, StoreAct};
 use self::workload::fault::ParsedFault;
 use self::workload::hostile::HostileBurst;
 use self::workload::shutdowns::Shutdown;
-use crate::invariants::of_world::{DELIVERS, READY, RESOURCES, REST};
+use crate::invariants::of_world::{DELIVERS, READY, RESOURCES, REST, RESTART};
 use crate::plan::fault::check_fault_kind;
 use crate::plan::scenario::merge_sections;
 use crate::plan::series::keys::with_series_keys;
@@ -95,11 +95,11 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
     settings: vec!["lease_length", "custody_entries", "nodes_without_store", "lane_window"],
     bugs: [groundhog_engine::store::bugs::ALL, groundhog_engine::streams::bugs::ALL].concat(),
     detected_by: Some(invariants::catalogue::detected_by),
-    // The world itself checks the last four, so the catalogue does not have them.
+    // The world itself checks the last five, so the catalogue does not have them.
     invariants: invariants::catalogue::INVARIANTS
         .iter()
         .map(|invariant| invariant.about)
-        .chain([DELIVERS, RESOURCES, READY, REST])
+        .chain([DELIVERS, RESOURCES, READY, REST, RESTART])
         .collect(),
     deviations: invariants::deviations::DEVIATIONS.iter().map(|(_, deviation)| *deviation).collect(),
     coverage: [

@@ -3,12 +3,12 @@
 //! After the retries and one more wait for every lifetime, each node gets a *visit*: a task in which a new sender
 //! calls its engine, and which then counts what has expired.
 
-use super::{Reason, stored_state_subject};
+use super::{CLOCK_MARGIN, Reason, stored_state_subject};
 use crate::accounts::derive_key;
 use crate::invariants::of_world::REST;
 use crate::ledger::actor::Task;
 use crate::sorted::{SortedMap, SortedSet};
-use crate::units::NodeId;
+use crate::units::{NodeId, SimTime};
 use crate::words::counted;
 use crate::world::timeline::QueueEntry;
 use crate::world::{Node, World};
@@ -75,6 +75,8 @@ pub(super) struct Rest {
     visitors: SortedMap<NodeId, (Node, BoxFuture<'static, ()>)>,
     /// The nodes whose visits are in progress.
     visited: SortedSet<NodeId>,
+    /// When the last frame with a message arrives. On a slow link, that can be long after the retries.
+    last_message_at: SimTime,
 }
 
 impl Node {
@@ -125,10 +127,22 @@ impl World {
         }
     }
 
+    pub(in crate::world) fn postpone_rest(&mut self, message_arrives_at: SimTime) {
+        if let Some(rest) = &mut self.liveness.rest {
+            rest.last_message_at = rest.last_message_at.max(message_arrives_at);
+        }
+    }
+
     /// Starts the visits, or gives up on those that are in progress.
     pub(in crate::world) fn start_or_abandon_visits(&mut self) {
         let hanging = std::mem::take(&mut self.rest().visited);
         if hanging.is_empty() {
+            let last_message_at = self.rest().last_message_at;
+            if last_message_at.plus_ns(self.every_lifetime_ns() / CLOCK_MARGIN) > self.now() {
+                return self
+                    .timeline
+                    .schedule(last_message_at.plus_ns(self.every_lifetime_ns()), QueueEntry::Visit);
+            }
             Vec::from_iter(self.expected_nodes()).into_iter().for_each(|node| self.start_visit(node));
             self.timeline.schedule(self.now().plus_ns(VISIT_TIMEOUT_NS), QueueEntry::Visit);
         }

@@ -5,7 +5,7 @@
 //! reason.
 
 use super::routes::Route;
-use super::{FailedRetry, Reason, Symptom, stored_state_subject};
+use super::{FailedRetry, MAX_WAIT_MS, Reason, Symptom, stored_state_subject};
 use crate::invariants::of_world::DELIVERS;
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
@@ -38,6 +38,9 @@ const MAX_DOUBLINGS: usize = 24;
 
 /// The longest wait for the last retries, if a disk, a processor or a link is still busy: a year.
 const MAX_BUSY_NS: u64 = 365 * 86_400 * SECOND_NS;
+
+/// A program's own timers can make a long wait expensive, so that for its clock ends after this many polls.
+const MAX_POLLS_FOR_CLOCK: u64 = 20_000;
 
 impl MessageId {
     /// Whether it was sent after the work of its run, to check that its route is served.
@@ -119,6 +122,8 @@ pub(super) struct Retries {
     /// The routes that the current round has yet to retry.
     due: Vec<Route>,
     rounds_ended_at: Option<SimTime>,
+    /// The run's polls when the wait for a clock began.
+    polls_before_clock_wait: Option<u64>,
     /// The nodes that have served a retry. The final rounds begin with none.
     pub serving: SortedSet<NodeId>,
     /// The node, the reason and the sender of each refusal. The final rounds begin with none.
@@ -219,6 +224,9 @@ impl World {
     /// Sends the next retry, waits for the last ones, or judges the routes.
     pub(in crate::world) fn continue_retries(&mut self) {
         let now = self.now();
+        if let Some(wait_ns) = self.wait_for_clock_ns() {
+            return self.timeline.schedule(now.plus_ns(wait_ns), QueueEntry::Retry);
+        }
         let Some(retries) = &mut self.liveness.retries else { return };
         if retries.unserved.is_empty() {
             return self.end_retries();
@@ -244,6 +252,27 @@ impl World {
             retries.sent.push((route, now));
             self.protection().send_probe(self, message, route.to);
         }
+    }
+
+    /// How much longer the long waits are put off, because a clock that is ahead excuses a route. Those of a built-in
+    /// protection include that time.
+    fn wait_for_clock_ns(&mut self) -> Option<u64> {
+        let retries = self.liveness.retries.as_ref()?;
+        if !self.has_hidden_state() || retries.next_round != SHORT_WAITS_NS.len() || !retries.due.is_empty() {
+            return None;
+        }
+        let mut excused =
+            retries.unserved.iter().filter(|(_, series)| series.reason() == Some(Reason::Clock));
+        let is_ahead = excused.any(|(route, series)| {
+            series
+                .failure
+                .is_some_and(|failure| self.likely_reason(route.from, failure.node) == Some(Reason::Clock))
+        });
+        let waited_ns = self.now().0 - retries.began_at.0;
+        let polls = self.ready_tasks.polls();
+        let polls_before = *self.liveness.retries.as_mut()?.polls_before_clock_wait.get_or_insert(polls);
+        let is_affordable = polls - polls_before < MAX_POLLS_FOR_CLOCK && waited_ns < MAX_WAIT_MS * 1_000_000;
+        (is_ahead && is_affordable).then_some(waited_ns / 2)
     }
 
     pub(super) fn follow_retries(&mut self, event: &Event<'_>) {

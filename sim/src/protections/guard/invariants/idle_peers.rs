@@ -29,7 +29,8 @@ pub(super) struct IdlePeers {
     peers: SortedMap<Did, (u64, Vec<RecordName>)>,
     /// The peers with an acceptance that a failed batch would undo.
     pending: SortedSet<Did>,
-    judged_ns: u64,
+    /// The latest message or new lease.
+    triggered_ns: u64,
     next_cleanup_ns: u64,
     /// The current batch must free the peers that had expired by this time.
     due_ns: u64,
@@ -52,8 +53,9 @@ impl IdlePeers {
             },
             GuardEvent::Migrates { peer, .. } => self.keep(peer, FOREVER),
             GuardEvent::Forgotten { .. } => self.next_cleanup_ns = now_ns + CLEANUP_NS,
+            GuardEvent::Reserved { staged: Some(_), .. } => self.triggered_ns = now_ns,
             GuardEvent::Judged { from, decision, staged, .. } => {
-                self.judged_ns = now_ns;
+                self.triggered_ns = now_ns;
                 if staged.is_some() {
                     self.pending.insert(from);
                 } else if let Decision::Accepted(_) = decision {
@@ -84,7 +86,7 @@ impl StoreFacts for IdlePeers {
             limits: config.limits,
             peers: SortedMap::new(),
             pending: SortedSet::new(),
-            judged_ns: 0,
+            triggered_ns: 0,
             next_cleanup_ns: 0,
             due_ns: 0,
         }
@@ -104,9 +106,9 @@ impl StoreFacts for IdlePeers {
             CommitEvent::BatchClosed { .. } => {
                 self.due_ns = match self.layout {
                     Layout::Files => now_ns,
-                    // A journal frees peers only in a cleanup, which a message starts once a minute.
-                    Layout::Journal { .. } if self.judged_ns < self.next_cleanup_ns => 0,
-                    Layout::Journal { .. } => self.judged_ns.saturating_sub(CLEANUP_NS),
+                    // A journal frees peers only in a cleanup, which a message or a new lease starts once a minute.
+                    Layout::Journal { .. } if self.triggered_ns < self.next_cleanup_ns => 0,
+                    Layout::Journal { .. } => self.triggered_ns.saturating_sub(CLEANUP_NS),
                 }
             }
             CommitEvent::BatchDurable { .. } => {

@@ -37,6 +37,8 @@ pub struct Lifespans {
     highest_clock_since_boot: PerNode<WallMs>,
     /// The spent time of each receiver record, according to the admissions answered so far.
     spent_times: DenseMap<RecordNumber, Option<WallMs>>,
+    /// The earliest spent time of the transactions that have arrived for each record. One of them has created it.
+    earliest_arrivals: DenseMap<RecordNumber, Option<WallMs>>,
     /// The spent time of each transaction's record when the transaction arrived. By the time of a slow
     /// answer, the stream may have been retired and started again, with another spent time.
     spent_at_arrival: PagedMap<TransactionNumber, WallMs>,
@@ -81,7 +83,14 @@ impl Lifespans {
 
     /// Remembers the record's current spent time for `transaction`. If it arrives several times, the first
     /// arrival at which the record had a spent time counts.
-    pub(crate) fn note_arrival(&mut self, transaction: TransactionNumber, record: RecordNumber) {
+    pub(crate) fn note_arrival(
+        &mut self,
+        transaction: TransactionNumber,
+        record: RecordNumber,
+        own_spent: WallMs,
+    ) {
+        let earliest = self.earliest_arrivals.at(record);
+        *earliest = Some(earliest.map_or(own_spent, |earliest| earliest.min(own_spent)));
         if let Some(spent) = self.of(record) {
             self.spent_at_arrival.get_or_insert_with(transaction, || spent);
         }
@@ -107,10 +116,12 @@ impl Lifespans {
         self.spent_times.get(record).copied().flatten()
     }
 
-    /// Whether the node may have retired the record. A record with unknown contents may be arbitrarily old.
+    /// Whether the node may have retired the record. If no answer has shown what it holds, what has arrived for it
+    /// decides. A record for which nothing has arrived, such as a lease, is never retired.
     pub fn may_be_retired(&self, node: NodeId, record: Option<RecordNumber>) -> bool {
-        // An unknown spent time defaults to 0, which any clock reading at an admission has passed.
-        self.is_past(node, record.and_then(|record| self.of(record)).unwrap_or_default())
+        let spent =
+            record.and_then(|record| self.of(record).or_else(|| *self.earliest_arrivals.get(record)?));
+        spent.is_some_and(|spent| self.is_past(node, spent))
     }
 }
 
@@ -146,15 +157,19 @@ mod tests {
         // The later expiry counts, so the record is spent at 2,000 + 3,000 ms.
         lifespans.accepted(known, &expiring(Class::E2e, 2_000));
         lifespans.accepted(known, &expiring(Class::E2e, 1_000));
-        assert!(!lifespans.may_be_retired(node, Some(unknown)), "no clock was read");
+        assert!(!lifespans.may_be_retired(node, Some(known)), "no clock was read");
         // Each pair is the clock at an admission, and whether the record may then be retired. Setting the
         // clock back to 1 ms cannot undo a retirement.
         for (wall, retired) in [(5_000, false), (5_001, true), (1, true)] {
             lifespans.arrived(node, WallMs(wall));
             assert_eq!(lifespans.may_be_retired(node, Some(known)), retired, "{wall}");
         }
-        assert!(lifespans.may_be_retired(node, Some(unknown)), "its contents are unknown");
-        assert!(lifespans.may_be_retired(node, None), "no event has named the record");
+        assert!(!lifespans.may_be_retired(node, None), "no event has named the record");
+        // No answer shows what the other record holds.
+        for (spent, retired) in [(5_001, false), (5_000, true)] {
+            lifespans.note_arrival(TransactionNumber(0), unknown, WallMs(spent));
+            assert_eq!(lifespans.may_be_retired(node, Some(unknown)), retired, "{spent}");
+        }
         // A new transaction moves the spent time past the clock again.
         lifespans.accepted(known, &expiring(Class::E2e, 9_000));
         assert!(!lifespans.may_be_retired(node, Some(known)));

@@ -112,7 +112,7 @@ pub struct SharedModel {
     pub(super) lacks_slot: PerNode<bool>,
     /// The mail of each node's latest [`DrainPass::Began`].
     pub(super) fetched_mail: PerNode<Vec<Transaction>>,
-    /// The mail of each node's latest [`DrainPass::Ended`].
+    /// The mail of each node's latest [`DrainPass::Ended`], until the next pass begins.
     pub(super) skipped_mail: PerNode<Vec<[u8; 32]>>,
     /// Bounds on the growth of each node's store.
     pub(super) budget: StoreBudget,

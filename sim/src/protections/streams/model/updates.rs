@@ -8,10 +8,10 @@
 //! checked only in memory and has no record, so it is charged to no slot and is left out of the count of
 //! arrivals.
 
-use super::SharedModel;
 use super::batches::NodeBatches;
 use super::prelude::*;
 use super::stalls::Stall;
+use super::{SharedModel, lifespan};
 use crate::sorted::SortedSet;
 use groundhog_engine::host::disk::DiskErrorKind;
 
@@ -76,13 +76,14 @@ impl SharedModel {
                 self.stores.at(*node).became_ready(at);
             }
             Event::World(World::Died { node, .. }) => _ = self.ready.remove(node),
-            Event::Seen(Observed::Arrived { node, wall, .. }) => {
+            Event::Seen(Observed::Arrived { node, wall, transaction, .. }) => {
                 // Note the clock even for a link-local transaction, since any admission retires streams.
                 self.lifespans.arrived(*node, *wall);
                 self.slots.at(*node).saw_clock(*wall);
                 if self.link.is_none() {
                     // Remember the record's spent time before this transaction can extend it.
-                    self.lifespans.note_arrival(self.numbers.transaction(), self.numbers.record());
+                    let own_spent = lifespan::spent(transaction);
+                    self.lifespans.note_arrival(self.numbers.transaction(), self.numbers.record(), own_spent);
                     self.numbers.transactions.count_arrival(self.numbers.transaction());
                 }
             }

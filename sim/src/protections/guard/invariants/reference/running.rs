@@ -74,10 +74,13 @@ impl RunningGuard {
                 self.check_verdict(decision, context)?;
             }
             GuardEvent::Dropped { reason, .. } => self.check_dropped(reason, context)?,
-            GuardEvent::Reserved { transition, first, last, lease, .. } => {
+            GuardEvent::Reserved { transition, first, last, lease, staged } => {
                 self.tables.transition = transition.0;
                 if !self.expired_peers.is_empty() {
                     self.check_cleanup(context.monotonic_ns(), Cleanup::Spontaneous)?;
+                }
+                if staged.is_some() {
+                    self.check_no_cleanup_is_overdue(context.monotonic_ns())?;
                 }
                 self.reservations.predict_after_lease_read(&mut self.tables, context)?;
                 let actual = Reserved { first: first.0, last: last.0, lease_end: lease.0 };
@@ -128,9 +131,7 @@ impl RunningGuard {
         if !self.expired_peers.is_empty() {
             self.check_cleanup(now_ns, Cleanup::Spontaneous)?;
         }
-        if self.tables.is_cleanup_overdue(now_ns) {
-            return Err("kept an idle peer for more than a minute too long (CLEANUP_MS)".to_owned());
-        }
+        self.check_no_cleanup_is_overdue(now_ns)?;
 
         let signer = call.provenance.signer;
         let name = context.names.record_of(signer);
@@ -164,6 +165,13 @@ impl RunningGuard {
         // If the peer has a stored record, the engine must report that the verdict depends on it.
         let has_record = self.tables.peers.get(&name).is_some_and(|peer| peer.status.has_record);
         self.commits.register_reply(&self.tables, Reply::Verdict(expected), has_record.then_some(name));
+        Ok(())
+    }
+
+    fn check_no_cleanup_is_overdue(&mut self, now_ns: u64) -> Result<(), Mismatch> {
+        if self.tables.is_cleanup_overdue(now_ns) {
+            return Err("kept an idle peer for more than a minute too long (CLEANUP_MS)".to_owned());
+        }
         Ok(())
     }
 

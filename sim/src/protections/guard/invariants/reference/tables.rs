@@ -12,7 +12,7 @@ use groundhog_engine::host::observe::RecordName;
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
-/// The longest that a cleanup may be overdue when a message arrives.
+/// The longest that a cleanup may be overdue at a message or a new lease.
 const MAX_CLEANUP_DELAY_NS: u64 = 60_000_000_000;
 
 /// The search for an overdue cleanup reads every peer, so it runs at most this often.
@@ -109,7 +109,7 @@ impl Tables {
         }
     }
 
-    /// Whether a message that arrives now must start a cleanup. The guard may start one sooner.
+    /// Whether a message or a new lease must now start a cleanup. The guard may start one sooner.
     pub fn is_cleanup_overdue(&mut self, now_ns: u64) -> bool {
         if now_ns < self.next_search_ns {
             return false;

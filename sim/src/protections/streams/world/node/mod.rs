@@ -15,6 +15,7 @@ mod inbox;
 mod lane;
 mod mail;
 mod namespace;
+mod restart;
 mod sender;
 mod shutdown;
 mod visit;
@@ -214,6 +215,9 @@ pub async fn run_boot(machine: world::Node) {
     let read_counters: StateProvider = Box::new(move || Some(Box::new(counters()?)));
     machine.on_visit(&process, visit::run);
     machine.on_snapshot(&process, |process, _| process.engine.streams().snapshot());
+    if !process.plan.nodes_without_store.contains(&process.node) {
+        machine.on_restart_check(&process, restart::compare);
+    }
     machine.ready(Some(read_counters));
     // Start a reader for each lane when its first frame arrives. The world queues such lanes in the node's
     // volatile state, which a crash discards.
