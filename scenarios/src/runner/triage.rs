@@ -26,6 +26,7 @@ pub enum Phase {
     RegressionCases,
     /// The minimal case of a known failure, which has turned out to be new.
     Shrinking,
+    CaseSweeps,
 }
 
 impl Phase {
@@ -39,6 +40,7 @@ impl Phase {
             Self::Sweeps => "sweep run",
             Self::RegressionCases => "regression case",
             Self::Shrinking => "shrunk known failure",
+            Self::CaseSweeps => "case sweep run",
         }
     }
 
@@ -52,6 +54,7 @@ impl Phase {
             Self::Sweeps => "sweep-",
             Self::RegressionCases => "case-",
             Self::Shrinking => "shrunk-",
+            Self::CaseSweeps => "swept-case-",
         }
     }
 }

@@ -185,6 +185,29 @@ fn a_failing_regression_case_fails_and_running_out_of_time_is_incomplete() {
     assert!(!folder.path().join("out/nightly/summary.json").exists());
 }
 
+#[test]
+fn the_case_sweeps_of_the_next_run_continue_where_these_stopped() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let folder = folder.path();
+    let options = [SMALL_SCENARIO, "--history", "history"];
+    let part = |summary: &Value, what: &str| {
+        summary["parts"].as_array().into_iter().flatten().find(|part| part["what"] == what).cloned()
+    };
+    // That phase follows the sweeps, which end early because the only case is small.
+    nightly_until(folder, "out/nightly", &options, |summary| part(summary, "random settings").is_some());
+    let sweeps = part(&read_summary(&folder.join("out/nightly")), "case sweeps").expect("the phase has run");
+    assert!(sweeps["of"].as_u64() > Some(0) && sweeps["passed"] == sweeps["of"], "{sweeps}");
+    let next_turn = || {
+        groundhog_in(folder, &[NIGHTLY, &options, &["--write-list", "list"]].concat());
+        let list: Value = serde_json::from_slice(&std::fs::read(folder.join("list")).unwrap()).unwrap();
+        list["sweep_turn"].as_u64().expect("the history has a turn")
+    };
+    let first = next_turn();
+    // Even a run that finishes no turn moves on.
+    groundhog_in(folder, &[NIGHTLY, &options, &["--for", "1ns"]].concat());
+    assert_eq!(next_turn(), first + 1);
+}
+
 /// Kills the command as soon as its summary lists a failure, and returns the summary left behind.
 fn kill_after_failure(folder: &Path, arguments: &[&str], out_dir: &str) -> Value {
     let mut process = command(arguments);

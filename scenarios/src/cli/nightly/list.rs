@@ -52,6 +52,7 @@ fn derive_list(arguments: &Arguments, now_s: u64) -> Result<List> {
     let history = arguments.history.as_deref().map(History::read).transpose()?.unwrap_or_default();
     // Without a time limit nothing is skipped, so the backlog does not matter.
     let backlog = if arguments.seeds.is_some() { Backlog::default() } else { history.backlog() };
+    let sweep_turn = history.next_sweep_turn().filter(|_| arguments.seeds.is_none());
     let past_runs = history.into_runs();
     if !runs_every_seed(arguments) {
         shares = seed_list::weighted_by_history(shares, &past_runs);
@@ -68,6 +69,7 @@ fn derive_list(arguments: &Arguments, now_s: u64) -> Result<List> {
         bugs: arguments.bug.iter().map(|bug| bug.id().to_owned()).collect(),
         commit: arguments.commit.clone().or_else(current_commit),
         backlog,
+        sweep_turn,
         ed25519_one_in: Some(seed_list::ED25519_ONE_IN),
         small_limits_one_in: Some(seed_list::SMALL_LIMITS_ONE_IN),
         rest_one_in: Some(seed_list::REST_ONE_IN),

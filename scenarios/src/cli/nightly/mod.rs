@@ -7,6 +7,7 @@
 //! This file claims the output folder and selects this shard's work. `list.rs` builds the seed list,
 //! `resume.rs` decides whether to resume an interrupted run, and [`Worker`] runs the phases.
 
+mod case_sweeps;
 mod checks;
 mod costs;
 mod isolation;
@@ -39,9 +40,11 @@ use crate::support::external::with_program;
 use crate::support::invocation::{command, current_command_line, passed_options};
 use crate::support::print::text;
 use crate::support::target::{self, Target, error_with_path};
+use case_sweeps::SweptCase;
 use clap::Args;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, RunFolder};
+use groundhog_sim::plan::Dice;
 use groundhog_sim::protection;
 use list::{List, load_seed_list};
 use phases::Worker;
@@ -140,7 +143,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         std::fs::write(file, list).map_err(error_with_path(file))?;
         return Ok(Exit::Passed);
     }
-    let Start { out, time, shard_set, run_to_resume, backlog_in_output_folder } = start(arguments, now_s)?;
+    let Start { out, time, shard_set, run_to_resume, backlog_in_output_folder, sweep_turn_in_output_folder } =
+        start(arguments, now_s)?;
 
     let spec = shard_set.spec.clone();
     let targets = spec.targets()?;
@@ -154,6 +158,10 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     if spec.seeds.is_none() {
         backlog.merge(backlog_in_output_folder);
     }
+
+    // Without either, each day starts somewhere else.
+    let random_turn = Dice::new(spec.first_seed, "sweep turn", 0).below(u32::MAX.into());
+    let first_sweep_turn = spec.sweep_turn.or(sweep_turn_in_output_folder).unwrap_or(random_turn);
 
     let work = select_shard_work(arguments, &targets)?;
 
@@ -188,6 +196,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         time_limit: time,
         baselines,
         backlog,
+        first_sweep_turn,
         results: &results,
         monitor: &monitor,
     };
@@ -210,6 +219,7 @@ struct Start {
     /// The progress of the interrupted run that this one continues.
     run_to_resume: Option<Saved>,
     backlog_in_output_folder: Backlog,
+    sweep_turn_in_output_folder: Option<u64>,
 }
 
 /// Loads the seed list and claims the output folder. The results in the folder are either resumed or
@@ -224,7 +234,9 @@ fn start(arguments: &Arguments, now_s: u64) -> Result<Start> {
     let list = load_seed_list(arguments, now_s);
     let time = time_limit(arguments, list.as_ref().ok());
     let requested_or_error = list.map(|list| requested_shard_set(arguments, list.spec, time, now_s));
-    let backlog_in_output_folder = Saved::read(&arguments.out).map(|saved| saved.backlog).unwrap_or_default();
+    let previous = Saved::read(&arguments.out).ok();
+    let sweep_turn_in_output_folder = previous.as_ref().and_then(|saved| saved.next_sweep_turn);
+    let backlog_in_output_folder = previous.map(|saved| saved.backlog).unwrap_or_default();
     let run_to_resume = Saved::unfinished(&arguments.out).filter(|saved| match &requested_or_error {
         Ok(requested) => should_resume(arguments, time, requested, &saved.shard_set),
         // An invalid call leaves unfinished work in place for the corrected call.
@@ -240,7 +252,7 @@ fn start(arguments: &Arguments, now_s: u64) -> Result<Start> {
         // A resumed run keeps its original seed list, but records the current executable as its `build`.
         shard_set = ShardSet { build: shard_set.build, ..saved.shard_set.clone() };
     }
-    Ok(Start { out, time, shard_set, run_to_resume, backlog_in_output_folder })
+    Ok(Start { out, time, shard_set, run_to_resume, backlog_in_output_folder, sweep_turn_in_output_folder })
 }
 
 /// The value of `--for`, else the limit in the seed list, else the default.
@@ -252,6 +264,8 @@ fn time_limit(arguments: &Arguments, list: Option<&List>) -> Duration {
 /// This shard's part of the regression cases, the self-test, isolation, the sweeps and the real costs.
 struct ShardWork {
     corpus: Corpus,
+    /// Those of all shards, which divide the turns instead.
+    swept_cases: Vec<SweptCase>,
     self_test_bugs: Vec<Bug>,
     isolated_protections: Vec<&'static str>,
     swept_plans: Vec<&'static str>,
@@ -268,6 +282,7 @@ fn select_shard_work(arguments: &Arguments, targets: &[Target]) -> Result<ShardW
     let runs_whole_catalogue = CATALOGUE.iter().all(|entry| is_selected(entry.name));
     let is_in_scope = |scenario: &str| runs_whole_catalogue || is_selected(scenario);
     corpus.cases.retain(|case| is_in_scope(&case.plan.scenario));
+    let swept_cases = corpus.cases.iter().filter_map(SweptCase::new).collect();
     corpus.cases = shard.select(&corpus.cases);
     let mut self_test_bugs = protection::bugs();
     // Keep bugs without a scenario, so that the self-test reports them.
@@ -277,6 +292,7 @@ fn select_shard_work(arguments: &Arguments, targets: &[Target]) -> Result<ShardW
     let select = |names: &[&'static str]| if tests_whole_engine { shard.select(names) } else { Vec::new() };
     Ok(ShardWork {
         corpus,
+        swept_cases,
         self_test_bugs: shard.select(&self_test_bugs),
         isolated_protections: select(&isolation::PROTECTIONS),
         swept_plans: select(&sweeps::PLANS),

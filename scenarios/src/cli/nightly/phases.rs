@@ -37,6 +37,9 @@ const SELF_TEST_END: u32 = 870;
 const SEEDS_END: u32 = 970;
 const RUN_END: u32 = 1_000;
 
+/// The length of the case sweeps, in thousandths of the time limit.
+const CASE_SWEEPS_SHARE: u32 = 100;
+
 /// Some of a phase's items, and the time by which they must end.
 #[derive(Clone, Copy)]
 pub struct Turn<'a> {
@@ -81,16 +84,22 @@ pub struct Worker<'a> {
     pub time_limit: Duration,
     pub baselines: Baselines,
     pub backlog: Backlog,
+    pub first_sweep_turn: u64,
     pub results: &'a Results<'a>,
     pub monitor: &'a Monitor,
 }
 
 impl Worker<'_> {
     /// Runs all phases.
-    pub(super) fn run(
-        &self,
-        ShardWork { corpus, self_test_bugs, isolated_protections, swept_plans, measured_protections }: ShardWork,
-    ) {
+    pub(super) fn run(&self, work: ShardWork) {
+        let ShardWork {
+            corpus,
+            swept_cases,
+            self_test_bugs,
+            isolated_protections,
+            swept_plans,
+            measured_protections,
+        } = work;
         let mut cases = RegressionCases::new(self, corpus);
         let mut baselines = BaselineChecks::new(self);
         let mut self_test = SelfTest::new(self, self_test_bugs);
@@ -135,6 +144,13 @@ impl Worker<'_> {
             [self_test_time, isolation_time, sweeps_time, real_costs.report(self)].into_iter().sum();
         if let Some(estimate) = self.full_run_time(corpus_time, baselines_time, shared_time, pace) {
             self.results.set_full_run_time(estimate);
+        }
+        // Without a time limit, there is no share to take.
+        if self.spec.seeds.is_none() {
+            let now = Instant::now();
+            let share = self.time_limit * CASE_SWEEPS_SHARE / RUN_END;
+            let half_of_the_rest = self.deadline(SEEDS_END).saturating_duration_since(now) / 2;
+            self.sweep_cases(&swept_cases, self.first_sweep_turn, now + share.min(half_of_the_rest));
         }
         // This call does nothing without `--random-runs`. In that case `run_new_seeds` runs any random
         // settings, between its batches of seeds.

@@ -67,6 +67,7 @@ fn spec_at_original_start(
     if arguments.list.is_none() && Saved::is_recent(&arguments.out) {
         spec.first_seed = arguments.from.unwrap_or(saved.first_seed);
         spec.backlog = saved.backlog.clone();
+        spec.sweep_turn = saved.sweep_turn;
         // Copy only the numbers. The names stay, so a different list of scenarios still compares unequal.
         for ((_, share), (_, saved_share)) in spec.shares.iter_mut().zip(&saved.shares) {
             *share = *saved_share;

@@ -61,14 +61,15 @@ fn check(name: &str, worker: &Worker<'_>, stop: &Arc<AtomicBool>) -> Result<Chec
     };
     let mut sweep = ErrorSweep::new(&plan, &survey, &settings, /* errors */ 1);
     sweep.explore(RECEIVER, &mut runner, &mut |_| {}).map_err(|_| Stopped)?;
-    let unfinished = unfinished_run(name, &sweep.tally.findings).map(|failure| failure.repeat(&repeat));
+    let unfinished =
+        unfinished_run("error sweep", name, &sweep.tally.findings).map(|failure| failure.repeat(&repeat));
     // A violation may be the reason why a run did not go as predicted.
     let failures = if triaged == Some(Exit::Broken) { Vec::new() } else { Vec::from_iter(unfinished) };
     Ok(Checked { failures, triaged })
 }
 
-fn unfinished_run(name: &str, findings: &Findings) -> Option<Failure> {
+pub fn unfinished_run(subject: &str, name: &str, findings: &Findings) -> Option<Failure> {
     let example = findings.failed.as_ref().or(findings.cut.as_ref())?;
     // Unlike skipped work, a run that cannot finish is a finding, so it must not have the phase's name.
-    Some(Failure::new(Exit::Incomplete, "error sweep", format!("{name}: {}", example.saw)))
+    Some(Failure::new(Exit::Incomplete, subject, format!("{name}: {}", example.saw)))
 }

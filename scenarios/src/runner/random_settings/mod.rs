@@ -3,10 +3,11 @@
 //!
 //! A seed determines the scenario, the settings and the plan.
 //!
-//! `sample` chooses the settings. For half of the seeds, `script` writes a scenario with a random script instead.
+//! `sample` chooses the settings, or `mix` takes those of a second scenario. For half of the seeds, `script` writes a scenario with a random script instead.
 //! [`RandomRuns`] runs the plan and classifies the result as a [`Verdict`], and [`RandomTally`] counts the verdicts.
 
 mod entry;
+mod mix;
 mod sample;
 mod script;
 mod tally;
@@ -26,7 +27,7 @@ use crate::support::target::{self, Source, Target};
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure, Totals};
 use groundhog_sim::outcome::Cut;
-use groundhog_sim::plan::{Dice, Plan};
+use groundhog_sim::plan::{Dice, Plan, Scenario};
 use groundhog_sim::run::{RunError, run_sabotaged};
 use script::RandomScript;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -50,6 +51,9 @@ const PROBED_PER_MILLE: u64 = 100;
 
 /// The share of passing random scripts that are repeated with a saboteur.
 const SABOTAGED_PER_MILLE: u64 = 125;
+
+/// The share of the runs without a script that mix two scenarios.
+const MIXED_PER_MILLE: u64 = 500;
 
 /// Stops the rare run whose work is not in polls, such as days of millisecond timers outside any node.
 const MAX_REAL_TIME: Duration = Duration::from_secs(10);
@@ -111,9 +115,10 @@ impl RandomRuns<'_> {
     /// Chooses a scenario and settings for `seed` and runs them. Returns how to repeat that, and the verdict.
     fn run_seed(&self, seed: u64) -> (String, Verdict) {
         let base_target = choose_target(self.targets, seed);
+        let second = choose_second_scenario(self.targets, base_target, seed);
         // The input is kept outside the closure, so that a failure has it even after a panic.
         let mut input = RandomInput::new(seed, self.only_scripts);
-        let plan = catch_unwind(AssertUnwindSafe(|| input.generate(base_target, self.bugs, seed)));
+        let plan = catch_unwind(AssertUnwindSafe(|| input.generate(base_target, second, self.bugs, seed)));
         let mut verdict = match plan {
             Ok(Ok(mut plan)) => match self.run_plan(&mut plan, input.max_polls()) {
                 Verdict::Passed if input.is_sabotaged(seed) => self.repeat_with_saboteur(&plan),
@@ -227,6 +232,15 @@ fn choose_target(targets: &[Target], seed: u64) -> &Target {
     Dice::new(seed, "random scenario", 0).weighted(&shares.collect::<Vec<_>>())
 }
 
+/// For some seeds, another scenario of the same protection.
+fn choose_second_scenario<'t>(targets: &'t [Target], first: &Target, seed: u64) -> Option<&'t Scenario> {
+    let mut dice = Dice::new(seed, "second scenario", 0);
+    let others =
+        targets.iter().filter(|other| other.argument != first.argument).filter_map(Target::as_scenario);
+    let candidates = Vec::from_iter(others.filter(|other| other.protection == first.protection()));
+    if dice.per_mille(MIXED_PER_MILLE) { dice.pick(&candidates).copied() } else { None }
+}
+
 /// Whether the protections of this command are the built-in ones. Others need not survive what a script can do,
 /// such as restoring a backup or exceeding a tolerance for clocks.
 pub fn allows_scripts() -> bool {
@@ -261,14 +275,23 @@ impl RandomInput {
     }
 
     /// Samples the input, and generates the plan. Fails if settings contradict each other.
-    fn generate(&mut self, base_target: &Target, bugs: &[Bug], seed: u64) -> Result<Plan, String> {
+    fn generate(
+        &mut self,
+        base_target: &Target,
+        second: Option<&Scenario>,
+        bugs: &[Bug],
+        seed: u64,
+    ) -> Result<Plan, String> {
         let Some(base) = base_target.as_scenario() else {
             *self = Self::Settings(Vec::new());
             return Ok(base_target.plan(seed, bugs));
         };
         let target = match self {
             Self::Settings(settings) => {
-                sample::sample(base, seed, settings);
+                match second {
+                    Some(second) => mix::mix(base, second, seed, settings),
+                    None => sample::sample(base, seed, settings),
+                }
                 // Read the settings as `run --set` does, so that the repeat command gives the same plan.
                 target::find(&base_target.argument, settings)?.remove(0)
             }

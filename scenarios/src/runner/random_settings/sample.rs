@@ -27,7 +27,7 @@ const MAX_NODES: u64 = 10;
 const MAX_ADDED_NODES: u64 = 2;
 
 /// The estimated work that settings may add to a plan, in small messages.
-const MAX_ADDED_WORK: u64 = 1_500;
+pub const MAX_ADDED_WORK: u64 = 1_500;
 
 /// The most faults of one kind that a setting may request. Generating a fault takes time even if the plan has
 /// no room for it, so the plan does not show that work.
@@ -58,11 +58,23 @@ const FEWEST_RECORDS: u64 = 6;
 /// panics, the caller can report the settings that caused it.
 pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
     let mut dice = Dice::new(seed, "random settings", 0);
-    let mut scenario = base.clone();
     let max_nodes = MAX_NODES.min(u64::from(base.nodes) + MAX_ADDED_NODES);
+    let nodes = if Script::of(base).is_empty() { dice.between(2, max_nodes) as u32 } else { base.nodes };
+    let scenario = small_network(base, nodes, settings);
+    change_keys(scenario, seed, MAX_ADDED_WORK, &mut dice, settings);
+    if let Some(disk) = tight_disk(base, MAX_NODES, &mut dice)
+        && settings.iter().all(|setting| disk.iter().all(|other| other.key != setting.key))
+    {
+        settings.extend(disk);
+    }
+}
+
+/// Appends the settings that keep a run short, and returns the scenario with this number of nodes.
+pub fn small_network(base: &Scenario, nodes: u32, settings: &mut Vec<Setting>) -> Scenario {
+    let mut scenario = base.clone();
     // A script names its nodes.
     if Script::of(base).is_empty() {
-        scenario.nodes = dice.between(2, max_nodes) as u32;
+        scenario.nodes = nodes;
     }
     settings.push(setting("nodes", scenario.nodes));
     // This is much cheaper to simulate than real signatures.
@@ -71,12 +83,7 @@ pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
     if base.protection.vocabulary().keys().any(|key| key.path == FIT_FAULTS) {
         settings.push(setting(FIT_FAULTS, 0));
     }
-    change_keys(scenario, seed, MAX_ADDED_WORK, &mut dice, settings);
-    if let Some(disk) = tight_disk(base, MAX_NODES, &mut dice)
-        && settings.iter().all(|setting| disk.iter().all(|other| other.key != setting.key))
-    {
-        settings.extend(disk);
-    }
+    scenario
 }
 
 /// For some runs of a built-in store, the settings of a disk that about this many records would fill.
@@ -111,15 +118,16 @@ pub fn change_keys(
 }
 
 /// Sets `key` to each of `values` in turn, until one conflicts with another key or makes the plan's work
-/// exceed `budget`. The last accepted value stays in `scenario`, and is appended to `settings`.
-fn apply_steps(
+/// exceed `budget`. The last accepted value stays in `scenario`, and is appended to `settings`. Returns whether there
+/// is one.
+pub fn apply_steps(
     scenario: &mut Scenario,
     seed: u64,
     key: &'static Key,
     values: Vec<i64>,
     budget: u64,
     settings: &mut Vec<Setting>,
-) {
+) -> bool {
     let mut accepted = None;
     for value in values {
         if counts_faults(key) && value > MAX_REQUESTED_FAULTS {
@@ -137,7 +145,9 @@ fn apply_steps(
         *scenario = changed;
         accepted = Some(setting(key.path, key.format(value)));
     }
+    let is_accepted = accepted.is_some();
     settings.extend(accepted);
+    is_accepted
 }
 
 fn is_within_budget(scenario: &Scenario, seed: u64, budget: u64) -> bool {
@@ -246,7 +256,7 @@ struct ActionSize {
 }
 
 /// Estimates the work of a plan, in small messages.
-fn estimate_work(plan: &Plan) -> u64 {
+pub fn estimate_work(plan: &Plan) -> u64 {
     let actions = plan.actions.iter().map(|action| {
         let ActionSize { count, copies, bytes } = action.act.read().unwrap_or_default();
         let factors = [count, copies, bytes / BYTES_PER_MESSAGE];

@@ -4,7 +4,7 @@
 //! the first. New and known runs never share a finding.
 
 use super::causes::Cause;
-use super::failures::{ShrinkResult, add_other_violations, keep_command};
+use super::failures::{ShrinkResult, add_other_violations, keep_command, replay_command};
 use super::{OtherResults, Results, overlap};
 use crate::runner::campaign::tally::Tally;
 use crate::runner::explanation::mechanism::MECHANISM_ONLY;
@@ -80,6 +80,7 @@ impl<'r> Finding<'r> {
         if let Some(path) = plan_path {
             failure.see = Some(path.display().to_string());
             failure.keep = offers_keep.then(|| keep_command(path));
+            failure.repeat.get_or_insert_with(|| replay_command(path));
         }
         if let Some(ShrinkResult::Case { path, .. }) = minimal {
             // The other details explain the original run.
@@ -87,8 +88,9 @@ impl<'r> Finding<'r> {
             failure.see = path.as_ref().map(|path| path.display().to_string());
         }
         if let Some(minimal) = minimal {
+            failure = minimal.add_to(failure, offers_keep);
             // The original command has the settings, or names the regression case.
-            failure = Failure { repeat: original.repeat.clone(), ..minimal.add_to(failure, offers_keep) };
+            failure.repeat = original.repeat.clone().or(failure.repeat);
         }
         if bucket.phase == Phase::RandomSettings {
             let random = self.buckets.iter().filter(|other| other.phase == Phase::RandomSettings);

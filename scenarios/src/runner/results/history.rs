@@ -140,6 +140,7 @@ impl Results<'_> {
             ..NightlyRun::default()
         };
         let backlog = other_results.backlog.clone();
+        let next_sweep_turn = other_results.next_sweep_turn;
         let trend_metrics = other_results.trend_metrics.clone();
         // `other_results` holds a lock.
         drop(other_results);
@@ -152,7 +153,8 @@ impl Results<'_> {
         }
         night.failures = failures.iter().map(|failure| self.recorded(failure)).collect();
         let known = known.iter().map(|failure| self.recorded(failure)).collect();
-        Entry { night, known, run_id: self.shard_set.as_ref().map(|shard_set| shard_set.run_id()), backlog }
+        let run_id = self.shard_set.as_ref().map(|shard_set| shard_set.run_id());
+        Entry { night, known, run_id, backlog, next_sweep_turn }
     }
 
     /// The failure as the history stores it, marked with the enabled injected bugs.

@@ -35,6 +35,9 @@ pub struct Entry {
     /// What the run had no time for.
     #[serde(default, skip_serializing_if = "Backlog::is_empty")]
     pub backlog: Backlog,
+    /// Where the case sweeps continue.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next_sweep_turn: Option<u64>,
 }
 
 impl Entry {
@@ -132,6 +135,10 @@ impl History {
         self.entries.last().map(|entry| entry.backlog.clone()).unwrap_or_default()
     }
 
+    pub fn next_sweep_turn(&self) -> Option<u64> {
+        self.entries.iter().rev().find_map(|entry| entry.next_sweep_turn)
+    }
+
     pub fn known_periods(&self) -> Vec<KnownPeriod<'_>> {
         KnownPeriod::find_all(&Vec::from_iter(
             self.entries.iter().map(|entry| (&entry.night, &entry.known[..])),
@@ -224,7 +231,13 @@ mod tests {
             next_seed,
             ..NightlyRun::default()
         };
-        Entry { night, known: Vec::new(), run_id: Some("run".into()), backlog: Backlog::default() }
+        Entry {
+            night,
+            known: Vec::new(),
+            run_id: Some("run".into()),
+            backlog: Backlog::default(),
+            next_sweep_turn: None,
+        }
     }
 
     fn next_seeds(history: History) -> Vec<u64> {

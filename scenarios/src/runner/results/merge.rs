@@ -30,7 +30,7 @@ impl Results<'_> {
         }
         // Any other phase that has a failing run is repeated, and would count it twice.
         if let Some(failing_runs) = &mut saved.failing_runs {
-            let continued = [Phase::NewSeeds, Phase::RandomSettings, Phase::Shrinking];
+            let continued = [Phase::NewSeeds, Phase::RandomSettings, Phase::Shrinking, Phase::CaseSweeps];
             failing_runs.buckets.retain(|bucket| continued.contains(&bucket.phase));
         }
         let saved_run_time = saved.ran;
@@ -62,6 +62,9 @@ impl Results<'_> {
         other_results.trend_metrics.extend(saved.trend_metrics);
         other_results.random.merge(saved.random);
         other_results.backlog.merge(saved.backlog);
+        // The slowest shard decides, so that no turn is left out.
+        other_results.next_sweep_turn =
+            other_results.next_sweep_turn.into_iter().chain(saved.next_sweep_turn).min();
         drop(other_results);
         if !saved.is_over {
             let shards = saved.shard_set.shards.iter().map(|number| (*number, folder.to_owned()));

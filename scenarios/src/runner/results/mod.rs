@@ -139,6 +139,8 @@ pub struct OtherResults {
     random: RandomTally,
     /// The work that a nightly run had no time for, and leaves to the next.
     backlog: Backlog,
+    /// Where the case sweeps of the next nightly run begin.
+    next_sweep_turn: Option<u64>,
     /// An estimate of the time limit with which a nightly run would have left nothing.
     full_run_time: Option<Duration>,
     /// After how many seeds each injected bug was detected.
@@ -305,6 +307,10 @@ impl<'a> Results<'a> {
     /// Records what a phase had no time for.
     pub fn set_skipped(&self, phase: &str, skipped: Vec<String>) {
         self.other_results().backlog.set(phase, skipped);
+    }
+
+    pub fn set_next_sweep_turn(&self, turn: u64) {
+        self.other_results().next_sweep_turn = Some(turn);
     }
 
     /// See [`Backlog::keep_order_of`].

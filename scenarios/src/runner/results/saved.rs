@@ -60,6 +60,9 @@ pub struct Saved {
     /// The work that the run had no time for.
     #[serde(default)]
     pub backlog: Backlog,
+    /// Where the case sweeps continue.
+    #[serde(default)]
+    pub next_sweep_turn: Option<u64>,
 }
 
 impl Saved {
@@ -142,6 +145,7 @@ impl Results<'_> {
             random: other_results.random.clone(),
             failing_runs: Some(self.failing_runs().clone()),
             backlog: other_results.backlog.clone(),
+            next_sweep_turn: other_results.next_sweep_turn,
         };
         drop((tally, other_results));
         let bytes = rmp_serde::to_vec_named(&saved).expect("the state serialises to MessagePack");

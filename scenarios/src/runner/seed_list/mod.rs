@@ -37,6 +37,9 @@ pub struct NightlySpec {
     /// What the last run in the history had no time for.
     #[serde(default, skip_serializing_if = "Backlog::is_empty")]
     pub backlog: Backlog,
+    /// The turn at which the case sweeps of the history have stopped.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sweep_turn: Option<u64>,
     /// One seed in this many keeps Ed25519, in the built-in scenarios that use it. Every seed does if this is
     /// absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -123,6 +126,7 @@ mod tests {
             bugs: Vec::new(),
             commit: None,
             backlog: Backlog::default(),
+            sweep_turn: None,
             ed25519_one_in: Some(ED25519_ONE_IN),
             small_limits_one_in: Some(SMALL_LIMITS_ONE_IN),
             rest_one_in: None,
