@@ -35,10 +35,10 @@ COMMON_SECTIONS = ["traffic", "load", "machines", "links"]
 # These set the length of a run, or are a speed or a chance.
 OTHER_KEY_ENDINGS = (".start_ms", ".warmup_ms", ".duration_ms", ".period_ms", "_us", "_ns", "_per_mille")
 
-PROBED_VALUES = [4**power for power in range(14)]
-MAX_PROBE_CPU_S = 1
+TRIED_VALUES = [4**power for power in range(14)]
+MAX_TRY_CPU_S = 1
 
-# The range of a question reaches this many probed values beyond the first that passes.
+# The range of a question reaches this many tried values beyond the first that passes.
 SAFE_VALUES = 3
 
 LONG_RUNS = 4
@@ -164,12 +164,12 @@ def scripted_question(dice: random.Random, scenario: str) -> tuple[Question, tup
     return Question(scenario, settings, key, dice.choice(requirements)), bounds
 
 
-def probe(binary: str, question: Question) -> tuple[int, int] | None:
+def find_bounds(binary: str, question: Question) -> tuple[int, int] | None:
     """Returns a range in which the key decides whether a short run passes, if there is one."""
     passing: list[int] = []
     last_failing = None
-    for value in PROBED_VALUES:
-        command = ["prlimit", f"--cpu={MAX_PROBE_CPU_S}", binary, *question.command("run", {question.key: value})]
+    for value in TRIED_VALUES:
+        command = ["prlimit", f"--cpu={MAX_TRY_CPU_S}", binary, *question.command("run", {question.key: value})]
         code = subprocess.run([*command, "--no-shrink"], capture_output=True, check=False).returncode
         if code == 0:
             passing.append(value)
@@ -197,7 +197,7 @@ def questions(binary: str, dice: random.Random) -> Iterator[tuple[Question, tupl
     asked = 0
     for scenario, key in itertools.cycle(candidates):
         question = random_question(dice, scenario, key)
-        if bounds := probe(binary, question):
+        if bounds := find_bounds(binary, question):
             yield question, bounds
             asked += 1
             if asked % (BUILT_IN_EVERY - 1) == 0:

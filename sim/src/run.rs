@@ -18,7 +18,7 @@ use crate::metrics::{ENDED_EARLY, MessageLog, Tolerance, UnseenRecovery, adopt_r
 use crate::outcome::{Cut, Outcome, Violation};
 use crate::plan::{Plan, PlanError};
 use crate::units::{NodeId, SimTime};
-use crate::world::history_probe::{HistoryProbe, Moments};
+use crate::world::history_tracker::{HistoryRequest, Moments};
 #[doc(hidden)]
 pub use crate::world::liveness::experiment::plan_without_excuses;
 use crate::world::liveness::{Excused, experiment::Experiment, saboteur::Saboteur};
@@ -64,7 +64,7 @@ pub type ProbedRun = Result<(Outcome, Probed), RunError>;
 /// # Errors
 /// See [`RunError`]. A violated invariant is not an error; it is reported in the outcome.
 pub fn run(plan: &Plan, options: RunOptions) -> Result<Outcome, RunError> {
-    run_with(plan, options, Probing::Nothing, Logs::Ignored).map(|finished| finished.outcome)
+    run_with(plan, options, Inquiry::Nothing, Logs::Ignored).map(|finished| finished.outcome)
 }
 
 /// Like [`run`], and also passes the `tracing` events of node code to the ledger's sink. The outcome is the
@@ -73,7 +73,7 @@ pub fn run(plan: &Plan, options: RunOptions) -> Result<Outcome, RunError> {
 /// # Errors
 /// [`RunError`].
 pub fn run_with_logs(plan: &Plan, options: RunOptions) -> Result<Outcome, RunError> {
-    run_with(plan, options, Probing::Nothing, Logs::Captured).map(|finished| finished.outcome)
+    run_with(plan, options, Inquiry::Nothing, Logs::Captured).map(|finished| finished.outcome)
 }
 
 /// Like [`run_with_logs`], and also returns one explanation for each violation, in the same order.
@@ -81,7 +81,7 @@ pub fn run_with_logs(plan: &Plan, options: RunOptions) -> Result<Outcome, RunErr
 /// # Errors
 /// [`RunError`].
 pub fn run_explained(plan: &Plan, options: RunOptions) -> Result<(Outcome, Vec<Explanation>), RunError> {
-    run_with(plan, options, Probing::Nothing, Logs::Captured)
+    run_with(plan, options, Inquiry::Nothing, Logs::Captured)
         .map(|finished| (finished.outcome, finished.explanations))
 }
 
@@ -95,7 +95,7 @@ pub fn run_recorded(
     options: RunOptions,
 ) -> Result<(Outcome, Vec<Explanation>, MessageLog), RunError> {
     let logs = if options.ledger.sink.is_some() { Logs::Captured } else { Logs::Ignored };
-    let finished = run_with(plan, options, Probing::Messages, logs)?;
+    let finished = run_with(plan, options, Inquiry::Messages, logs)?;
     Ok((finished.outcome, finished.explanations, finished.messages))
 }
 
@@ -109,7 +109,7 @@ pub fn run_recorded(
 /// [`RunError`].
 #[doc(hidden)]
 pub fn run_within(plan: &Plan, options: RunOptions, tolerance: Tolerance) -> Result<Outcome, RunError> {
-    let mut outcome = run_with(plan, options, Probing::Losses(tolerance), Logs::Ignored)?.outcome;
+    let mut outcome = run_with(plan, options, Inquiry::Losses(tolerance), Logs::Ignored)?.outcome;
     if outcome.figures.contains_key(ENDED_EARLY) {
         outcome.cut = None;
     }
@@ -143,11 +143,11 @@ impl FinishedRun {
 }
 
 /// What a sweep or a search wants to learn from a run.
-enum Probing {
+enum Inquiry {
     Nothing,
     Messages,
     CrashPoints(Probe),
-    History(HistoryProbe),
+    History(HistoryRequest),
     Disk { node: NodeId, before: SimTime },
     Losses(Tolerance),
     Recoveries(Vec<UnseenRecovery>),
@@ -167,7 +167,7 @@ enum Logs {
 /// See [`RunError`].
 #[doc(hidden)]
 pub fn run_probed(plan: &Plan, options: RunOptions, probe: Probe) -> ProbedRun {
-    let finished = run_with(plan, options, Probing::CrashPoints(probe), Logs::Ignored)?;
+    let finished = run_with(plan, options, Inquiry::CrashPoints(probe), Logs::Ignored)?;
     Ok((finished.outcome, finished.probed))
 }
 
@@ -182,7 +182,7 @@ pub fn run_copying_disk(
     node: NodeId,
     before: SimTime,
 ) -> Result<(Outcome, DiskCopy), RunError> {
-    let finished = run_with(plan, options, Probing::Disk { node, before }, Logs::Ignored)?;
+    let finished = run_with(plan, options, Inquiry::Disk { node, before }, Logs::Ignored)?;
     Ok((finished.outcome, finished.disk_copy.expect("the copy was requested")))
 }
 
@@ -190,9 +190,9 @@ pub fn run_copying_disk(
 pub(crate) fn run_history(
     plan: &Plan,
     options: RunOptions,
-    probe: HistoryProbe,
+    request: HistoryRequest,
 ) -> Result<(Outcome, Probed, Moments), RunError> {
-    let finished = run_with(plan, options, Probing::History(probe), Logs::Ignored)?;
+    let finished = run_with(plan, options, Inquiry::History(request), Logs::Ignored)?;
     Ok((finished.outcome, finished.probed, finished.moments))
 }
 
@@ -206,9 +206,9 @@ pub fn run_sabotaged(plan: &Plan, options: &RunOptions) -> Result<Option<(String
     plan.check()?;
     let plan = Arc::new(plan.clone());
     let run =
-        |ids, probing| run_on_thread(Arc::clone(&plan), repeat_options(options, ids), probing, Logs::Ignored);
-    let Some(saboteur) = run(&[], Probing::Nothing)?.saboteur else { return Ok(None) };
-    let repeat = run(&[READY.id, DELIVERS.id], Probing::Sabotage(saboteur))?;
+        |ids, inquiry| run_on_thread(Arc::clone(&plan), repeat_options(options, ids), inquiry, Logs::Ignored);
+    let Some(saboteur) = run(&[], Inquiry::Nothing)?.saboteur else { return Ok(None) };
+    let repeat = run(&[READY.id, DELIVERS.id], Inquiry::Sabotage(saboteur))?;
     Ok(Some((saboteur.to_string(), repeat.outcome)))
 }
 
@@ -225,13 +225,13 @@ fn repeat_options(options: &RunOptions, ids: &[&str]) -> RunOptions {
 }
 
 /// Validates the plan and simulates it. If it passes, further runs test its excuses and probe its recoveries.
-fn run_with(plan: &Plan, options: RunOptions, probing: Probing, logs: Logs) -> Result<FinishedRun, RunError> {
+fn run_with(plan: &Plan, options: RunOptions, inquiry: Inquiry, logs: Logs) -> Result<FinishedRun, RunError> {
     plan.check()?;
     let plan = Arc::new(plan.clone());
-    let is_sweep = matches!(probing, Probing::CrashPoints(_) | Probing::History(_));
+    let is_sweep = matches!(inquiry, Inquiry::CrashPoints(_) | Inquiry::History(_));
     let liveness_options = repeat_options(&options, &[READY.id, DELIVERS.id]);
     let mut probe_options = repeat_options(&options, LASTING);
-    let mut first = run_on_thread(Arc::clone(&plan), options, probing, logs)?;
+    let mut first = run_on_thread(Arc::clone(&plan), options, inquiry, logs)?;
     test_excuses(&plan, &liveness_options, &mut first)?;
     let unseen = std::mem::take(&mut first.unseen_recoveries);
     if plan.ending().probes_recovery && first.outcome.has_passed() && !is_sweep && !unseen.is_empty() {
@@ -240,7 +240,7 @@ fn run_with(plan: &Plan, options: RunOptions, probing: Probing, logs: Logs) -> R
                 SPARE_PROBE_POLLS.saturating_add(first.outcome.events.saturating_mul(POLLS_PER_EVENT));
             probe_options.poll_budget = probe_options.poll_budget.min(polls);
         }
-        let second = run_on_thread(plan, probe_options, Probing::Recoveries(unseen), Logs::Ignored)?;
+        let second = run_on_thread(plan, probe_options, Inquiry::Recoveries(unseen), Logs::Ignored)?;
         match second.outcome.cut {
             None => adopt_recoveries(&mut first.outcome, &second.outcome),
             Some(Cut::Interrupted) => first.outcome.cut = Some(Cut::Interrupted),
@@ -265,7 +265,7 @@ fn test_excuses(plan: &Plan, options: &RunOptions, run: &mut FinishedRun) -> Res
         }
         let own_options = repeat_options(options, &[READY.id, DELIVERS.id]);
         let mut repeat =
-            run_on_thread(Arc::new(experiment.plan.clone()), own_options, Probing::Nothing, Logs::Ignored)?;
+            run_on_thread(Arc::new(experiment.plan.clone()), own_options, Inquiry::Nothing, Logs::Ignored)?;
         // The node may have a second excuse.
         test_excuses(&experiment.plan, options, &mut repeat)?;
         run.outcome.cut = repeat.outcome.cut.take();
@@ -281,7 +281,7 @@ fn test_excuses(plan: &Plan, options: &RunOptions, run: &mut FinishedRun) -> Res
 fn run_on_thread(
     plan: Arc<Plan>,
     options: RunOptions,
-    probing: Probing,
+    inquiry: Inquiry,
     logs: Logs,
 ) -> Result<FinishedRun, RunError> {
     // Some kinds of injected nondeterminism imitate state that was created before the run, so they are set up
@@ -292,7 +292,7 @@ fn run_on_thread(
     install_panic_hook();
     let spawned = thread.spawn(move || {
         let result = std::panic::catch_unwind(AssertUnwindSafe(|| {
-            simulate(plan, options, nondeterminism, probing, logs)
+            simulate(plan, options, nondeterminism, inquiry, logs)
         }));
         result.unwrap_or_else(|_| Err(RunError::Simulator(last_panic().to_string())))
     });
@@ -307,7 +307,7 @@ fn simulate(
     plan: Arc<Plan>,
     options: RunOptions,
     nondeterminism: Option<InjectedNondeterminism>,
-    probing: Probing,
+    inquiry: Inquiry,
     logs: Logs,
 ) -> Result<FinishedRun, RunError> {
     // All nodes run on this thread, so they can share the results of repeated cryptographic work.
@@ -317,22 +317,22 @@ fn simulate(
     let runtime = Runtime::new(plan.schedule_seed);
     let stop = Arc::clone(&options.stop);
     let reached_us = Arc::clone(&options.reached_us);
-    let probe = match &probing {
-        Probing::CrashPoints(probe) => Some(probe.clone()),
-        Probing::History(_) => Some(Probe::default()),
+    let probe = match &inquiry {
+        Inquiry::CrashPoints(probe) => Some(probe.clone()),
+        Inquiry::History(_) => Some(Probe::default()),
         _ => None,
     };
     let world = World::begin(plan, runtime.handle(), options, nondeterminism, probe)?;
     #[cfg(feature = "external")]
     world.with(|world| state.attach_to(world));
-    world.with(|world| match probing {
-        Probing::Nothing | Probing::CrashPoints(_) => {}
-        Probing::Messages => world.keep_message_log(matches!(logs, Logs::Captured)),
-        Probing::History(probe) => world.probe_history(probe),
-        Probing::Disk { node, before } => world.request_node_copy(node, before),
-        Probing::Losses(tolerance) => world.limit_losses(tolerance),
-        Probing::Recoveries(unseen) => world.probe_recoveries(unseen),
-        Probing::Sabotage(saboteur) => world.add_saboteur(saboteur),
+    world.with(|world| match inquiry {
+        Inquiry::Nothing | Inquiry::CrashPoints(_) => {}
+        Inquiry::Messages => world.keep_message_log(matches!(logs, Logs::Captured)),
+        Inquiry::History(request) => world.begin_history(request),
+        Inquiry::Disk { node, before } => world.request_node_copy(node, before),
+        Inquiry::Losses(tolerance) => world.limit_losses(tolerance),
+        Inquiry::Recoveries(unseen) => world.probe_recoveries(unseen),
+        Inquiry::Sabotage(saboteur) => world.add_saboteur(saboteur),
     });
     // Building the world is no cost of the nodes.
     TALLY.set(Tally::default());

@@ -106,8 +106,8 @@ pub fn with_verdict(kind: &str, mut body: Value, failures: &[Failure]) -> Value 
 /// Creates the folder of `file`, and checks that a file can be created in it.
 pub fn check_writable(file: &Path) -> Result<(), String> {
     let folder = folder_of(file);
-    let probe_file = std::fs::create_dir_all(folder).and_then(|()| tempfile::tempfile_in(folder));
-    probe_file.map(drop).map_err(|why| format!("cannot write {}: {why}", file.display()))
+    let test_file = std::fs::create_dir_all(folder).and_then(|()| tempfile::tempfile_in(folder));
+    test_file.map(drop).map_err(|why| format!("cannot write {}: {why}", file.display()))
 }
 
 /// Prints `answer` and succeeds.

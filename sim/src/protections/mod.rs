@@ -3,13 +3,13 @@
 //! A scenario or plan holds its protection as a value, and a run uses only that value. Tests can therefore run different
 //! protections in parallel without registering them. The process-wide list is for commands, which read ids from files.
 
+#[cfg(any(feature = "guard", feature = "registry", feature = "receipts"))]
+mod edge_calls;
+#[cfg(any(feature = "registry", feature = "receipts"))]
+mod extra_host;
 #[cfg(feature = "guard")]
 #[doc(hidden)]
 pub mod guard;
-#[cfg(any(feature = "registry", feature = "receipts"))]
-mod probe_host;
-#[cfg(any(feature = "guard", feature = "registry", feature = "receipts"))]
-mod probes;
 #[cfg(feature = "receipts")]
 #[doc(hidden)]
 pub mod receipts;

@@ -35,7 +35,7 @@ impl World {
     /// `tamper_with_disk` instead, which records its effects for the invariants.
     pub fn disk_mut(&mut self, node: NodeId) -> &mut Disk {
         // The caller may change the disk, so the cached states that a crash could leave become invalid.
-        self.invalidate_probe_cache();
+        self.invalidate_crash_states();
         &mut self.disks[node.index()]
     }
 

@@ -147,7 +147,7 @@ impl World {
         phase: Phase,
     ) -> bool {
         // A crash sweep lists every phase as a crash point.
-        self.probe_operation(key, phase);
+        self.list_operation_point(key, phase);
         let Some(CrashAtOperation { fault_index, phase: crash_phase }) = planned_crash else { return false };
         if crash_phase != phase {
             return false;

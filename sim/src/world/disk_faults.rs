@@ -175,7 +175,7 @@ impl World {
         self.disks[node.index()]
             .write_back(&mut |choice| survives(seed, Purpose::DiskWriteBack, node, life, choice));
         // A crash sweep caches the states of the disk, which has just changed.
-        self.invalidate_probe_cache();
+        self.invalidate_crash_states();
     }
 }
 

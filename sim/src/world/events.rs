@@ -22,8 +22,8 @@ impl World {
             audit.event(event);
         }
         self.note_result(event);
-        if let Some(prober) = &mut self.prober {
-            prober.event(self.timeline.now(), event);
+        if let Some(lister) = &mut self.lister {
+            lister.event(self.timeline.now(), event);
             self.track_history(event);
         }
         let view = DiskView::new(&self.disks, &self.nodes, &self.store_root)

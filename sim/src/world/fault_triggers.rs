@@ -133,13 +133,13 @@ impl World {
             due.push(crash);
         }
         // Let a crash sweep list this step as a crash point.
-        self.probe_step(node, life, step, &due);
+        self.list_step_point(node, life, step, &due);
         self.begin_faults_with_crashes_last(due);
     }
 
     pub(super) fn begin_faults_at_result(&mut self, node: NodeId, life: Life, number: u64) {
         let due = self.faults.waiting.count_arrival((node, life, TriggerPoint::Result(number)), any_table);
-        if self.is_probed(node, life) {
+        if self.lists_points_of(node, life) {
             self.record_point(When::after_result(node, life, number), &due);
         }
         self.begin_faults_with_crashes_last(due);

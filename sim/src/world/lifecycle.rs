@@ -218,8 +218,8 @@ impl World {
         let state = self.node(node);
         state.first_boot_after_restore = Some(state.life);
         state.unsimulated_notes = UnsimulatedNotes::default();
-        // The probe, which inspects what a crash could leave, has cached results for the old disk.
-        self.invalidate_probe_cache();
+        // A sweep has cached what a crash could leave of the old disk.
+        self.invalidate_crash_states();
     }
 
     /// Crashes a node and schedules its next boot. `survival` identifies the node, its incarnation and any
@@ -252,7 +252,7 @@ impl World {
         self.node(node).fault_record.delays.crash(origin.at);
         self.crash_disk(death, origin, &mut survival);
         // If crash points are being inspected, record the disk that this crash has left.
-        self.probe_crash(&survival);
+        self.inspect_crash(&survival);
 
         // Prepare the next incarnation.
         let state = &mut self.nodes[node.index()];

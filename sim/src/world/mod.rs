@@ -12,6 +12,7 @@ mod access;
 mod causes;
 pub mod clock;
 pub(crate) mod completions;
+mod crash_points;
 mod crash_triggers;
 pub mod disk;
 mod disk_calls;
@@ -24,7 +25,7 @@ mod fault_triggers;
 mod faults;
 mod finish;
 mod footprint;
-pub(crate) mod history_probe;
+pub(crate) mod history_tracker;
 mod lifecycle;
 mod links;
 #[cfg_attr(
@@ -42,7 +43,6 @@ pub(crate) mod options;
 mod pacer;
 pub(crate) mod panics;
 pub mod probe;
-mod prober;
 pub mod processor;
 mod quiescence;
 mod ready_tasks;
@@ -82,6 +82,7 @@ pub use node_handle::Node;
 pub use shared::Shared;
 
 use self::completions::Slots;
+use self::crash_points::CrashPointLister;
 use self::disk::Disk;
 use self::disk_calls::DiskCallMeta;
 use self::disk_timing::DiskQueues;
@@ -93,7 +94,6 @@ use self::liveness::{Liveness, Recovery};
 use self::network::{Network, UnnoticedClose};
 use self::nondeterminism::InjectedNondeterminism;
 use self::pacer::Pacer;
-use self::prober::Prober;
 use self::ready_tasks::ReadyTasks;
 use self::record::LinkDelays;
 use self::resources::ResourceAudit;
@@ -190,7 +190,7 @@ pub struct World {
     /// Why the run was aborted, such as the message of a panic in the simulator.
     pub(crate) failure: Option<String>,
     /// Lists crash points, if the run is part of a crash sweep.
-    prober: Option<Box<Prober>>,
+    lister: Option<Box<CrashPointLister>>,
     node_copier: Option<Box<node_copy::NodeCopier>>,
     #[cfg(feature = "external")]
     parts: Weak<run_state::Parts>,

@@ -1,6 +1,5 @@
-//! The request and the results of a *probe*, which lists the crash points of one incarnation and the disk
-//! states that each can leave. Crash sweeps are built on probes. They are unrelated to the probes that call a
-//! protection's engine with edge-case input.
+//! A sweep's request for the crash points of one incarnation, and its results: the disk states that each can leave.
+//! The public names here are released, and have nothing to do with the probes that measure a recovery.
 //!
 //! The crash points of an incarnation are the phases of its disk operations, the steps that the engine
 //! reports while it commits or opens its store, and the results that it exposes.
@@ -9,7 +8,7 @@
 //! to the application. Two crashes that leave the same image are not equivalent if these events differ: after
 //! only one of them, acting on that message would be a repeat.
 //!
-//! Probing changes no event, and a plan can reproduce every listed point and state.
+//! Listing them changes no event, and a plan can reproduce every listed point and state.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::probe::*;
@@ -35,7 +34,7 @@ pub struct ProbedIncarnation {
     pub node: NodeId,
     /// The incarnation.
     pub life: Life,
-    /// Whether to probe only the startup, until the node's engines are open. Otherwise probing continues
+    /// Whether to list only the startup, until the node's engines are open. Otherwise the listing continues
     /// until quiescence.
     pub opening: bool,
     /// The indices of the points at which to compute the possible disk states.
@@ -46,7 +45,7 @@ pub struct ProbedIncarnation {
     pub most_images: usize,
 }
 
-/// The results of a probe.
+/// The results of a [`Probe`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Probed {
     /// The crash points, in order of occurrence.

@@ -17,9 +17,10 @@ pub(super) struct ExposedResults {
 }
 
 impl ExposedResults {
-    /// `None` if neither a probe nor a fault needs the counts.
-    pub(super) fn new(plan: &Plan, has_probe: bool, events: EventMask) -> Option<Self> {
-        let is_needed = has_probe || plan.faults.iter().any(|fault| fault.at.result_number().is_some());
+    /// `None` if neither a sweep nor a fault needs the counts.
+    pub(super) fn new(plan: &Plan, lists_crash_points: bool, events: EventMask) -> Option<Self> {
+        let is_needed =
+            lists_crash_points || plan.faults.iter().any(|fault| fault.at.result_number().is_some());
         is_needed.then(|| Self { events, uncounted: SortedSet::new(), counts: SortedMap::new() })
     }
 }

@@ -3,6 +3,7 @@
 //! The type of that queue is `Timeline`. It holds what is still due, unlike the timeline in a report.
 
 use super::completions::Slots;
+use super::crash_points::CrashPointLister;
 use super::disk::{Disk, DiskConfig};
 use super::faults::ActiveFaults;
 use super::lifecycle::NodeState;
@@ -12,7 +13,6 @@ use super::nondeterminism::InjectedNondeterminism;
 use super::options::RunOptions;
 use super::pacer::Pacer;
 use super::probe::Probe;
-use super::prober::Prober;
 use super::ready_tasks::ReadyTasks;
 use super::record::LinkDelays;
 use super::resources::ResourceAudit;
@@ -115,7 +115,7 @@ impl World {
                 #[cfg(feature = "external")]
                 parts: Default::default(),
                 results: ExposedResults::new(&plan, probe.is_some(), externally_visible_events),
-                prober: probe.map(|probe| Box::new(Prober::new(probe, externally_visible_events))),
+                lister: probe.map(|probe| Box::new(CrashPointLister::new(probe, externally_visible_events))),
                 plan,
             })))
         });

@@ -213,7 +213,7 @@ impl Runner for TurnRunner<'_> {
         let triage = self.worker.results.triage(Phase::CaseSweeps);
         let mut results = Vec::new();
         for Job { plan, probe } in jobs {
-            // Only the runs that list crash points have a probe.
+            // Only the runs that list crash points name an incarnation.
             let has_crash = probe.life.is_none();
             let ledger = LedgerOptions { unhashed: true, ..LedgerOptions::default() };
             let options = RunOptions { ledger, stop: Arc::clone(self.stop), ..RunOptions::default() };

@@ -1,6 +1,6 @@
 //! Times the processor work that a simulated node is charged for, and detects other work on the machine.
 
-use super::probe::{DiskProbe, SUSTAINED_FILES};
+use super::measurement::{DiskMeasurement, SUSTAINED_FILES};
 use super::{MachineProfile, Result, percentile_of};
 use crate::runner::campaign::cores;
 use groundhog_engine::identity::signing::{Crypto, KeyPair, Purpose, Statement, sha256};
@@ -60,11 +60,11 @@ impl CostSamples {
         self.code_kib_ns.push(median_ns(BATCHES_PER_ROUND, || black_box(&one_kib).to_vec()));
     }
 
-    pub async fn sample_files(&mut self, probe: &mut DiskProbe) -> Result<()> {
+    pub async fn sample_files(&mut self, measurement: &mut DiskMeasurement) -> Result<()> {
         let started_ns = cpu_time_ns(ClockId::ProcessCPUTime);
-        let operations = probe.change_names().await?;
+        let operations = measurement.change_names().await?;
         let renamed_ns = cpu_time_ns(ClockId::ProcessCPUTime);
-        probe.sustained().await?;
+        measurement.sustained().await?;
         let written_ns = cpu_time_ns(ClockId::ProcessCPUTime);
         self.operation_ns.push((renamed_ns - started_ns) / operations);
         self.durable_write_ns.push((written_ns - renamed_ns) / SUSTAINED_FILES as u64);

@@ -1,17 +1,17 @@
-//! Derives the keys of the disk model from the samples of the probe.
+//! Derives the keys of the disk model from the samples of the measurement.
 //!
 //! Most keys of `[machines]` are the median time of one operation. Those that cannot be timed directly are
-//! fitted: the probe runs again on a simulated disk, and the key is adjusted until the simulated time matches
+//! fitted: the measurement runs again on a simulated disk, and the key is adjusted until the simulated time matches
 //! the real one.
 
-use super::probe::{
-    BatchTimes, DiskProbe, DiskSamples, LONG_WRITE_BLOCKS, NAMES_PER_BATCH, NAMES_PER_COMMIT,
+use super::measurement::{
+    BatchTimes, DiskMeasurement, DiskSamples, LONG_WRITE_BLOCKS, NAMES_PER_BATCH, NAMES_PER_COMMIT,
 };
 use super::{MachineProfile, Result, SimulatedMachine, percentile_of};
 use groundhog_engine::store::CONCURRENT_FILES;
 use std::sync::Arc;
 
-/// The seed of every simulated probe. It is arbitrary.
+/// The seed of every simulated measurement. It is arbitrary.
 const SEED: u64 = 0;
 
 /// The values of `flush_depth` that are tried.
@@ -35,7 +35,7 @@ pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
     profile.set_us("rename_us", rename_ns);
     profile.set("queue_depth", queue_depth(create_ns, samples));
 
-    // The probe times each flush together with the operations that it makes durable: a create and a write, or
+    // The measurement times each flush together with the operations that it makes durable: a create and a write, or
     // a rename. Subtracting their usual times leaves the time of the flush. If those operations were slowed
     // down by the previous flush, the delay counts as flush time too, which is right because it occurs once
     // per flush.
@@ -67,7 +67,7 @@ fn simulate_replace_ns(profile: &MachineProfile) -> Result<u64> {
     /// Enough to average over the percentiles of the flushes.
     const BATCHES: u32 = 16;
     SimulatedMachine::new(&profile.settings())?.run(SEED, &Arc::default(), |host, directory| async move {
-        Ok(DiskProbe::new(host, directory).replace(BATCHES).await?)
+        Ok(DiskMeasurement::new(host, directory).replace(BATCHES).await?)
     })
 }
 
@@ -94,7 +94,7 @@ fn flush_name_us(profile: &MachineProfile, samples: &DiskSamples) -> Result<u64>
     let machine = SimulatedMachine::new(&profile.settings())?;
     let stop_flag = Arc::default();
     let simulated = machine.run(SEED, &stop_flag, |host, directory| async move {
-        Ok(DiskProbe::new(host, directory).batch().await?)
+        Ok(DiskMeasurement::new(host, directory).batch().await?)
     })?;
     let measured_ns =
         samples.batches.iter().map(|batch| batch.total_ns).sum::<u64>() / samples.batches.len() as u64;
@@ -106,7 +106,7 @@ fn flush_name_us(profile: &MachineProfile, samples: &DiskSamples) -> Result<u64>
     Ok((name_ns + 500) / 1_000)
 }
 
-/// Adds the flush queue with which the probe takes as long on the simulated disk as it took on the real one.
+/// Adds the flush queue with which the measurement takes as long on the simulated disk as it took on the real one.
 ///
 /// A disk runs up to `flush_depth` flushes at once, and can merge those that wait. Neither can be observed
 /// directly. For each depth, `merged_flush_us` is fitted to the sustained writes. The depth with the least
@@ -162,8 +162,11 @@ struct ConcurrentWrites {
 
 fn simulate_concurrent_writes(profile: &MachineProfile) -> Result<ConcurrentWrites> {
     SimulatedMachine::new(&profile.settings())?.run(SEED, &Arc::default(), |host, directory| async move {
-        let mut probe = DiskProbe::new(host, directory);
-        Ok(ConcurrentWrites { burst_ns: probe.bursts().await?, sustained_ns: probe.sustained().await? })
+        let mut measurement = DiskMeasurement::new(host, directory);
+        Ok(ConcurrentWrites {
+            burst_ns: measurement.bursts().await?,
+            sustained_ns: measurement.sustained().await?,
+        })
     })
 }
 
@@ -214,11 +217,11 @@ mod tests {
         }
         let machine = SimulatedMachine::new(&actual.settings()).unwrap();
         let samples = machine.run(SEED, &Arc::default(), |host, directory| async move {
-            let mut probe = DiskProbe::new(host, directory);
+            let mut measurement = DiskMeasurement::new(host, directory);
             let mut samples = DiskSamples::default();
             for _ in 0..3 {
-                probe.round(&mut samples).await?;
-                samples.replace_ns.push(probe.replace(1).await?);
+                measurement.round(&mut samples).await?;
+                samples.replace_ns.push(measurement.replace(1).await?);
             }
             Ok(samples)
         });

@@ -3,12 +3,12 @@
 //! Each cost is measured on its own, so comparing a simulation with the real engine is an independent test of
 //! the profile.
 //!
-//! `probe` times disk operations, `fit` derives the disk's keys from those times with the help of a
+//! `measurement` times disk operations, `fit` derives the disk's keys from those times with the help of a
 //! `simulated` machine, and `cpu` times the processor's work. `spread` describes how much the rounds differ.
 
 mod cpu;
 mod fit;
-mod probe;
+mod measurement;
 mod simulated;
 mod spread;
 
@@ -54,7 +54,7 @@ const MAX_OTHER_WORK_PERCENT: u64 = 15;
 const WATCH_TIME: Duration = Duration::from_millis(250);
 
 /// Times one admission with a store in a new directory. Only a protection can do that.
-pub type AdmissionProbe = fn(&Path) -> Result<u64>;
+pub type AdmissionMeasurement = fn(&Path) -> Result<u64>;
 
 /// Values of keys in `[machines]`, and how much the measurements behind them varied.
 #[derive(Clone, Debug, Default, serde::Serialize)]
@@ -104,7 +104,7 @@ impl MachineProfile {
 pub fn calibrate(
     directory: &Path,
     rounds: u32,
-    time_admission: AdmissionProbe,
+    time_admission: AdmissionMeasurement,
     stop: &Arc<AtomicBool>,
 ) -> Result<MachineProfile> {
     let other_work_before = cpu::other_work_percent(WATCH_TIME);
@@ -128,14 +128,14 @@ pub fn calibrate(
     Ok(profile)
 }
 
-/// Runs the rounds. They interleave the probes, so that a slow period of the machine spoils only a few samples
+/// Runs the rounds. They interleave the measurements, so that a slow period of the machine spoils only a few samples
 /// of each.
 fn take_samples(
     directory: &Path,
     rounds: u32,
-    time_admission: AdmissionProbe,
+    time_admission: AdmissionMeasurement,
     stop: &Arc<AtomicBool>,
-) -> Result<(probe::DiskSamples, cpu::CostSamples)> {
+) -> Result<(measurement::DiskSamples, cpu::CostSamples)> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let host = runtime.block_on(async { NativeMachine::new(directory) })?.host();
     let progress = Progress::new(Some(rounds.into()), "rounds");
@@ -144,21 +144,21 @@ fn take_samples(
     // Measure on a worker thread, as an engine would run. The thread that calls `block_on` is woken
     // differently, so its times would not be representative.
     let measuring = runtime.spawn(async move {
-        let mut probe = probe::DiskProbe::new(host, DiskPath::root());
-        let mut samples = probe::DiskSamples::default();
+        let mut measurement = measurement::DiskMeasurement::new(host, DiskPath::root());
+        let mut samples = measurement::DiskSamples::default();
         let mut costs = cpu::CostSamples::default();
         for round in 0..rounds {
             if stop.load(Ordering::Relaxed) {
                 return Result::Err("the calibration was interrupted".into());
             }
-            probe.round(&mut samples).await?;
+            measurement.round(&mut samples).await?;
             costs.sample_computation();
             if round % ROUNDS_PER_FILE_COST_SAMPLE == 0 {
-                costs.sample_files(&mut probe).await?;
+                costs.sample_files(&mut measurement).await?;
             }
             if round % ROUNDS_PER_ADMISSION_SAMPLE == 0 {
                 let store = directory.join(format!("admissions-{round}"));
-                // This probe has a runtime of its own, which cannot run inside a task.
+                // This measurement has a runtime of its own, which cannot run inside a task.
                 costs.admission_ns.push(tokio::task::spawn_blocking(move || time_admission(&store)).await??);
             }
             progress.step(|| 0);
@@ -166,7 +166,7 @@ fn take_samples(
         // Replacing files is timed last, because it frees inodes and blocks, which slows later operations on
         // some file systems.
         for _ in 0..rounds.div_ceil(ROUNDS_PER_REPLACE_SAMPLE) {
-            samples.replace_ns.push(probe.replace(BATCHES_PER_REPLACE_SAMPLE).await?);
+            samples.replace_ns.push(measurement.replace(BATCHES_PER_REPLACE_SAMPLE).await?);
         }
         Ok((samples, costs))
     });

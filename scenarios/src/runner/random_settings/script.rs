@@ -150,7 +150,7 @@ impl RandomScript {
     }
 }
 
-/// Whether `base` sets this key to configure its protection. Probes are left out, because they cost more than the
+/// Whether `base` sets this key to configure its protection. Edge calls are left out, because they cost more than the
 /// rest of a run.
 fn is_inherited(key: &Key, base: &Scenario) -> bool {
     let Some((section, name)) = key.path.split_once('.') else { return false };

@@ -6,7 +6,7 @@
 //!
 //! A history ends where it reaches the same state as one that has used no more errors and no more crashes. States
 //! are compared after a crash, at a boot, and when the node becomes ready. They consist of the disk's
-//! [`State`](crate::world::disk::State), and of the context that `HistoryProbe` tracks.
+//! [`State`](crate::world::disk::State), and of the context that `HistoryRequest` tracks.
 
 use super::crash::{SweptCrash, first_free_id};
 use super::history::{Findings, History, SweptError};
@@ -16,7 +16,7 @@ use crate::plan::{Death, Plan};
 use crate::run::{RunError, RunOptions, run_history};
 use crate::tested::Tested;
 use crate::units::{FaultId, NodeId, SimTime};
-use crate::world::history_probe::{HistoryProbe, IsExplored, Moment, Moments, crash_digest};
+use crate::world::history_tracker::{HistoryRequest, IsExplored, Moment, Moments, crash_digest};
 use crate::world::probe::Point;
 use rustc_hash::FxHashSet;
 use serde::Serialize;
@@ -62,7 +62,7 @@ impl Reached {
 pub struct ErrorJob {
     /// The plan to run.
     pub plan: Plan,
-    probe: HistoryProbe,
+    request: HistoryRequest,
 }
 
 /// The result of an [`ErrorJob`].
@@ -78,7 +78,7 @@ impl ErrorJob {
     /// # Errors
     /// [`RunError`] if the run has no outcome.
     pub fn run(&self, options: RunOptions) -> Result<(ErrorJobResult, Tested), RunError> {
-        let (outcome, probed, moments) = run_history(&self.plan, options, self.probe.clone())?;
+        let (outcome, probed, moments) = run_history(&self.plan, options, self.request.clone())?;
         let tested = Tested::from_figures(|id| outcome.figures.get(id));
         let Outcome { violations, cut, .. } = outcome;
         Ok((ErrorJobResult { result: JobResult { violations, cut, probed }, moments }, tested))
@@ -163,7 +163,7 @@ impl<'a> ErrorSweep<'a> {
         // The interval applies only to the first fault.
         let within =
             if last_added.is_none() { self.settings.within.clone() } else { SimTime(0)..SimTime(u64::MAX) };
-        let probe = HistoryProbe {
+        let request = HistoryRequest {
             node,
             first_added: FaultId(first_free_id(self.plan)),
             last_added,
@@ -172,7 +172,7 @@ impl<'a> ErrorSweep<'a> {
             is_explored: is_explored_with(used),
             is_crash_explored: is_explored_with(used.plus_crash()),
         };
-        ErrorJob { plan: history.added_to(self.plan), probe }
+        ErrorJob { plan: history.added_to(self.plan), request }
     }
 
     /// Counts a run. Returns what followed its last fault, unless it had a problem.

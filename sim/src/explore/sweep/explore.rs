@@ -5,7 +5,7 @@
 //!
 //! 1. A run with a [`Probe`] lists the crash points, and the disk states that a crash at each can leave.
 //! 2. Each state becomes a `Branch`: the crashes so far, plus one that leaves this state.
-//! 3. Each branch is run, with a probe on its recovery that supplies the points of the next depth.
+//! 3. Each branch is run, and its recovery supplies the points of the next depth.
 //!
 //! The result for a first crash point depends neither on which others are explored nor on threads.
 //!
@@ -14,7 +14,7 @@
 
 use super::crash::SweptCrash;
 use super::history::{Findings, History};
-use super::survey::{Survey, probe_first_incarnation, require_complete};
+use super::survey::{Survey, first_incarnation, require_complete};
 use super::{Job, Probe, ProbedIncarnation, Runner, Settings, SweepError, Tally};
 use crate::plan::{Death, Plan};
 use crate::sorted::SortedSet;
@@ -96,9 +96,9 @@ impl Explorer<'_> {
     /// One branch for each disk state that either kind of crash can leave at each of the points.
     fn first_crashes(&mut self, node: NodeId, points: Range<u64>) -> Result<Vec<Branch>, SweepError> {
         // One run without added crashes lists all points, and computes the disk states of the selected ones.
-        let probed =
-            ProbedIncarnation { images_of: points.clone(), ..probe_first_incarnation(node, self.settings) };
-        let job = Job { plan: self.plan.clone(), probe: Probe { life: Some(probed) } };
+        let incarnation =
+            ProbedIncarnation { images_of: points.clone(), ..first_incarnation(node, self.settings) };
+        let job = Job { plan: self.plan.clone(), probe: Probe { life: Some(incarnation) } };
         let mut results = self.runner.run(vec![job]).ok_or(SweepError::Interrupted)?;
         let result = results.pop().expect("a job has a result")?;
         let all_points = require_complete(result)?.probed.points;
@@ -137,7 +137,7 @@ impl Explorer<'_> {
         Ok(next)
     }
 
-    /// The run of a branch. Unless it is at the last depth, it probes the recovery from its last crash.
+    /// The run of a branch. Unless it is at the last depth, it lists the points of the recovery from its last crash.
     fn job(&self, depth: usize, branch: &Branch) -> Job {
         let (node, Life(first_boot)) = branch.history.crashes[0].incarnation();
         let recovery = ProbedIncarnation {
@@ -147,7 +147,7 @@ impl Explorer<'_> {
             opening: true,
             // Report each disk state only at the first point that can leave it.
             once: true,
-            ..probe_first_incarnation(node, self.settings)
+            ..first_incarnation(node, self.settings)
         };
         let has_next_depth = branch.is_extended && depth < usize::from(self.settings.depth);
         let probe = Probe { life: has_next_depth.then_some(recovery) };
@@ -161,7 +161,7 @@ impl Explorer<'_> {
         let depth_counts = self.tally.level_mut(depth);
         depth_counts.points += 1;
         let first_point = parent.first_point;
-        // This is a digest of the externally visible events of the probed incarnation up to the point.
+        // This is a digest of the externally visible events of the incarnation up to the point.
         let output_before_point = point.given_out;
         // At depth 0, `first_point` already determines the output. At later depths, the output of each
         // recovery is added. The rotation makes the digest depend on which recovery produced it.

@@ -55,13 +55,12 @@ impl Survey {
         }
         let all_nodes: Vec<NodeId> = plan.nodes.iter().map(|node| node.id).collect();
         let nodes = if settings.nodes.is_empty() { &all_nodes } else { &settings.nodes };
-        let probe_job = |node: &NodeId| {
+        let listing_job = |node: &NodeId| {
             // Only list the points: compute the disk states of none of them.
-            let first_boot =
-                ProbedIncarnation { images_of: 0..0, ..probe_first_incarnation(*node, settings) };
+            let first_boot = ProbedIncarnation { images_of: 0..0, ..first_incarnation(*node, settings) };
             Job { plan: plan.clone(), probe: Probe { life: Some(first_boot) } }
         };
-        let results = runner.run(nodes.iter().map(probe_job).collect()).ok_or(SweepError::Interrupted)?;
+        let results = runner.run(nodes.iter().map(listing_job).collect()).ok_or(SweepError::Interrupted)?;
         let mut survey = Self::default();
         for (node, result) in nodes.iter().zip(results) {
             let JobResult { violations, probed, .. } = require_complete(result?)?;
@@ -106,8 +105,8 @@ fn points_in_interval(node: NodeId, points: &[Point], settings: &Settings) -> Op
     })
 }
 
-/// A probe of all crash points in a node's first incarnation.
-pub(super) fn probe_first_incarnation(node: NodeId, settings: &Settings) -> ProbedIncarnation {
+/// Selects all crash points in a node's first incarnation.
+pub(super) fn first_incarnation(node: NodeId, settings: &Settings) -> ProbedIncarnation {
     ProbedIncarnation {
         node,
         life: Life(0),

@@ -95,8 +95,8 @@ impl Port {
 /// Whether something listens on this port of `::1`, but nothing on that of 127.0.0.1.
 pub fn is_bound_only_on_ipv6(number: u16) -> bool {
     let is_bound = |address: IpAddr| {
-        let probe = TcpListener::bind((address, number)).map(stop_listening);
-        probe.is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse)
+        let attempt = TcpListener::bind((address, number)).map(stop_listening);
+        attempt.is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse)
     };
     is_bound(Ipv6Addr::LOCALHOST.into()) && !is_bound(Ipv4Addr::LOCALHOST.into())
 }

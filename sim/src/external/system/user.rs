@@ -85,9 +85,9 @@ impl User {
 
     /// Fails if this user cannot enter `directory`.
     pub fn check_access(&self, directory: &Path) -> Result<(), String> {
-        let mut probe = Command::new("/bin/sh");
-        probe.args(["-c", r#"test -x "$0""#]).arg(directory).stdin(Stdio::null());
-        if self.apply_to(&mut probe).status().is_ok_and(|status| status.success()) {
+        let mut access_test = Command::new("/bin/sh");
+        access_test.args(["-c", r#"test -x "$0""#]).arg(directory).stdin(Stdio::null());
+        if self.apply_to(&mut access_test).status().is_ok_and(|status| status.success()) {
             return Ok(());
         }
         Err(format!(

@@ -1,6 +1,6 @@
 //! Builds the plans of a survey. They have only ordinary actions, so `replay` can show any of them.
 
-use super::experiment::{Experiment, Probe, Traffic};
+use super::experiment::{Experiment, PlannedReplay, Traffic};
 use super::ladder::SECOND_US;
 use crate::plan::{
     Action, ClockFault, ClockPlan, Death, Entry, Fault, FaultKind, LinkPlan, NodePlan, Plan, When,
@@ -98,7 +98,7 @@ impl Bench {
     pub fn at_ages(&self, ages_us: &[u64], lead_ms: i64, traffic: Traffic) -> Experiment {
         let mut experiment = Experiment { burst: ages_us.len() as u64, lead_ms, ..Experiment::new(traffic) };
         for (original, &rung) in (0..).zip(ages_us) {
-            experiment.add(Probe { rung, original, at: original + self.ticks_within(rung) });
+            experiment.add(PlannedReplay { rung, original, at: original + self.ticks_within(rung) });
         }
         experiment
     }
@@ -131,13 +131,13 @@ impl Bench {
         for &tick in experiment.singles.iter().chain([&closing_tick]) {
             add(self.time_us(tick), senders[experiment.originals_before(tick) % senders.len()], send(1));
         }
-        for probe in &experiment.probes {
-            let index = experiment.originals_before(probe.original);
+        for replay in &experiment.replays {
+            let index = experiment.originals_before(replay.original);
             let from = senders[index % senders.len()];
             let earlier_messages = (index / senders.len()) as u64;
             let number = self.first_challenges + earlier_messages * (1 + self.later_challenges);
             let packet = RecordedPacket { from, to: self.receiver, number, manner: ReplayMode::Plain };
-            add(self.time_us(probe.at) + every_us / 2, from, Act::Replay(packet));
+            add(self.time_us(replay.at) + every_us / 2, from, Act::Replay(packet));
         }
         plan.faults = self.faults(experiment);
         // The effects of a service are first counted then.

@@ -3,7 +3,7 @@
 //! A steady stream sends the required number of packets in the required time, and goes on for at least as long again.
 //! Each packet is replayed as late as the requirements allow.
 
-use super::experiment::{Experiment, Probe, Traffic};
+use super::experiment::{Experiment, PlannedReplay, Traffic};
 use super::lab::{Hit, Lab, Results};
 use super::ladder::WEEK_US;
 use super::observations::Observations;
@@ -134,7 +134,7 @@ impl Lab<'_> {
         let replays = affordable.max(least_replays + 1).min(MAX_LINKS);
         let mut experiment = Experiment::new(Traffic::Burst);
         for original in 0..replays {
-            experiment.add(Probe { rung: distance, original, at: original + distance });
+            experiment.add(PlannedReplay { rung: distance, original, at: original + distance });
         }
         let budget =
             DEFAULT_BUDGET + 2 * self.survey.budget + WORK_MARGIN * experiment.burst * work_per_replay;
@@ -155,7 +155,7 @@ impl Lab<'_> {
             }
             return missed(format!(
                 "it accepted a replay of packet {} {edge}",
-                count(hit.probe.original + 1)
+                count(hit.replay.original + 1)
             ));
         }
         if let Some(error) = seen.error.take() {
@@ -175,13 +175,13 @@ impl Lab<'_> {
 
     /// Whether the replay is refused without those that came after its original. A cache may renew what it refuses.
     fn needs_other_replays(&self, hit: &Hit, budget: u64) -> bool {
-        let mut alone = hit.experiment.leading_to(hit.probe);
-        alone.add(hit.probe);
-        if alone.probes.len() == hit.experiment.probes.len() {
+        let mut alone = hit.experiment.leading_to(hit.replay);
+        alone.add(hit.replay);
+        if alone.replays.len() == hit.experiment.replays.len() {
             return false;
         }
         let Results { refused, .. } =
             Results::of(&alone, &Observations::of(&self.bench, &alone, budget, self.stop));
-        refused.last().is_some_and(|probe| probe.original == hit.probe.original)
+        refused.last().is_some_and(|replay| replay.original == hit.replay.original)
     }
 }

@@ -3,9 +3,9 @@
 //! Time is counted in *ticks* of [`Bench::interval_us`](super::bench::Bench::interval_us). Each tick has room for one
 //! new packet, an *original*, and for a replay after it. An original is identified by its tick.
 
-/// The replay of one original. No other probe uses that original, because a refusal may renew its entry.
+/// The replay of one original. No other replay uses that original, because a refusal may renew its entry.
 #[derive(Clone, Copy)]
-pub(super) struct Probe {
+pub(super) struct PlannedReplay {
     /// The age or the number of newer packets that it tests.
     pub rung: u64,
     pub original: u64,
@@ -15,7 +15,7 @@ pub(super) struct Probe {
 /// The new packets that the receiver gets between an original and its replay.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Traffic {
-    /// Only the originals of other probes.
+    /// Only the originals of other replays.
     #[default]
     Silent,
     /// Also one just before the replay.
@@ -41,7 +41,7 @@ pub(super) struct Experiment {
     /// The later originals, in order.
     pub singles: Vec<u64>,
     /// In order of time.
-    pub probes: Vec<Probe>,
+    pub replays: Vec<PlannedReplay>,
     /// The lead of the sender's clock.
     pub lead_ms: i64,
     /// Replaces `lead_ms` for the first originals.
@@ -62,9 +62,13 @@ impl Experiment {
             let at = original + rung;
             // A program can keep its first ids for ever and still forget later ones.
             if previous_at > distances.len() as u64 {
-                experiment.add(Probe { rung: at - previous_at, original: previous_at - 1, at: at - 1 });
+                experiment.add(PlannedReplay {
+                    rung: at - previous_at,
+                    original: previous_at - 1,
+                    at: at - 1,
+                });
             }
-            experiment.add(Probe { rung, original, at });
+            experiment.add(PlannedReplay { rung, original, at });
             previous_at = at;
         }
         experiment
@@ -88,12 +92,12 @@ impl Experiment {
         }
     }
 
-    /// Adds a probe with its original and its traffic.
-    pub fn add(&mut self, probe: Probe) {
-        self.add_traffic(probe.at);
-        self.add_original(probe.original);
-        let index = self.probes.partition_point(|other| other.at <= probe.at);
-        self.probes.insert(index, probe);
+    /// Adds a replay with its original and its traffic.
+    pub fn add(&mut self, replay: PlannedReplay) {
+        self.add_traffic(replay.at);
+        self.add_original(replay.original);
+        let index = self.replays.partition_point(|other| other.at <= replay.at);
+        self.replays.insert(index, replay);
     }
 
     /// The number of originals before this tick.
@@ -103,7 +107,7 @@ impl Experiment {
 
     /// The first tick after all packets.
     pub fn end(&self) -> u64 {
-        let last_ticks = self.singles.last().copied().max(self.probes.last().map(|probe| probe.at));
+        let last_ticks = self.singles.last().copied().max(self.replays.last().map(|replay| replay.at));
         self.burst.max(last_ticks.map_or(0, |tick| tick + 1))
     }
 
@@ -112,15 +116,15 @@ impl Experiment {
         let mut shorter = self.clone();
         shorter.burst = self.burst.min(last + 1);
         shorter.singles.retain(|tick| *tick <= last);
-        shorter.probes.retain(|probe| probe.at <= last);
+        shorter.replays.retain(|replay| replay.at <= last);
         shorter
     }
 
-    /// The same experiment up to the tick of `probe`, without the replays that follow its original. They may renew
+    /// The same experiment up to the tick of `replay`, without the replays that follow its original. They may renew
     /// older entries, which then count as newer packets.
-    pub fn leading_to(&self, probe: Probe) -> Self {
-        let mut shorter = self.until(probe.at);
-        shorter.probes.retain(|earlier| earlier.at < probe.original);
+    pub fn leading_to(&self, replay: PlannedReplay) -> Self {
+        let mut shorter = self.until(replay.at);
+        shorter.replays.retain(|earlier| earlier.at < replay.original);
         shorter
     }
 }

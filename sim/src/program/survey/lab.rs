@@ -1,7 +1,7 @@
 //! Runs the experiments of a survey, and notes what any of them can show.
 
 use super::bench::Bench;
-use super::experiment::{Experiment, Probe, Traffic};
+use super::experiment::{Experiment, PlannedReplay, Traffic};
 use super::observations::{MessageRecord, Observations, ReplayResult};
 use super::{DEFAULT_BUDGET, Full, Limit, Refusals, Replay, Survey};
 use std::sync::Arc;
@@ -15,31 +15,31 @@ const REFUSALS_IF_FULL: usize = 8;
 pub(super) struct Hit {
     /// It ends with the replay.
     pub experiment: Experiment,
-    pub probe: Probe,
+    pub replay: PlannedReplay,
     /// The last tick at which a replay of an older packet was refused.
     pub intact_until: u64,
 }
 
-/// The results of the probes of one run, up to the first that was accepted.
+/// The results of the replays of one run, up to the first that was accepted.
 #[derive(Default)]
 pub(super) struct Results {
     /// In order of time.
-    pub refused: Vec<Probe>,
+    pub refused: Vec<PlannedReplay>,
     pub hit: Option<Hit>,
 }
 
 impl Results {
     pub fn of(experiment: &Experiment, seen: &Observations) -> Self {
-        let mut refused: Vec<Probe> = Vec::new();
-        for (index, &probe) in experiment.probes.iter().enumerate() {
-            match seen.replay_of(experiment.originals_before(probe.original)) {
+        let mut refused: Vec<PlannedReplay> = Vec::new();
+        for (index, &replay) in experiment.replays.iter().enumerate() {
+            match seen.replay_of(experiment.originals_before(replay.original)) {
                 ReplayResult::Unknown => {}
-                ReplayResult::Refused => refused.push(probe),
+                ReplayResult::Refused => refused.push(replay),
                 ReplayResult::Accepted => {
-                    let older = refused.iter().rfind(|older| older.original < probe.original);
-                    let mut experiment = experiment.until(probe.at);
-                    experiment.probes.truncate(index + 1);
-                    let hit = Hit { experiment, probe, intact_until: older.map_or(0, |older| older.at) };
+                    let older = refused.iter().rfind(|older| older.original < replay.original);
+                    let mut experiment = experiment.until(replay.at);
+                    experiment.replays.truncate(index + 1);
+                    let hit = Hit { experiment, replay, intact_until: older.map_or(0, |older| older.at) };
                     return Self { refused, hit: Some(hit) };
                 }
             }
@@ -76,7 +76,7 @@ impl<'a> Lab<'a> {
 
     /// Runs a burst until it has spent the budget. The replays and their originals come on top.
     pub fn run_within_budget(&mut self, experiment: &Experiment) -> Results {
-        let allowed_work = self.survey.budget + 2 * experiment.probes.len() as u64;
+        let allowed_work = self.survey.budget + 2 * experiment.replays.len() as u64;
         Results::of(experiment, &self.observe_within(experiment, allowed_work))
     }
 
@@ -99,7 +99,7 @@ impl<'a> Lab<'a> {
 
     /// Makes `hit` the accepted side of `limit`.
     pub fn record(&self, hit: &Hit, limit: &mut Limit) {
-        let Probe { rung, original, at } = hit.probe;
+        let PlannedReplay { rung, original, at } = hit.replay;
         limit.accepted = Some(rung);
         limit.replay = Replay {
             earlier_packets: hit.experiment.originals_before(original) as u64,

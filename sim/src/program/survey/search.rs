@@ -3,7 +3,7 @@
 //! Each limit is first measured with the first packets of a process. [`WorstCase`] then lowers it.
 
 use super::bench::SHORTEST_INTERVAL_US;
-use super::experiment::{Experiment, Probe, Traffic};
+use super::experiment::{Experiment, PlannedReplay, Traffic};
 use super::lab::{Hit, Lab, Results};
 use super::ladder::{self, HOUR_US, MINUTE_US, SECOND_US, WEEK_US};
 use super::observations::MessageRecord;
@@ -14,7 +14,7 @@ use crate::program::attacks::guarantee::round_durations_us;
 /// With this many ages in a run, a second run reaches the precision of the ladder.
 const AGES_PER_RUN: u64 = 16;
 
-/// With this many probes at once, three runs find a millisecond within a minute.
+/// With this many replays at once, three runs find a millisecond within a minute.
 const MAX_OVERLAP: u64 = 40;
 
 /// The number of replays in a patrol is within these limits. Each takes an action in its plan.
@@ -86,10 +86,10 @@ impl Lab<'_> {
 
     /// The limit that one run shows.
     fn limit_of(&self, experiment: &Experiment, results: &Results) -> Limit {
-        let highest = results.refused.iter().max_by_key(|probe| probe.rung);
+        let highest = results.refused.iter().max_by_key(|replay| replay.rung);
         let mut limit = Limit {
-            refused: highest.map(|probe| probe.rung),
-            plan: highest.map(|probe| self.bench.plan(&experiment.until(probe.at))),
+            refused: highest.map(|replay| replay.rung),
+            plan: highest.map(|replay| self.bench.plan(&experiment.until(replay.at))),
             ..Limit::default()
         };
         if let Some(hit) = &results.hit {
@@ -104,7 +104,7 @@ impl Lab<'_> {
         let mut experiment =
             Experiment { burst: ORIGINALS, restart_at: Some(ORIGINALS), ..Experiment::default() };
         // The first packet has answered any challenge, and the crash cannot precede its write.
-        experiment.add(Probe { rung: 1, original: 0, at: ORIGINALS + 1 });
+        experiment.add(PlannedReplay { rung: 1, original: 0, at: ORIGINALS + 1 });
         let short_wait_us = if self.bench.has_late_effects { 2 * SECOND_US } else { SECOND_US / 10 };
         // The second attempt is for a program that is slow, or has a quarantine after its start.
         for (start_us, interval_us) in [(SECOND_US, short_wait_us), (20 * MINUTE_US, 30 * SECOND_US)] {
@@ -201,9 +201,12 @@ impl Lab<'_> {
         let empty = Experiment::new(Traffic::ManySenders);
         let mut experiment = empty.clone();
         experiment.add_traffic(senders - 1);
-        let newest_first =
-            (0..senders).map(|rung| Probe { rung, original: senders - 1 - rung, at: senders - 1 + rung });
-        experiment.probes.extend(newest_first);
+        let newest_first = (0..senders).map(|rung| PlannedReplay {
+            rung,
+            original: senders - 1 - rung,
+            at: senders - 1 + rung,
+        });
+        experiment.replays.extend(newest_first);
         let seen = self.observe(&experiment);
         if self.survey.refusals.is_none() && self.survey.capacity().is_none_or(|packets| packets >= senders) {
             self.survey.refusals = self.refusals(&experiment, seen.originals());
@@ -212,8 +215,8 @@ impl Lab<'_> {
         let is_measured = results.hit.is_some() || !results.refused.is_empty();
         let mut limit = Limit::default();
         if let Some(mut hit) = results.hit {
-            hit.probe.at = senders - 1;
-            hit.experiment.probes = vec![hit.probe];
+            hit.replay.at = senders - 1;
+            hit.experiment.replays = vec![hit.replay];
             let room =
                 Room { last_tick: 0, links: 0, overlap: senders, has_round_uptimes: false, fresh_ticks: 0 };
             limit = WorstCase { lab: self, room, empty }.find(limit, Some(hit));
@@ -309,7 +312,7 @@ impl Lab<'_> {
                 limit = shown;
             }
             limit.refused = refused;
-            intact_until = results.refused.last().map_or(intact_until, |probe| probe.at);
+            intact_until = results.refused.last().map_or(intact_until, |replay| replay.at);
             hit = results.hit.or(hit);
             untried.retain(|age_us| {
                 Some(*age_us) > limit.refused && *age_us < limit.accepted.unwrap_or(u64::MAX)

@@ -8,7 +8,7 @@
 //! 3. *Patrol*: go on sending, and keep replaying packets at the rung below. If one is accepted, start again.
 
 use super::Limit;
-use super::experiment::{Experiment, Probe, Traffic};
+use super::experiment::{Experiment, PlannedReplay, Traffic};
 use super::lab::{Hit, Lab, Results};
 use super::ladder::{self, WEEK_US};
 use crate::program::attacks::guarantee::round_durations_us;
@@ -31,9 +31,9 @@ pub(super) struct Room {
     pub last_tick: u64,
     /// The most replays of a patrol. Each is a link in a chain.
     pub links: u64,
-    /// The most probes whose original has been sent and not replayed yet.
+    /// The most replays whose original has been sent and not replayed yet.
     pub overlap: u64,
-    /// Whether a patrol that ends early may add probes at round uptimes.
+    /// Whether a patrol that ends early may add replays at round uptimes.
     pub has_round_uptimes: bool,
     /// A later replay is refused for its timestamp, which shows nothing.
     pub fresh_ticks: u64,
@@ -42,7 +42,7 @@ pub(super) struct Room {
 pub(super) struct WorstCase<'a, 'b> {
     pub lab: &'a mut Lab<'b>,
     pub room: Room,
-    /// An experiment without probes, which has the traffic and the clock of a patrol.
+    /// An experiment without replays, which has the traffic and the clock of a patrol.
     pub empty: Experiment,
 }
 
@@ -60,13 +60,13 @@ impl WorstCase<'_, '_> {
             let Some(found) = hit.take() else { break };
             let mut newest = self.newest_forgotten(found.clone());
             // The replays of the first experiment can make a small cache look smaller. Those of a patrol cannot.
-            if round > 0 && newest.probe.rung > found.probe.rung {
+            if round > 0 && newest.replay.rung > found.replay.rung {
                 newest = found;
             }
             let worst = self.earliest_replay(newest, limit.refused.take());
             self.lab.record(&worst, &mut limit);
-            limit.searched = worst.probe.at;
-            let Some(rung) = self.rungs_below(worst.probe.rung).pop() else { break };
+            limit.searched = worst.replay.at;
+            let Some(rung) = self.rungs_below(worst.replay.rung).pop() else { break };
             hit = self.confirm(&worst, rung, &mut limit);
         }
         if let Some(unexamined) = hit {
@@ -107,16 +107,16 @@ impl WorstCase<'_, '_> {
     /// Replays packets at the moment of `hit`, from the newest to the oldest. In that order, a refusal cannot push an
     /// untried entry out of a cache.
     fn newest_forgotten(&mut self, hit: Hit) -> Hit {
-        let mut base = hit.experiment.leading_to(hit.probe);
+        let mut base = hit.experiment.leading_to(hit.replay);
         // New packets replace the replays that were left out, in case those helped to evict the entry.
-        let left_out = (hit.experiment.probes.len() - base.probes.len() - 1) as u64;
-        let at = hit.probe.at + if base.traffic == Traffic::Burst { left_out } else { 0 };
+        let left_out = (hit.experiment.replays.len() - base.replays.len() - 1) as u64;
+        let at = hit.replay.at + if base.traffic == Traffic::Burst { left_out } else { 0 };
         base.add_traffic(at);
         let tries = if self.counts_packets() { self.room.overlap.max(at / 8) } else { self.room.overlap };
         let mut newest = hit;
         let mut remembered = at + 1;
-        while tries > 0 && newest.probe.original + 1 < remembered {
-            let oldest = newest.probe.original;
+        while tries > 0 && newest.replay.original + 1 < remembered {
+            let oldest = newest.replay.original;
             let step = (remembered - oldest).div_ceil(tries + 1);
             let originals: Vec<u64> = (oldest..remembered).step_by(step as usize).collect();
             let mut experiment = base.clone();
@@ -124,16 +124,16 @@ impl WorstCase<'_, '_> {
             experiment.add_original(remembered.min(at));
             for (delay, &original) in (0..).zip(originals.iter().rev()) {
                 experiment.add_original(original);
-                experiment.probes.push(Probe { rung: 0, original, at: at + delay });
+                experiment.replays.push(PlannedReplay { rung: 0, original, at: at + delay });
             }
             let Some(mut found) = self.lab.run(&experiment).hit else { break };
-            let Probe { original, at: replayed_at, .. } = found.probe;
-            found.probe.rung = if self.counts_packets() {
+            let PlannedReplay { original, at: replayed_at, .. } = found.replay;
+            found.replay.rung = if self.counts_packets() {
                 // Some caches also record a refused packet.
                 let replays = replayed_at - at;
                 at - original + if replays > (at - original) / NEGLIGIBLE_DIVISOR { replays } else { 0 }
             } else {
-                self.rung(replayed_at - original).min(newest.probe.rung)
+                self.rung(replayed_at - original).min(newest.replay.rung)
             };
             remembered = remembered.min(original + step);
             newest = Hit { intact_until: newest.intact_until, ..found };
@@ -143,13 +143,13 @@ impl WorstCase<'_, '_> {
 
     /// Replays the original of `hit` at lower rungs. `refused` is the rung that other packets have passed.
     fn earliest_replay(&mut self, mut hit: Hit, refused: Option<u64>) -> Hit {
-        let mut untried = self.rungs_below(hit.probe.rung);
+        let mut untried = self.rungs_below(hit.replay.rung);
         // This packet is no worse than the others, which the patrol will confirm.
         if untried.last().copied() == refused {
             return hit;
         }
         // It has probably lasted as long as the older packets did.
-        untried.retain(|rung| hit.probe.original + self.ticks(*rung) >= hit.intact_until);
+        untried.retain(|rung| hit.replay.original + self.ticks(*rung) >= hit.intact_until);
         for attempt in 0.. {
             // A cache that drops all its ids fails at one of the two lowest rungs.
             let index = if attempt < 2 { 0 } else { untried.len() / 2 };
@@ -167,33 +167,33 @@ impl WorstCase<'_, '_> {
     }
 
     /// The experiment of `hit`, with its last replay moved to another rung.
-    fn replay_again(&self, hit: &Hit, rung: u64) -> (Experiment, Probe) {
-        let probe = Probe { rung, at: hit.probe.original + self.ticks(rung), ..hit.probe };
-        let mut experiment = hit.experiment.leading_to(probe);
-        experiment.add(probe);
-        (experiment, probe)
+    fn replay_again(&self, hit: &Hit, rung: u64) -> (Experiment, PlannedReplay) {
+        let replay = PlannedReplay { rung, at: hit.replay.original + self.ticks(rung), ..hit.replay };
+        let mut experiment = hit.experiment.leading_to(replay);
+        experiment.add(replay);
+        (experiment, replay)
     }
 
     /// Replays the original of `worst` at this lower rung, and patrols from there.
     fn confirm(&mut self, worst: &Hit, rung: u64, limit: &mut Limit) -> Option<Hit> {
-        let (mut experiment, probe) = self.replay_again(worst, rung);
+        let (mut experiment, replay) = self.replay_again(worst, rung);
         experiment.traffic = self.empty.traffic;
         let mut length = self.ticks(rung);
         if self.counts_packets() {
             // Each replay of the patrol may renew an older entry, which then counts as a newer packet.
-            let safe_length = worst.probe.rung.saturating_sub(2 * self.chains(length));
+            let safe_length = worst.replay.rung.saturating_sub(2 * self.chains(length));
             length = length.min(safe_length.max(1));
         }
         // No other replay may precede this one.
-        let (hit, searched) = self.patrol(experiment, probe.at + 1 - length, length);
-        if hit.is_none() && searched >= probe.at {
+        let (hit, searched) = self.patrol(experiment, replay.at + 1 - length, length);
+        if hit.is_none() && searched >= replay.at {
             limit.searched = limit.searched.max(searched);
             limit.refused = Some(rung);
         }
         hit
     }
 
-    /// How many chains of probes a patrol interleaves. More of them find a memory that is only a little shorter.
+    /// How many chains of replays a patrol interleaves. More of them find a memory that is only a little shorter.
     fn chains(&self, length: u64) -> u64 {
         let affordable = if self.counts_packets() {
             length / 100
@@ -203,7 +203,7 @@ impl WorstCase<'_, '_> {
         affordable.max(1).min(self.room.overlap)
     }
 
-    /// Adds chains of probes, in which each replay follows the original of the next, so that no moment is left out.
+    /// Adds chains of replays, in which each replay follows the original of the next, so that no moment is left out.
     /// Also returns the tick up to which they were refused.
     fn patrol(&mut self, mut experiment: Experiment, start: u64, length: u64) -> (Option<Hit>, u64) {
         let length = length.min(self.room.fresh_ticks);
@@ -216,11 +216,12 @@ impl WorstCase<'_, '_> {
         let mut originals = SortedSet::new();
         for link in 0..self.room.links.checked_div(chains).unwrap_or(0) as usize {
             for end in ends.iter_mut().filter(|end| **end <= last_tick) {
-                let probe = Probe { rung: rungs[link % 2], original: *end, at: *end + lengths[link % 2] };
-                if originals.insert(probe.original) {
-                    experiment.add(probe);
+                let replay =
+                    PlannedReplay { rung: rungs[link % 2], original: *end, at: *end + lengths[link % 2] };
+                if originals.insert(replay.original) {
+                    experiment.add(replay);
                 }
-                *end = probe.at;
+                *end = replay.at;
             }
         }
         let chains_end = experiment.end();
@@ -229,15 +230,15 @@ impl WorstCase<'_, '_> {
                 let tick = uptime_us.saturating_sub(self.lab.bench.start_us) / self.lab.bench.interval_us;
                 if tick > experiment.end() + length {
                     let original = tick - length / 2;
-                    experiment.add(Probe { rung: rungs[0], original, at: original + length });
+                    experiment.add(PlannedReplay { rung: rungs[0], original, at: original + length });
                 }
             }
         }
-        if experiment.probes.is_empty() {
+        if experiment.replays.is_empty() {
             return (None, 0);
         }
         let Results { refused, hit } = self.lab.run(&experiment);
-        let last = refused.iter().rfind(|probe| probe.at < chains_end);
-        (hit, last.map_or(0, |probe| probe.at))
+        let last = refused.iter().rfind(|replay| replay.at < chains_end);
+        (hit, last.map_or(0, |replay| replay.at))
     }
 }

@@ -29,7 +29,7 @@ pub(super) type Verdict = Result<Place, Refused>;
 /// What the simulator knows about an envelope, independently of the guard.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Provenance {
-    /// The workload's message, or `None` for a probe.
+    /// The workload's message, or `None` for an edge call.
     pub message: Option<MessageId>,
     pub signer: Did,
     /// Whether the envelope was altered after signing, so that its signature must fail to verify.
@@ -60,7 +60,7 @@ impl fmt::Display for Call {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.provenance.message {
             Some(message) => write!(out, "message {message} (#{})", self.sequence),
-            None => write!(out, "probe #{} of {}", self.sequence, self.provenance.signer),
+            None => write!(out, "edge call #{} of {}", self.sequence, self.provenance.signer),
         }
     }
 }
@@ -111,7 +111,7 @@ impl ObservedGuard {
         self.await_verdict(call, self.guard.receive(envelope, connection)).await
     }
 
-    /// Judges a message without verifying a signature. Only probes do this.
+    /// Judges a message without verifying a signature. Only edge calls do this.
     pub async fn judge(&self, message: Message) -> Verdict {
         let Message { from, sequence, stamped, shown } = message;
         let call = Call {

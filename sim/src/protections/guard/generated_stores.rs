@@ -6,7 +6,7 @@
 use super::opening::report_mistake;
 use crate::plan::Dice;
 use crate::program::Peer;
-use crate::protections::probes::{self, one_of};
+use crate::protections::edge_calls::{self, one_of};
 use crate::sorted::SortedMap;
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskErrorKind, DiskPath};
@@ -39,7 +39,7 @@ struct Model {
 }
 
 pub(super) async fn check(peer: &Peer) {
-    let mut dice = probes::boot_dice(peer, "generated stores");
+    let mut dice = edge_calls::boot_dice(peer, "generated stores");
     for _ in 0..STORES_PER_BOOT {
         if let Err(mistake) = check_store(&mut dice).await {
             return report_mistake(peer, &format!("{mistake}, in a generated store of files"));

@@ -5,7 +5,7 @@
 //! opens. With `guard.reopens`, some files are also damaged, lost, misfiled or as long as a journal can import.
 
 use super::format::{LEASE_KEY, storage_keys};
-use super::{Config, probes};
+use super::{Config, edge_calls};
 use crate::program::Peer;
 use crate::units::NodeId;
 use crate::world::DATA_DIRECTORY;
@@ -73,8 +73,8 @@ pub(super) async fn write_records(node: &Peer, config: &Config) -> Result<(), &'
             *value = padded.into();
         }
     }
-    if config.is_probed(node.id()) {
-        records.extend(probes::inherited_records(node));
+    if config.makes_edge_calls(node.id()) {
+        records.extend(edge_calls::inherited_records(node));
     }
     write_files(node.host(), records).await?;
     for (index, record) in to_damage.iter().enumerate() {
@@ -86,7 +86,7 @@ pub(super) async fn write_records(node: &Peer, config: &Config) -> Result<(), &'
 /// Writes a store of files, unless there are no records.
 pub(super) async fn write_files(host: &Host, records: Vec<Record>) -> Result<(), &'static str> {
     let to_put = |record: Record| {
-        // The records for probes include the node's own lease. All others are peer records.
+        // The records for edge calls include the node's own lease. All others are peer records.
         let table = if *record.storage_key == *LEASE_KEY { Table::Sender } else { Table::Receiver };
         Put { name: record_name(&record.storage_key), table, record }
     };

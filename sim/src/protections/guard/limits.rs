@@ -109,7 +109,7 @@ pub(super) fn find_conflict(scenario: &Scenario) -> Option<(&'static str, String
     let highest = |key: &Key| scenario.distribution(key).bounds().1.unsigned_abs();
     // For a key that is 0 or 1: whether any seed can switch it on.
     let may_be_set = |key: &Key| scenario.distribution(key).bounds().1 == 1;
-    // A flood of probes makes so many calls that the guard cannot finish them with one commit each.
+    // A flood of edge calls makes so many calls that the guard cannot finish them with one commit each.
     if may_be_set(&GUARD.serial_flush) && may_be_set(&GUARD.probe_floods) {
         let remedy = "a flood needs shared commits: set guard.probe_floods to 0";
         return Some((GUARD.serial_flush.path, remedy.to_owned()));

@@ -2,12 +2,13 @@
 //! before.
 //!
 //! This file implements `Program`. `node` is the code that each node runs,
-//! `probes` adds edge-case calls, and `invariants` checks the results. `docs/guard.md` describes the
+//! `edge_calls` adds unusual input, and `invariants` checks the results. `docs/guard.md` describes the
 //! protection.
 
 mod calls;
 mod causes;
 mod cycles;
+mod edge_calls;
 mod excuse;
 mod format;
 mod generated_stores;
@@ -19,7 +20,6 @@ mod metrics;
 mod node;
 mod observed;
 mod opening;
-mod probes;
 mod restart;
 mod tampering;
 mod two_stores;
@@ -37,7 +37,7 @@ use crate::plan::keys::guard as keys;
 use crate::program::has_replays;
 use crate::program::prelude::*;
 use crate::program::settle_time;
-use crate::protections::probes::PROBER;
+use crate::protections::edge_calls::EDGE_CALLER;
 use crate::world::World;
 use crate::world::liveness::{FailedRetry, Reason};
 use bytes::Bytes;
@@ -116,24 +116,24 @@ impl Config {
         peer != node && peer.0 < self.inherited_peers
     }
 
-    /// Whether `node` sends probes to its own guard.
-    fn is_probed(&self, node: NodeId) -> bool {
-        node == PROBER && (self.probes > 0 || self.probe_floods == 1)
+    /// Whether `node` makes edge calls to its own guard.
+    fn makes_edge_calls(&self, node: NodeId) -> bool {
+        node == EDGE_CALLER && (self.probes > 0 || self.probe_floods == 1)
     }
 
-    /// An upper bound on the peers that a node knows only from probes and inherited records.
+    /// An upper bound on the peers that a node knows only from edge calls and inherited records.
     ///
     /// An invariant counts a node's peers to decide whether its guard may have evicted a dormant one. It sees
     /// only the senders whose messages arrive over the network, so it adds this number to its count.
     fn unobserved_peers(&self, node: NodeId) -> usize {
-        let probed = if self.is_probed(node) { probes::MAX_SENDERS } else { 0 };
-        probed + usize::from(self.inherited_peers)
+        let edge_senders = if self.makes_edge_calls(node) { edge_calls::MAX_SENDERS } else { 0 };
+        edge_senders + usize::from(self.inherited_peers)
     }
 
-    /// An upper bound on the messages that a node verifies per workload message: that message, and the probes
+    /// An upper bound on the messages that a node verifies per workload message: that message, and the edge calls
     /// that can be queued before it.
     const fn load_factor(&self) -> u64 {
-        if self.probes > 0 || self.probe_floods == 1 { 1 + probes::MAX_CONCURRENT } else { 1 }
+        if self.probes > 0 || self.probe_floods == 1 { 1 + edge_calls::MAX_CONCURRENT } else { 1 }
     }
 
     /// Whether nodes use invalid limits in the boot `life`, so that their guards must refuse to open.
@@ -176,16 +176,16 @@ impl Program for Guard {
         const RECORDS_PER_MESSAGE: u64 = 4;
         let config: Config = plan.config.read_validated();
         // If `probe_floods` is 1, a message may also wait for the records of all peers that the flood adds.
-        let records = RECORDS_PER_MESSAGE + u64::from(config.probe_floods) * probes::FLOOD_RECORDS;
+        let records = RECORDS_PER_MESSAGE + u64::from(config.probe_floods) * edge_calls::FLOOD_RECORDS;
         let resending_ms = u64::from(config.copies - 1) * config.again_ms;
-        let messages_with_probes = messages.saturating_mul(config.load_factor());
-        settle_time::work_ms(plan, messages_with_probes, records).saturating_add(resending_ms)
+        let messages_with_edge_calls = messages.saturating_mul(config.load_factor());
+        settle_time::work_ms(plan, messages_with_edge_calls, records).saturating_add(resending_ms)
     }
 
     fn longest_lifetime_ms(&self, plan: &Plan) -> Option<u64> {
         let Config { limits, .. } = plan.config.read_validated();
         let quarantine_ms = limits.max_age_ms + limits.max_skew_ms;
-        Some(quarantine_ms + limits.max_peer_age_ms + probes::CLEANUP_INTERVAL_MS)
+        Some(quarantine_ms + limits.max_peer_age_ms + edge_calls::CLEANUP_INTERVAL_MS)
     }
 
     fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {

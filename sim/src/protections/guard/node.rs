@@ -6,7 +6,7 @@ use super::calls::{ObservedGuard, Provenance};
 use super::causes::{of_issue_error, of_refusal};
 use super::format::LEGACY_VERSION;
 use super::tampering::Tampering;
-use super::{Config, Observed, inherited, opening, probes, restart, visit};
+use super::{Config, Observed, edge_calls, inherited, opening, restart, visit};
 use crate::ledger::alias::AliasKind;
 use crate::plan::traffic;
 use crate::program::{Message, Packet, Peer, Work};
@@ -85,8 +85,8 @@ pub(super) async fn run(peer: Peer) {
     let opening = restart::Opening { limits: settings.limits, config, has_journal };
     peer.node
         .on_restart_check(&guard, move |observed, copy| restart::compare(&observed.guard, opening, copy));
-    if settings.is_probed(peer.id()) {
-        peer.start("prober", probes::run(peer.clone(), settings, Arc::clone(&guard)));
+    if settings.makes_edge_calls(peer.id()) {
+        peer.start("prober", edge_calls::run(peer.clone(), settings, Arc::clone(&guard)));
     }
     let legacy_counter = settings.is_legacy(peer.id(), peer.life()).then(AtomicU64::default);
     if is_first_boot && legacy_counter.is_none() {

@@ -28,8 +28,8 @@ use std::time::Duration;
 pub(super) enum Instance {
     /// The engine that carries the workload's messages.
     Workload,
-    /// The extra engine that receives edge-case input from the probes.
-    Probed,
+    /// The extra engine that receives edge-case input from the edge calls.
+    Extra,
 }
 
 /// The value that invariants receive for each call.
@@ -267,7 +267,7 @@ impl ObservedReceipts {
         self.observer.observe(Call::SendEnded { to, id, result });
     }
 
-    /// Passes a frame to the engine, without a limit on its backlog. `probes::backlog` tests that limit.
+    /// Passes a frame to the engine, without a limit on its backlog. `edge_calls::backlog` tests that limit.
     pub fn receive(&self, from: Sender, bytes: &Bytes) -> Result<Received, Dropped> {
         let max_backlog = usize::MAX;
         let mut frame = wire::decode(bytes);

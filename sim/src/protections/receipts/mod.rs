@@ -2,17 +2,17 @@
 //! `docs/receipts.md`.
 //!
 //! This file turns the scenario keys into the engine's configuration, and implements
-//! [`Program`]. The `node` module runs a device, `invariants` checks it, and `probes` tests an extra engine
+//! [`Program`]. The `node` module runs a device, `invariants` checks it, and `edge_calls` tests an extra engine
 //! with edge cases.
 
 mod calls;
 mod cycles;
+mod edge_calls;
 mod faults;
 mod invariants;
 pub(crate) mod keys;
 mod metrics;
 mod node;
-mod probes;
 mod recent;
 mod timing;
 mod wire;

@@ -19,13 +19,13 @@ pub(super) struct RegistryId {
     /// Whether it releases the ids of rejected messages.
     pub releases_rejected: bool,
     /// `None` if it serves the workload, with the limits of the plan.
-    pub probed: Option<ProbedRegistry>,
+    pub extra: Option<ExtraRegistry>,
 }
 
-/// A registry that only gets probes. Its limits have the same meaning as the scenario keys of the same names.
+/// A registry that only gets edge calls. Its limits have the same meaning as the scenario keys of the same names.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct ProbedRegistry {
-    /// Distinguishes the probed registries of one boot.
+pub(super) struct ExtraRegistry {
+    /// Distinguishes the extra registries of one boot.
     pub number: u32,
     pub max_entries: i64,
     pub max_lifetime_s: u32,

@@ -2,16 +2,16 @@
 //! linked to.
 //!
 //! This file implements `Program`. `node` is the code that each node runs,
-//! `probes` adds edge-case calls, and `invariants` checks the results. `docs/registry.md` describes the
+//! `edge_calls` adds unusual input, and `invariants` checks the results. `docs/registry.md` describes the
 //! protection.
 
 mod calls;
 mod cycles;
+mod edge_calls;
 mod invariants;
 pub(crate) mod keys;
 mod metrics;
 mod node;
-mod probes;
 
 pub use node::observed::Observed;
 
@@ -24,10 +24,10 @@ use crate::plan::cycles::{Cycle, Load};
 use crate::plan::traffic::ExtraAccounts;
 use crate::program::prelude::*;
 use crate::program::settle_time;
-use crate::protections::probes::PROBER;
+use crate::protections::edge_calls::EDGE_CALLER;
 use crate::world::World;
 use crate::world::liveness::{FailedRetry, Reason};
-use calls::ProbedRegistry;
+use calls::ExtraRegistry;
 use node::client::Client;
 use node::server::Server;
 use node::visit::Visited;
@@ -68,9 +68,9 @@ struct Config {
 }
 
 impl Config {
-    /// This configuration, with the limits of an extra registry that the probes call.
-    const fn with_limits_of(self, probed: ProbedRegistry) -> Self {
-        Self { max_entries: probed.max_entries, max_lifetime_s: probed.max_lifetime_s, ..self }
+    /// This configuration, with the limits of an extra registry that the edge calls call.
+    const fn with_limits_of(self, extra: ExtraRegistry) -> Self {
+        Self { max_entries: extra.max_entries, max_lifetime_s: extra.max_lifetime_s, ..self }
     }
 
     /// The maximum number of ids in a registry.
@@ -192,8 +192,8 @@ impl Program for Registry {
                 Vec::from_iter(visited.registries.iter().map(|registry| registry.snapshot()))
             });
             peer.ready();
-            if peer.id() == PROBER && (config.probes > 0 || config.probe_floods == 1) {
-                peer.start("prober", probes::run(peer.clone(), config));
+            if peer.id() == EDGE_CALLER && (config.probes > 0 || config.probe_floods == 1) {
+                peer.start("prober", edge_calls::run(peer.clone(), config));
             }
             loop {
                 match peer.next().await {

@@ -33,7 +33,7 @@ pub(crate) use rest::{Answer, Visit, visitor_keys};
 pub(crate) use retries::RefusalReport;
 
 use super::World;
-use super::prober::Prober;
+use super::crash_points::CrashPointLister;
 use crate::cases::UNSERVED;
 use crate::figures::{Cell, Figure, Shape, add_row};
 use crate::invariants::findings::Findings;
@@ -71,7 +71,7 @@ pub(crate) struct Liveness {
     /// Present during the aftermath.
     outcome_of_work: Option<Outcome>,
     /// A sweep lists no crash points in the aftermath.
-    suspended_prober: Option<Box<Prober>>,
+    suspended_lister: Option<Box<CrashPointLister>>,
     /// Has an entry for each invariant that the run checks.
     findings: SortedMap<&'static str, Findings>,
     violations: Vec<Violation>,
@@ -132,7 +132,7 @@ impl World {
         }
         self.check_readiness();
         self.liveness.outcome_of_work = Some(self.outcome_of_work(None));
-        self.liveness.suspended_prober = self.prober.take();
+        self.liveness.suspended_lister = self.lister.take();
         self.ended = self.failure.is_some();
         let checks_rest = self.liveness.rest.is_some();
         if !checks_rest {
@@ -194,7 +194,7 @@ impl World {
     pub fn outcome(&mut self, cut: Option<Cut>) -> Outcome {
         let mut outcome = match self.liveness.outcome_of_work.take() {
             Some(outcome) => {
-                self.prober = self.liveness.suspended_prober.take();
+                self.lister = self.liveness.suspended_lister.take();
                 self.excuse_unready_nodes();
                 Outcome { cut, ..outcome }
             }

@@ -143,7 +143,7 @@ impl World {
         edit: impl FnOnce(&mut Disk) -> T,
     ) -> T {
         // The world caches the disk images that a crash could leave. The edit makes them out of date.
-        self.invalidate_probe_cache();
+        self.invalidate_crash_states();
         self.with_effects(node, self.effect_origin(node, fault), |disk| disk.record_tampering(edit))
     }
 

@@ -78,9 +78,9 @@ pub(in crate::external) fn check_available() -> Result<(), String> {
     if !cfg!(target_os = "linux") {
         return Err("tracing needs Linux".to_owned());
     }
-    let probe =
+    let attempt =
         strace(Path::new("/dev/null"), false, &[]).args(["/bin/sh", "-c", ":"]).stdin(Stdio::null()).output();
-    let output = probe.map_err(|error| {
+    let output = attempt.map_err(|error| {
         format!(
             "cannot run strace: {error}. Install it with `apt-get install strace`, `dnf install strace` or `apk add strace`"
         )

@@ -96,7 +96,7 @@ impl Judge for Standings {
         check_standing(node, peer, standing, expected, found);
     }
 
-    /// Checks a standing that a probe has read.
+    /// Checks a standing that an edge call has read.
     fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
         let Some(&Step::StandingRead { peer, standing }) = value.downcast_ref() else { return };
         let Some(now) = found.view.monotonic_clock(node, found.at) else { return found.skipped() };

@@ -88,7 +88,7 @@ impl TrueRefusal {
         latest_judged_ms + SLACK_MS > stale_after_ms || decision.was_clock_set
     }
 
-    /// Whether inherited records, probes or an eviction could justify a refusal. Such refusals are left to
+    /// Whether inherited records, edge calls or an eviction could justify a refusal. Such refusals are left to
     /// `guard/verdict`.
     fn needs_reference_model(&self, decision: &Decision) -> bool {
         let config = &self.history.config;
@@ -96,7 +96,7 @@ impl TrueRefusal {
         let free_entries = config.limits.max_peers.saturating_sub(decision.other_senders);
         match decision.refusal {
             Some("full") => {
-                config.is_probed(decision.node)
+                config.makes_edge_calls(decision.node)
                     || (1..=config.unobserved_peers(decision.node)).contains(&free_entries)
             }
             Some("floor") => inherits && decision.signed.sequence <= inherited::MAX_SEQUENCE,

@@ -18,10 +18,10 @@ mod visit;
 use super::calls::{CopyTag, Instance, ObservedReceipts, Observer};
 use super::faults::FaultInjector;
 use super::invariants::note;
-use super::{Config, probes};
+use super::{Config, edge_calls};
 use crate::ledger::paged_map::PagedMap;
 use crate::program::{Message, Packet, Peer, Work};
-use crate::protections::probes::PROBER;
+use crate::protections::edge_calls::EDGE_CALLER;
 use crate::units::{MessageId, NodeId};
 use bytes::Bytes;
 use futures_util::FutureExt;
@@ -55,8 +55,8 @@ pub(super) async fn run(peer: Peer) {
     let for_invariants = receipts.clone();
     peer.ready_with_state(move || for_invariants.counters());
     let floods_enabled = config.faults.probe_floods == 1;
-    if peer.id() == PROBER && (config.faults.probes > 0 || floods_enabled) {
-        peer.start("prober", probes::run(peer.clone(), config));
+    if peer.id() == EDGE_CALLER && (config.faults.probes > 0 || floods_enabled) {
+        peer.start("prober", edge_calls::run(peer.clone(), config));
     }
     let mut packet_count = 0;
     loop {

@@ -62,7 +62,7 @@ impl Judge for MatchesModel {
     }
 
     fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
-        // A probed registry's reports arrive here, because they are not recorded as events.
+        // An extra registry's reports arrive here, because they are not recorded as events.
         if let Some(RegistryEvent::Forgotten { id }) = value.downcast_ref() {
             self.reported_expired.push(*id);
         }
@@ -72,13 +72,13 @@ impl Judge for MatchesModel {
         if !found.checked_if(!model.has_diverged) {
             return;
         }
-        let config = call.registry.probed.map_or(self.config, |probed| self.config.with_limits_of(probed));
+        let config = call.registry.extra.map_or(self.config, |extra| self.config.with_limits_of(extra));
         match model.check(&config, call, reported_expired) {
             Ok(Some(point)) => found.reached(point),
             Ok(None) => {}
             Err(difference) => {
                 model.has_diverged = true;
-                let article = if call.registry.probed.is_some() { "a probed" } else { "the" };
+                let article = if call.registry.extra.is_some() { "an extra" } else { "the" };
                 found.violation_about(
                     ViolationSubject::new(node, format!("{article} registry of {node}")),
                     difference,

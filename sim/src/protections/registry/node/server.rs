@@ -109,7 +109,7 @@ impl Application {
             // Returning `None` makes `calls::submit` cancel the submission while it is still in its handler.
             if self.should_cancel(&submission) { None } else { Some(result) }
         };
-        let workload_registry = RegistryId { releases_rejected: submission.releases_rejected, probed: None };
+        let workload_registry = RegistryId { releases_rejected: submission.releases_rejected, extra: None };
         let returned =
             calls::submit(&self.peer, &registry, workload_registry, message, authenticate, handle).await;
         let answer = match &returned {

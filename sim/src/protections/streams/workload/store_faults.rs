@@ -233,7 +233,7 @@ fn pick_two_bursts(
     Some(BurstPair { target: target.clone(), other: other.clone() })
 }
 
-/// Probes the stream of an `earlier` burst. A replay of one of its frames, up to one margin after `after_us`,
+/// Tests the stream of an `earlier` burst. A replay of one of its frames, up to one margin after `after_us`,
 /// reveals lost replay state. A new burst, up to two margins after it, shows whether the stream still works.
 fn resume_and_replay(draft: &mut Draft<'_>, earlier: &PlannedBurst, after_us: u64, dice: &mut Dice) {
     let PlannedBurst { from, burst, .. } = earlier;

@@ -239,7 +239,7 @@ impl Receiver {
 
     /// Whether the node may have had more dormant peers than it keeps.
     fn may_have_evicted_peers(&self, node: NodeId, config: &Config) -> bool {
-        // Probes and inherited records add peers that never appear as arrivals.
+        // Edge calls and inherited records add peers that never appear as arrivals.
         let possible_peers = self.arrivals_by_sender.len() + config.unobserved_peers(node);
         config.checks_counters(node, self.life) && possible_peers > config.limits.max_dormant_peers
     }

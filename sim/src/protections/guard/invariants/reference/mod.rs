@@ -26,11 +26,11 @@ use crate::ledger::mask::{EventMask, event_kinds};
 use crate::plan::DiskOperation;
 use crate::plan::traffic::ExtraAccounts;
 use crate::program::prelude::*;
+use crate::protections::edge_calls::EDGE_CALLER;
 use crate::protections::guard::calls::{Step, Verdict};
 use crate::protections::guard::limits::GuardLimits;
 use crate::protections::guard::opening::StoreStep;
-use crate::protections::guard::{Config, probes};
-use crate::protections::probes::PROBER;
+use crate::protections::guard::{Config, edge_calls};
 use context::Context;
 use groundhog_engine::guard::events::GuardEvent;
 use groundhog_engine::guard::{Refusal, Refused};
@@ -227,9 +227,9 @@ impl Judge for Verdicts {
             let record = self.names.add_spellings(did);
             self.names.peers.insert(did, KnownPeer { account, record });
         }
-        // The senders of probes are not nodes, but still get records.
-        if self.config.is_probed(PROBER) {
-            for sender in probes::sender_names() {
+        // The senders of edge calls are not nodes, but still get records.
+        if self.config.makes_edge_calls(EDGE_CALLER) {
+            for sender in edge_calls::sender_names() {
                 self.names.add_spellings(sender);
             }
         }

@@ -44,7 +44,7 @@ impl RecordNames {
         canonical
     }
 
-    /// The canonical record of a node, or of a sender of probes.
+    /// The canonical record of a node, or of a sender of edge calls.
     pub fn record_of(&self, peer: Did) -> RecordName {
         self.peers.get(&peer).map_or_else(|| record_name(&canonical_key(peer)), |known| known.record)
     }

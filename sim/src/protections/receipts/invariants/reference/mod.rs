@@ -16,7 +16,7 @@ use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::protections::receipts::Config;
 use crate::protections::receipts::calls::{Instance, ObservedCall};
-use crate::protections::receipts::probes::CheckedCase;
+use crate::protections::receipts::edge_calls::CheckedCase;
 use crate::sorted::SortedMap;
 use device::DeviceModel;
 use groundhog_engine::receipts::Counters;
@@ -75,12 +75,12 @@ impl Judge for MatchesModel {
     }
 
     fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
-        // Some probes follow a fixed script and state their own expected result, so they need no model.
+        // Some edge calls follow a fixed script and state their own expected result, so they need no model.
         if let Some(CheckedCase { case, actual, expected }) = value.downcast_ref() {
             found.checked();
             if actual != expected {
                 let difference = format!("classified {case} as {actual}; the model expects {expected}");
-                found.violation_about(subject(node, Instance::Probed), difference);
+                found.violation_about(subject(node, Instance::Extra), difference);
             }
         }
         let Some(&ObservedCall { instance, ref call }) = value.downcast_ref::<ObservedCall>() else { return };
@@ -105,9 +105,9 @@ impl Judge for MatchesModel {
         for (&(node, instance), model) in &self.devices {
             let counters = match instance {
                 Instance::Workload => published_counters(node, found),
-                // A probed engine's counters are compared at each `Call::CountersRead` instead. Passing the
+                // An extra engine's counters are compared at each `Call::CountersRead` instead. Passing the
                 // model's own counters makes `check_progress` look only for overdue work.
-                Instance::Probed => Some(model.expected_counters),
+                Instance::Extra => Some(model.expected_counters),
             };
             if let Some(counters) = counters
                 && found.checked_if(!model.has_diverged)
@@ -132,7 +132,7 @@ fn monotonic_time(node: NodeId, found: &Found<'_>) -> Duration {
 }
 
 fn subject(node: NodeId, instance: Instance) -> ViolationSubject {
-    let which = if instance == Instance::Probed { "probed " } else { "" };
+    let which = if instance == Instance::Extra { "extra " } else { "" };
     ViolationSubject::new(node, format!("the {which}receipts of {node}"))
 }
 

@@ -15,7 +15,7 @@ const CERTIFICATE: u64 = 5;
 /// expires at second `expiry_s`, which is also its id. Afterwards, the registry reports `stored_ids` ids.
 fn call(expiry_s: u8, step: Step, StoredIds(stored_ids): StoredIds) -> Call {
     let message = Message { id: message_id(expiry_s), expires_at_s: expiry_s.into() };
-    let registry = RegistryId { releases_rejected: true, probed: None };
+    let registry = RegistryId { releases_rejected: true, extra: None };
     Call { registry, message, step, stored_ids, last_evicted_signer: None, delay_ns: 0 }
 }
 

@@ -1,21 +1,21 @@
-//! Submits edge-case messages to registries with edge-case limits. See [`crate::protections::probes`].
+//! Submits edge-case messages to registries with edge-case limits. See [`crate::protections::edge_calls`].
 //!
-//! This file runs the random probes, which `prober` chooses, and then two fixed tests. All of them only
+//! This file runs the random edge calls, which `caller` chooses, and then two fixed tests. All of them only
 //! supply input; the reference model checks the results.
 
-mod prober;
+mod caller;
 mod target;
 
 use super::calls::wall_s;
 use super::{Config, SPECIFIED_ENTRIES, SPECIFIED_LIFETIME_S};
 use crate::program::Peer;
-use crate::protections::probes::{self, numbered_id};
+use crate::protections::edge_calls::{self, numbered_id};
+use caller::Caller;
 use groundhog_engine::registry::{Certificate, Message, MessageId};
-use prober::Prober;
 use std::time::Duration;
 use target::Target;
 
-const PROBES_PER_REGISTRY: u32 = 60;
+const CALLS_PER_REGISTRY: u32 = 60;
 
 /// One registry in this many has the engine's default configuration.
 const DEFAULT_CONFIG_EVERY: u32 = 3;
@@ -24,20 +24,20 @@ const DEFAULT_CONFIG_EVERY: u32 = 3;
 const FLOODED_REGISTRY: u32 = u32::MAX;
 const SIGNER_LIMIT_REGISTRY: u32 = u32::MAX - 1;
 
-/// Makes the configured number of random probes, spread over several registries, and then the two fixed
+/// Makes the configured number of random edge calls, spread over several registries, and then the two fixed
 /// tests.
 pub(super) async fn run(peer: Peer, config: Config) {
-    let mut dice = probes::boot_dice(&peer, "registry probes");
-    for number in 0..config.probes.div_ceil(PROBES_PER_REGISTRY) {
+    let mut dice = edge_calls::boot_dice(&peer, "registry probes");
+    for number in 0..config.probes.div_ceil(CALLS_PER_REGISTRY) {
         let target = if number % DEFAULT_CONFIG_EVERY == 0 {
             Target::with_defaults(&peer, number)
         } else {
             Target::with_random_limits(&peer, number, &mut dice)
         };
-        let mut prober = Prober::new(target, &mut dice);
-        let remaining_probes = config.probes - number * PROBES_PER_REGISTRY;
-        for _ in 0..PROBES_PER_REGISTRY.min(remaining_probes) {
-            prober.probe().await;
+        let mut caller = Caller::new(target, &mut dice);
+        let remaining_calls = config.probes - number * CALLS_PER_REGISTRY;
+        for _ in 0..CALLS_PER_REGISTRY.min(remaining_calls) {
+            caller.make_call().await;
         }
     }
     if config.probes > 0 {

@@ -1,10 +1,10 @@
-//! Gives the probed engine just enough work to exceed each default limit. The reference model checks that
+//! Gives the extra engine just enough work to exceed each default limit. The reference model checks that
 //! each limit is enforced, and not early.
 //!
 //! Every message arrives on a connection that proves its sender, and its [`Script`] selects what its handler
 //! does.
 
-use super::{Binding, Prober, Script};
+use super::{Binding, Caller, Script};
 use groundhog_engine::receipts::Kind;
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ const INTRODUCTIONS: usize = 33;
 /// The time in which the default rate allows one more introduction.
 const REFILL: Duration = Duration::from_millis(125);
 
-impl Prober {
+impl Caller {
     pub(super) async fn flood(&mut self) {
         // Overfill the wait table with sends that are never answered.
         for _ in 0..SENDS {

@@ -5,13 +5,13 @@
 //! the inviting device and its network. Each case here is reported as a [`CheckedCase`], with the verdict
 //! that it must get.
 //!
-//! The argument `peer` is the simulated node that runs the probe, and so plays the inviting device. The
+//! The argument `peer` is the simulated node that runs the edge call, and so plays the inviting device. The
 //! invited peers are imaginary. The checks take the time as an argument, so no real waiting is needed.
 
 use super::CheckedCase;
 use crate::accounts::derive_key;
 use crate::program::Peer;
-use crate::protections::probes::{self, flip_bit, numbered_id};
+use crate::protections::edge_calls::{self, flip_bit, numbered_id};
 use bytes::Bytes;
 use groundhog_engine::identity::{Did, NetworkId};
 use groundhog_engine::receipts::Handled;
@@ -54,7 +54,7 @@ pub(super) fn check_invitation_limit(peer: &Peer) {
 
 /// Invites one peer, and checks that only its valid and timely reply is accepted, and only once.
 pub(super) fn check_replies(peer: &Peer) {
-    let dice = &mut probes::boot_dice(peer, "introduction replies");
+    let dice = &mut edge_calls::boot_dice(peer, "introduction replies");
     let [invited_key, third_party_key] =
         [0, 1].map(|peer_number| derive_key(&[b"groundhog introduction probe", &[peer_number]]));
     let invited_did = invited_key.public().did();

@@ -1,21 +1,21 @@
-//! Chooses the probes of the receipts engine. Each is one random call: a message, a send, some receipts or a
+//! Chooses the edge calls of the receipts engine. Each is random: a message, a send, some receipts or a
 //! malformed frame. The reference model checks the engine's response.
 //!
 //! Peers, ids and attempt numbers often differ from recent ones in a single bit, to find an engine that
 //! compares only a part of them.
 
 use super::device::{SCRIPTS, WrittenAttempt};
-use super::{Binding, Prober, kind_of};
-use crate::protections::probes::{flip_bit, near_integer_limit, one_of};
+use super::{Binding, Caller, kind_of};
+use crate::protections::edge_calls::{flip_bit, near_integer_limit, one_of};
 use crate::protections::receipts::wire::{self, KINDS};
 use bytes::Bytes;
 use groundhog_engine::receipts::frame::Frame;
 use groundhog_engine::receipts::{Attempt, Message};
 use std::time::Duration;
 
-impl Prober {
+impl Caller {
     /// Makes one random call and then pauses.
-    pub(super) async fn probe(&mut self) {
+    pub(super) async fn make_call(&mut self) {
         match self.dice.below(20) {
             0..8 => self.deliver_random_message(),
             8..13 => self.start_random_send(),

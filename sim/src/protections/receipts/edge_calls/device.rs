@@ -5,7 +5,7 @@
 
 use crate::plan::Dice;
 use crate::program::Peer;
-use crate::protections::probes::{self, one_of};
+use crate::protections::edge_calls::{self, one_of};
 use crate::protections::receipts::calls::{Call, CopyTag, Observer};
 use crate::protections::receipts::wire;
 use bytes::Bytes;
@@ -66,20 +66,20 @@ pub(super) struct WrittenAttempt {
 
 struct State {
     dice: Dice,
-    /// The attempts so far, oldest first. They are kept so that a probe can answer one with a receipt.
+    /// The attempts so far, oldest first. They are kept so that an edge call can answer one with a receipt.
     written: Vec<WrittenAttempt>,
 }
 
 #[derive(Clone)]
-pub(super) struct ProbeDevice {
+pub(super) struct ScriptedDevice {
     peer: Peer,
     observer: Observer,
     state: Arc<Mutex<State>>,
 }
 
-impl ProbeDevice {
+impl ScriptedDevice {
     pub fn new(peer: &Peer, observer: Observer) -> Self {
-        let state = State { dice: probes::boot_dice(peer, "receipts device"), written: Vec::new() };
+        let state = State { dice: edge_calls::boot_dice(peer, "receipts device"), written: Vec::new() };
         Self { peer: peer.clone(), observer, state: Arc::new(Mutex::new(state)) }
     }
 
@@ -121,7 +121,7 @@ fn panic_in_handler(observer: &Observer, copy: CopyTag) -> ! {
     std::panic::resume_unwind(Box::new("the application panics"))
 }
 
-impl Device for ProbeDevice {
+impl Device for ScriptedDevice {
     fn send(&self, to: Did, frame: Bytes) -> BoxFuture<'static, Result<(), Cause>> {
         if let Some(Frame::Message { message, attempt: number }) = wire::decode(&frame) {
             let written_at = self.peer.host().monotonic_now();

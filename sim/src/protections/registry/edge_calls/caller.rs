@@ -6,7 +6,7 @@
 use super::saturating_u32;
 use super::target::Target;
 use crate::plan::Dice;
-use crate::protections::probes::{flip_bit, near_integer_limit, one_of};
+use crate::protections::edge_calls::{flip_bit, near_integer_limit, one_of};
 use crate::protections::registry::calls::wall_s;
 use groundhog_engine::registry::{Certificate, Message, MessageId, Rejection};
 
@@ -14,7 +14,7 @@ use groundhog_engine::registry::{Certificate, Message, MessageId, Rejection};
 /// minutes), so a message with that lifetime can expire during the wait.
 const MAX_WAIT_MS: u64 = 2_000_000;
 
-pub struct Prober<'a> {
+pub struct Caller<'a> {
     target: Target,
     dice: &'a mut Dice,
     /// The messages generated so far. An id always has the same expiry, as it would if it were a digest.
@@ -22,14 +22,14 @@ pub struct Prober<'a> {
     certificates: Vec<Certificate>,
 }
 
-impl<'a> Prober<'a> {
+impl<'a> Caller<'a> {
     pub fn new(target: Target, dice: &'a mut Dice) -> Self {
         Self { target, dice, messages: Vec::new(), certificates: Vec::new() }
     }
 
     /// Starts one submission with a random message, authentication result and handler result. It runs
     /// concurrently with later ones.
-    pub async fn probe(&mut self) {
+    pub async fn make_call(&mut self) {
         let message = self.generate_message();
         self.pause(message).await;
         let authentication = match self.dice.below(10) {

@@ -1,4 +1,4 @@
-//! Times disk operations through a [`Host`], so that the same probe runs on a real and on a simulated disk.
+//! Times disk operations through a [`Host`], so that the same measurement runs on a real and on a simulated disk.
 //!
 //! On a real disk each time includes the hand-off to the blocking thread pool, which an engine pays as well.
 //!
@@ -53,7 +53,7 @@ pub(super) struct DiskSamples {
     pub long_overwrite_ns: Vec<u64>,
     /// Opening and closing an existing file.
     pub open_ns: Vec<u64>,
-    /// The results of [`DiskProbe::replace`]. A round does not measure it.
+    /// The results of [`DiskMeasurement::replace`]. A round does not measure it.
     pub replace_ns: Vec<u64>,
     /// Every sample of create, write and flush on an idle disk.
     pub durable_write_ns: Vec<u64>,
@@ -90,14 +90,14 @@ pub(super) struct BatchTimes {
 }
 
 /// Takes measurements in one directory. Every file that it creates has a new name.
-pub(super) struct DiskProbe {
+pub(super) struct DiskMeasurement {
     host: Host,
     directory: DiskPath,
     /// The number of file names handed out so far.
     names_used: u64,
 }
 
-impl DiskProbe {
+impl DiskMeasurement {
     pub fn new(host: Host, directory: DiskPath) -> Self {
         Self { host, directory, names_used: 0 }
     }

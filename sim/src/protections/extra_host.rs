@@ -1,4 +1,4 @@
-//! The [`Host`] of a second engine that a node runs only to probe it.
+//! The [`Host`] of a second engine that a node runs only for edge calls.
 //!
 //! The second engine shares the node's clocks, tasks and disk. Only its reports are treated differently.
 
@@ -13,15 +13,15 @@ use std::time::Duration;
 
 /// Like the node's host, but passes the engine's reports to the invariants without recording them as events.
 /// As events, they would be counted in the metrics of the node's own engine.
-pub(super) fn probe_host(peer: &Peer) -> Host {
-    Host::new(Arc::new(ProbeMachine { peer: peer.clone() }))
+pub(super) fn extra_host(peer: &Peer) -> Host {
+    Host::new(Arc::new(ExtraMachine { peer: peer.clone() }))
 }
 
-struct ProbeMachine {
+struct ExtraMachine {
     peer: Peer,
 }
 
-impl Machine for ProbeMachine {
+impl Machine for ExtraMachine {
     fn wall_now(&self) -> WallMs {
         self.peer.host().wall_now()
     }

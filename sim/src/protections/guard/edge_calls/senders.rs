@@ -1,11 +1,11 @@
-//! The imaginary senders of the guard's probes, their sequences, and their inherited records.
+//! The imaginary senders of the guard's edge calls, their sequences, and their inherited records.
 
 use crate::accounts::derive_key;
 use crate::plan::Dice;
 use crate::program::Peer;
+use crate::protections::edge_calls::{self, near_integer_limit, one_of};
 use crate::protections::guard::calls::Verdict;
 use crate::protections::guard::format::{self, LEASE_KEY, storage_keys};
-use crate::protections::probes::{self, near_integer_limit, one_of};
 use groundhog_engine::guard::Refusal;
 use groundhog_engine::guard::window::{Place, Seen};
 use groundhog_engine::identity::Did;
@@ -16,19 +16,19 @@ use groundhog_engine::units::MonotonicNs;
 /// The number of imaginary senders that have a key pair.
 const SIGNING_SENDERS: u8 = 4;
 
-/// The most senders that a guard can learn from probes. Besides the signing senders, there are two groups of
+/// The most senders that a guard can learn from edge calls. Besides the signing senders, there are two groups of
 /// three names without keys. One is a fixed name and its two lookalikes. The other is the node's own name and
 /// its two lookalikes.
 pub(in crate::protections::guard) const MAX_SENDERS: usize = SIGNING_SENDERS as usize + 2 * 3;
 
-/// An imaginary peer on whose behalf probes are made.
+/// An imaginary peer on whose behalf edge calls are made.
 pub(super) struct Sender {
     pub name: Did,
     /// `None` if no key has this name. Its messages skip the signature check.
     pub keys: Option<KeyPair>,
     /// Whether its connections usually advertise a durable counter.
     pub is_durable: bool,
-    /// When its last message was accepted, or else when the probes began.
+    /// When its last message was accepted, or else when the edge calls began.
     pub accepted_at: MonotonicNs,
     /// A guess at the highest sequence that the guard has accepted. It only steers the choice of sequences.
     highest: u64,
@@ -60,7 +60,7 @@ pub(in crate::protections::guard) fn sender_names() -> impl Iterator<Item = Did>
     signing_keys().map(|keys| keys.public().did()).chain(keyless_names())
 }
 
-/// All senders of probes. The node's own name appears twice, with its key and without, so that probes under
+/// All senders of edge calls. The node's own name appears twice, with its key and without, so that edge calls under
 /// that name are made both with and without the signature check.
 pub(super) fn all(node: &Peer) -> Vec<Sender> {
     let own_name = node.account_of(node.id());
@@ -110,7 +110,7 @@ impl Sender {
     }
 }
 
-/// Generates the records with which the probed node's store starts: a lease that ends near an integer width,
+/// Generates the records with which the calling node's store starts: a lease that ends near an integer width,
 /// and records of peers. Some of those are valid. Others have the wrong number of fields, or a field that is
 /// just out of range or would look valid after a narrowing cast.
 pub(in crate::protections::guard) fn inherited_records(node: &Peer) -> Vec<Record> {
@@ -118,7 +118,7 @@ pub(in crate::protections::guard) fn inherited_records(node: &Peer) -> Vec<Recor
     const CURRENT: u64 = format::CURRENT_VERSION as u64;
     // Valid regimes are numbered from 0, so this is also the first invalid one.
     const REGIMES: u64 = 3;
-    let dice = &mut probes::boot_dice(node, "inherited records");
+    let dice = &mut edge_calls::boot_dice(node, "inherited records");
     // The lease is always valid. It has the legacy or the current version, and ends below 2^63, far from
     // exhaustion.
     let lease_version = dice.below(CURRENT + 1);

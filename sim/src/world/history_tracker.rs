@@ -8,10 +8,10 @@
 
 use super::World;
 use super::completions::SlotKey;
+use super::crash_points::{CrashPointLister, is_temporary_store_file};
 use super::disk::{Disk, IsDeletedUnread, State};
 use super::disk_calls::DiskCallMeta;
 use super::probe::{Point, Probe, ProbedIncarnation};
-use super::prober::{Prober, is_temporary_store_file};
 use crate::ledger::event::Event;
 use crate::ledger::mask::EventMask;
 use crate::plan::{Death, DiskFault, DiskOperation, Fault, FaultKind, Phase, When};
@@ -23,7 +23,7 @@ use std::sync::Arc;
 
 /// Selects what to list.
 #[derive(Clone)]
-pub(crate) struct HistoryProbe {
+pub(crate) struct HistoryRequest {
     pub node: NodeId,
     /// Faults with a lower id are the plan's own.
     pub first_added: FaultId,
@@ -51,7 +51,7 @@ pub(crate) enum Moment {
     Crash(Point),
 }
 
-/// The results of a [`HistoryProbe`].
+/// The results of a [`HistoryRequest`].
 #[derive(Default)]
 pub(crate) struct Moments {
     pub list: Vec<Moment>,
@@ -62,7 +62,7 @@ pub(crate) struct Moments {
 }
 
 pub(super) struct HistoryTracker {
-    probe: HistoryProbe,
+    request: HistoryRequest,
     exposing_events: EventMask,
     /// The plan's own faults that have not ended, and whose effect depends on what the node has done.
     counting_faults: SortedSet<FaultId>,
@@ -97,19 +97,19 @@ fn counts_operations_of(fault: &Fault, node: NodeId) -> bool {
 
 impl HistoryTracker {
     pub(super) fn lists_crashes_at(&self, time: SimTime) -> bool {
-        self.probe.most_images.is_some() && self.probe.within.contains(&time)
+        self.request.most_images.is_some() && self.request.within.contains(&time)
     }
 
     /// Whether another run has already listed a process crash that leaves this state.
     pub(super) fn is_crash_explored(&self, context: u128, state: State) -> bool {
-        (self.probe.is_crash_explored)(crash_digest(context, Death::Process, state))
+        (self.request.is_crash_explored)(crash_digest(context, Death::Process, state))
     }
 
     fn add_to_context(&mut self, event: &Event<'_>) {
         let belongs_to_context = match *event {
             Event::Intended { .. } | Event::NotSent { .. } | Event::ReplayMissed { .. } => true,
             Event::FrameSent { .. } | Event::FrameLost { .. } | Event::FrameDelivered { .. } => true,
-            Event::FaultBegan { fault } | Event::FaultEnded { fault } => fault < self.probe.first_added,
+            Event::FaultBegan { fault } | Event::FaultEnded { fault } => fault < self.request.first_added,
             Event::Seen { .. } => self.exposing_events.holds(event.number()),
             _ => false,
         };
@@ -125,57 +125,57 @@ impl HistoryTracker {
 }
 
 impl World {
-    /// Starts a [`HistoryProbe`]. Call this before the run, in a world that has begun with an empty [`Probe`].
-    pub(crate) fn probe_history(&mut self, probe: HistoryProbe) {
-        let own_faults = self.plan.faults.iter().filter(|fault| fault.id < probe.first_added);
-        let counting = own_faults.filter(|fault| counts_operations_of(fault, probe.node));
-        let exposing_events = self.prober.as_ref().expect("the world has a probe").visible_events;
-        let has_begun = probe.last_added.is_none();
-        // No event is visible to the prober itself, because the context replaces its digest.
-        let mut prober = Prober::new(Probe::default(), EventMask::of(&[]));
-        prober.history = Some(HistoryTracker {
+    /// Starts a [`HistoryRequest`]. Call this before the run, in a world that has begun with an empty [`Probe`].
+    pub(crate) fn begin_history(&mut self, request: HistoryRequest) {
+        let own_faults = self.plan.faults.iter().filter(|fault| fault.id < request.first_added);
+        let counting = own_faults.filter(|fault| counts_operations_of(fault, request.node));
+        let exposing_events = self.lister.as_ref().expect("the run lists crash points").visible_events;
+        let has_begun = request.last_added.is_none();
+        // No event is visible to the lister itself, because the context replaces its digest.
+        let mut lister = CrashPointLister::new(Probe::default(), EventMask::of(&[]));
+        lister.history = Some(HistoryTracker {
             counting_faults: counting.map(|fault| fault.id).collect(),
-            probe,
+            request,
             exposing_events,
             events_digest: 0,
             boot_digest: 0,
             moments: Moments { has_begun, ..Moments::default() },
         });
-        self.prober = Some(Box::new(prober));
+        self.lister = Some(Box::new(lister));
         if has_begun {
             self.list_current_incarnation();
         }
     }
 
-    /// Takes the results of the [`HistoryProbe`].
+    /// Takes the results of the [`HistoryRequest`].
     pub(crate) fn take_moments(&mut self) -> Moments {
         self.history_tracker().map(|tracker| std::mem::take(&mut tracker.moments)).unwrap_or_default()
     }
 
     fn history_tracker(&mut self) -> Option<&mut HistoryTracker> {
-        self.prober.as_mut()?.history.as_mut()
+        self.lister.as_mut()?.history.as_mut()
     }
 
-    /// Directs the prober at the node's current incarnation.
+    /// Directs the lister at the node's current incarnation.
     fn list_current_incarnation(&mut self) {
-        let Some(prober) = &mut self.prober else { return };
-        let Some(HistoryTracker { probe, .. }) = &prober.history else { return };
-        prober.target = Some(ProbedIncarnation {
-            node: probe.node,
-            life: self.nodes[probe.node.index()].life,
+        let Some(lister) = &mut self.lister else { return };
+        let Some(HistoryTracker { request, .. }) = &lister.history else { return };
+        lister.target = Some(ProbedIncarnation {
+            node: request.node,
+            life: self.nodes[request.node.index()].life,
             opening: false,
             images_of: 0..u64::MAX,
             once: true,
-            most_images: probe.most_images.unwrap_or(0),
+            most_images: request.most_images.unwrap_or(0),
         });
-        self.invalidate_probe_cache();
+        self.invalidate_crash_states();
     }
 
     pub(super) fn track_history(&mut self, event: &Event<'_>) {
         let Some(tracker) = self.history_tracker() else { return };
         tracker.add_to_context(event);
-        let HistoryProbe { node: swept, last_added, .. } = tracker.probe;
-        let is_listing = self.prober.as_ref().is_some_and(|prober| prober.target.is_some());
+        let HistoryRequest { node: swept, last_added, .. } = tracker.request;
+        let is_listing = self.lister.as_ref().is_some_and(|lister| lister.target.is_some());
         match *event {
             Event::FaultBegan { fault } if Some(fault) == last_added => {
                 self.history_tracker().expect("it exists").moments.has_begun = true;
@@ -193,7 +193,7 @@ impl World {
             Event::Quiesced if is_listing => {
                 let is_late = !self.is_ready(swept);
                 self.history_tracker().expect("it exists").moments.is_late = is_late;
-                self.prober.as_mut().expect("it exists").target = None;
+                self.lister.as_mut().expect("it exists").target = None;
             }
             _ => {}
         }
@@ -208,7 +208,7 @@ impl World {
 
     /// Lists a disk call that is being submitted, or notes that a fault makes it fail.
     pub(super) fn track_disk_call(&mut self, key: SlotKey) {
-        let Some(swept) = self.history_tracker().map(|tracker| tracker.probe.node) else { return };
+        let Some(swept) = self.history_tracker().map(|tracker| tracker.request.node) else { return };
         let call = self.disk_calls.meta(key).expect("the slot is open");
         let DiskCallMeta { node, life, .. } = *call;
         let operation = call.queue_class();
@@ -224,15 +224,15 @@ impl World {
         let at = When::Operation { node, life, operation: call.number, phase: Phase::Before };
         let moment = Moment::Call { at, operation, fault: call.plain_error() };
         let now = self.now();
-        let is_listing = self.is_probed(node, life);
+        let is_listing = self.lists_points_of(node, life);
         let tracker = self.history_tracker().expect("it exists");
-        if is_listing && tracker.probe.within.contains(&now) {
+        if is_listing && tracker.request.within.contains(&now) {
             tracker.moments.list.push(moment);
         }
     }
 
     pub(super) fn context(&self, tracker: &HistoryTracker) -> u128 {
-        let node = &self.nodes[tracker.probe.node.index()];
+        let node = &self.nodes[tracker.request.node.index()];
         let depends_on_time = !tracker.counting_faults.is_empty()
             || node.second_error.is_some()
             || node.note_read_error.is_some();
@@ -246,14 +246,14 @@ impl World {
 
     fn add_checkpoint(&mut self, node: NodeId, stage: &[u8]) {
         let State(disk) = self.swept_disk_state(node, Disk::state);
-        let mut prober = self.prober.take().expect("a probe is active");
-        let tracker = prober.history.as_mut().expect("a history is tracked");
+        let mut lister = self.lister.take().expect("the run lists crash points");
+        let tracker = lister.history.as_mut().expect("a history is tracked");
         let digest =
             chain(self.context(tracker), &[stage, &disk.to_le_bytes(), &tracker.boot_digest.to_le_bytes()]);
         tracker.moments.list.push(Moment::Checkpoint(digest));
-        if (tracker.probe.is_explored)(digest) {
-            prober.target = None;
+        if (tracker.request.is_explored)(digest) {
+            lister.target = None;
         }
-        self.prober = Some(prober);
+        self.lister = Some(lister);
     }
 }

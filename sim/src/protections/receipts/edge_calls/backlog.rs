@@ -6,8 +6,8 @@
 
 use super::CheckedCase;
 use crate::program::Peer;
-use crate::protections::probe_host::probe_host;
-use crate::protections::probes::{self, numbered_id};
+use crate::protections::edge_calls::{self, numbered_id};
+use crate::protections::extra_host::extra_host;
 use crate::protections::receipts::wire;
 use bytes::Bytes;
 use futures_util::FutureExt;
@@ -71,8 +71,8 @@ fn message_frame(number: u32) -> Frame {
 /// Fills a backlog of random size, offers more frames, and checks that the engine recovers once it has
 /// drained.
 pub(super) async fn check_limit(peer: &Peer) {
-    let limit = probes::boot_dice(peer, "receipts backlog").between(1, 4) as u32;
-    let host = probe_host(peer);
+    let limit = edge_calls::boot_dice(peer, "receipts backlog").between(1, 4) as u32;
+    let host = extra_host(peer);
     let device =
         Arc::new(SteadyDevice { host: host.clone(), writes: AtomicU32::new(0), handled: Arc::default() });
     let receipts = Receipts::new(&host, Arc::clone(&device) as Arc<dyn Device>, ReceiptsConfig::default());

@@ -1,12 +1,12 @@
-//! An extra registry that receives probes. It has its own limits, and is separate from the registries that
+//! An extra registry that receives edge calls. It has its own limits, and is separate from the registries that
 //! serve the workload.
 
 use crate::plan::Dice;
 use crate::program::Peer;
-use crate::protections::probe_host::probe_host;
-use crate::protections::probes::one_of;
+use crate::protections::edge_calls::one_of;
+use crate::protections::extra_host::extra_host;
 use crate::protections::registry::Config;
-use crate::protections::registry::calls::{self, ProbedRegistry, RegistryId, Verdict};
+use crate::protections::registry::calls::{self, ExtraRegistry, RegistryId, Verdict};
 use groundhog_engine::registry::{Certificate, Message, Registry, RegistryConfig, WhenRejected};
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use std::time::Duration;
 /// rejects stays in the registry.
 const KEEPS_REJECTED: bool = false;
 
-/// The target of probes: a registry, with what the prober must know about it. Each clone acts as a separate
+/// The target of edge calls: a registry, with what the caller must know about it. Each clone acts as a separate
 /// connection.
 #[derive(Clone)]
 pub struct Target {
@@ -27,15 +27,15 @@ pub struct Target {
 }
 
 impl Target {
-    /// `number` distinguishes the registry from the other probed registries of this boot.
+    /// `number` distinguishes the registry from the other extra registries of this boot.
     pub fn with_defaults(peer: &Peer, number: u32) -> Self {
-        let probed = ProbedRegistry { number, ..ProbedRegistry::default() };
-        Self::new(peer, probed, KEEPS_REJECTED, RegistryConfig::default())
+        let extra = ExtraRegistry { number, ..ExtraRegistry::default() };
+        Self::new(peer, extra, KEEPS_REJECTED, RegistryConfig::default())
     }
 
     pub fn with_max_entries(peer: &Peer, number: u32, max_entries: i64) -> Self {
-        let probed = ProbedRegistry { number, max_entries, ..ProbedRegistry::default() };
-        Self::new(peer, probed, KEEPS_REJECTED, RegistryConfig { max_entries, ..RegistryConfig::default() })
+        let extra = ExtraRegistry { number, max_entries, ..ExtraRegistry::default() };
+        Self::new(peer, extra, KEEPS_REJECTED, RegistryConfig { max_entries, ..RegistryConfig::default() })
     }
 
     pub fn with_random_limits(peer: &Peer, number: u32, dice: &mut Dice) -> Self {
@@ -48,18 +48,18 @@ impl Target {
         let when_rejected = if releases_rejected { WhenRejected::Release } else { WhenRejected::Keep };
         let config =
             RegistryConfig { max_entries, max_lifetime_s, when_rejected, ..RegistryConfig::default() };
-        Self::new(peer, ProbedRegistry { number, max_entries, max_lifetime_s }, releases_rejected, config)
+        Self::new(peer, ExtraRegistry { number, max_entries, max_lifetime_s }, releases_rejected, config)
     }
 
-    /// `probed` and `releases_rejected` describe the registry to the reference model, and `config` configures
+    /// `extra` and `releases_rejected` describe the registry to the reference model, and `config` configures
     /// the engine. They must agree.
-    fn new(peer: &Peer, probed: ProbedRegistry, releases_rejected: bool, config: RegistryConfig) -> Self {
+    fn new(peer: &Peer, extra: ExtraRegistry, releases_rejected: bool, config: RegistryConfig) -> Self {
         Self {
             peer: peer.clone(),
-            id: RegistryId { releases_rejected, probed: Some(probed) },
+            id: RegistryId { releases_rejected, extra: Some(extra) },
             // This resolves a limit of 0 to the default.
-            lifetime_s: Config::default().with_limits_of(probed).lifetime_limit_s(),
-            registry: Registry::new(&probe_host(peer), RegistryConfig { bugs: peer.bugs(), ..config }),
+            lifetime_s: Config::default().with_limits_of(extra).lifetime_limit_s(),
+            registry: Registry::new(&extra_host(peer), RegistryConfig { bugs: peer.bugs(), ..config }),
         }
     }
 

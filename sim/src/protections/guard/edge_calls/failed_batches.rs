@@ -3,11 +3,11 @@
 
 use super::flood::{MESSAGES_PER_BATCH, filter_messages};
 use crate::program::Peer;
+use crate::protections::edge_calls::numbered_id;
 use crate::protections::guard::calls::Verdict;
 use crate::protections::guard::format::canonical_key;
 use crate::protections::guard::node::NETWORK;
 use crate::protections::guard::opening::report_mistake;
-use crate::protections::probes::numbered_id;
 use crate::world::DATA_DIRECTORY;
 use bytes::Bytes;
 use futures_util::FutureExt;

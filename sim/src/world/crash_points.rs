@@ -1,12 +1,12 @@
-//! Carries out a [`Probe`]. The module `probe` defines the results.
+//! Lists the crash points that a [`Probe`] requests.
 //!
-//! The world calls a `probe_*` method at each phase of a disk operation, at each step of the engine and after
-//! each crash. These calls do nothing in a run without a probe.
+//! The world calls this module at each phase of a disk operation, at each step of the engine and after each crash.
+//! These calls do nothing outside a sweep.
 
 use super::World;
 use super::completions::SlotKey;
 use super::disk::{CrashStates, Images, IsDeletedUnread, Request, State};
-use super::history_probe::{HistoryTracker, Moment};
+use super::history_tracker::{HistoryTracker, Moment};
 use super::lifecycle::Status;
 use super::probe::{CrashImages, ObservedCrash, Point, Probe, Probed, ProbedIncarnation};
 use super::survival::Survival;
@@ -24,7 +24,7 @@ use sha2::{Digest, Sha256};
 type InterruptedOperations = Vec<u64>;
 
 #[derive(Default)]
-pub(super) struct Prober {
+pub(super) struct CrashPointLister {
     /// The incarnation whose crash points are listed, if any.
     pub(super) target: Option<ProbedIncarnation>,
     /// Set in a sweep with disk errors, which gets the points instead of `results`.
@@ -43,12 +43,12 @@ pub(super) struct Prober {
     cached_states: Option<(InterruptedOperations, CrashStates)>,
 }
 
-impl Prober {
+impl CrashPointLister {
     pub(super) fn new(probe: Probe, visible_events: EventMask) -> Self {
         Self { target: probe.life, visible_events, ..Self::default() }
     }
 
-    /// Tracks the probed incarnation's lifecycle and externally visible events.
+    /// Tracks the listed incarnation's lifecycle and externally visible events.
     pub(super) fn event(&mut self, at: SimTime, event: &Event<'_>) {
         let Some(ProbedIncarnation { node, life, opening: is_startup_only, .. }) = self.target else {
             return;
@@ -59,7 +59,7 @@ impl Prober {
         match event {
             Event::Booted { .. } if concerns_target => {
                 self.is_running = true;
-                // `late` tells the sweep that the probed startup was still running at quiescence. No crash
+                // `late` tells the sweep that the listed startup was still running at quiescence. No crash
                 // may follow that, so some of its points are missing. The flag is set now, and cleared if the
                 // node becomes ready or crashes first.
                 self.results.late = is_startup_only;
@@ -69,7 +69,7 @@ impl Prober {
                 self.is_running = false;
                 self.results.late = false;
             }
-            // Stop probing, so that no later event clears `late`.
+            // Stop listing, so that no later event clears `late`.
             Event::Quiesced if self.results.late => self.target = None,
             _ if self.is_running && concerns_node && self.visible_events.holds(event.number()) => {
                 self.hash_visible_event(at, event);
@@ -109,110 +109,110 @@ pub(super) fn is_temporary_store_file(root: &DiskPath, path: &DiskPath) -> bool 
 }
 
 impl World {
-    /// Takes the results of the probe.
+    /// Takes the crash points that were listed.
     pub fn probed(&mut self) -> Probed {
-        self.prober.take().map(|prober| prober.results).unwrap_or_default()
+        self.lister.take().map(|lister| lister.results).unwrap_or_default()
     }
 
     /// Records a crash point at one phase of a disk operation.
     #[inline]
-    pub(super) fn probe_operation(&mut self, key: SlotKey, phase: Phase) {
-        let Some(prober) = self.prober.as_mut().filter(|prober| prober.target.is_some()) else { return };
+    pub(super) fn list_operation_point(&mut self, key: SlotKey, phase: Phase) {
+        let Some(lister) = self.lister.as_mut().filter(|lister| lister.target.is_some()) else { return };
         let call = self.disk_calls.meta(key).expect("the slot is open");
         let (node, life, operation) = (call.node, call.life, call.number);
         if phase == Phase::After && call.request.changes_the_disk() {
-            prober.cached_states = None;
+            lister.cached_states = None;
         }
         let crash_index = call.planned_crash.map(|crash| crash.fault_index);
-        if self.is_probed(node, life) {
+        if self.lists_points_of(node, life) {
             self.record_point(When::Operation { node, life, operation, phase }, crash_index.as_slice());
         }
     }
 
     /// Records a crash point at a step of the engine. `due_faults` holds the indices of the plan's faults
     /// that are due at it.
-    pub(super) fn probe_step(&mut self, node: NodeId, life: Life, step: Step, due_faults: &[usize]) {
-        let Some(prober) = &mut self.prober else { return };
-        let count = prober.step_counts.entry((node, life, step)).or_default();
+    pub(super) fn list_step_point(&mut self, node: NodeId, life: Life, step: Step, due_faults: &[usize]) {
+        let Some(lister) = &mut self.lister else { return };
+        let count = lister.step_counts.entry((node, life, step)).or_default();
         *count += 1;
         let at = When::Step { node, life, step, table: None, count: *count };
-        if self.is_probed(node, life) {
+        if self.lists_points_of(node, life) {
             self.record_point(at, due_faults);
         }
     }
 
     /// Records the disk state that a crash left, and how many unflushed changes it kept or lost. Does nothing
     /// unless the plan lists the survivors of this crash.
-    pub(super) fn probe_crash(&mut self, survival: &Survival) {
-        let Some(prober) = &mut self.prober else { return };
+    pub(super) fn inspect_crash(&mut self, survival: &Survival) {
+        let Some(lister) = &mut self.lister else { return };
         let Some(fault) = survival.fault else { return };
         let Some(decided_changes) = survival.decided_count() else { return };
         let is_deleted_unread: IsDeletedUnread<'_> = &|path| is_temporary_store_file(&self.store_root, path);
         let decided_changes = u32::try_from(decided_changes).unwrap_or(u32::MAX);
         let state = self.disks[survival.node.index()].state(is_deleted_unread);
-        prober.results.deaths.push(ObservedCrash { fault, of: decided_changes, state });
+        lister.results.deaths.push(ObservedCrash { fault, of: decided_changes, state });
     }
 
     /// Invalidates the cached states. Call this when a disk changes other than by a node's operation.
-    pub(super) fn invalidate_probe_cache(&mut self) {
-        if let Some(prober) = &mut self.prober {
-            prober.cached_states = None;
+    pub(super) fn invalidate_crash_states(&mut self) {
+        if let Some(lister) = &mut self.lister {
+            lister.cached_states = None;
         }
     }
 
     /// Whether this incarnation's crash points are being listed now.
-    pub(super) fn is_probed(&self, node: NodeId, life: Life) -> bool {
-        let Some(target) = self.prober.as_ref().and_then(|prober| prober.target.as_ref()) else {
+    pub(super) fn lists_points_of(&self, node: NodeId, life: Life) -> bool {
+        let Some(target) = self.lister.as_ref().and_then(|lister| lister.target.as_ref()) else {
             return false;
         };
         let is_target = target.node == node && target.life == life;
         let is_startup_only = target.opening;
-        let is_in_probed_stage = !is_startup_only || self.nodes[node.index()].status == Status::Opening;
+        let is_in_listed_stage = !is_startup_only || self.nodes[node.index()].status == Status::Opening;
         // Quiescence cancels every crash before it releases the calls of a stuck disk.
         let may_crash = self.now().as_us() < self.plan.quiesce_us;
-        is_target && is_in_probed_stage && may_crash && self.is_alive(node, life)
+        is_target && is_in_listed_stage && may_crash && self.is_alive(node, life)
     }
 
     /// Adds a crash point to the results. `due_faults` holds the indices of the plan's faults that are due at
     /// it.
     pub(super) fn record_point(&mut self, at: When, due_faults: &[usize]) {
-        let tracker = self.prober.as_ref().and_then(|prober| prober.history.as_ref());
+        let tracker = self.lister.as_ref().and_then(|lister| lister.history.as_ref());
         if tracker.is_some_and(|tracker| !tracker.lists_crashes_at(self.now())) {
             return;
         }
-        let mut prober = self.prober.take().expect("a probe is active");
-        let target = prober.target.clone().expect("an incarnation is being probed");
-        if let Some(context) = prober.history.as_ref().map(|tracker| self.context(tracker))
-            && std::mem::replace(&mut prober.visible_events_digest, context) != context
+        let mut lister = self.lister.take().expect("the run lists crash points");
+        let target = lister.target.clone().expect("an incarnation is being listed");
+        if let Some(context) = lister.history.as_ref().map(|tracker| self.context(tracker))
+            && std::mem::replace(&mut lister.visible_events_digest, context) != context
         {
             // The same disk image in another context is another state.
-            prober.reported_states.clear();
-            prober.cached_states = None;
+            lister.reported_states.clear();
+            lister.cached_states = None;
         }
         let faults = due_faults.iter().map(|index| &self.plan.faults[*index]);
         let planned_crashes = faults.filter(|fault| matches!(fault.kind, FaultKind::Crash { .. }));
         let mut point = Point {
             at,
             time: self.now(),
-            given_out: prober.visible_events_digest,
+            given_out: lister.visible_events_digest,
             // The plan's own crashes at this point.
             own: planned_crashes.map(|fault| fault.id).collect(),
             process: CrashImages::default(),
             power: CrashImages::default(),
         };
-        let point_index = prober.results.points.len() as u64;
+        let point_index = lister.results.points.len() as u64;
         let are_images_requested = target.images_of.contains(&point_index);
         if are_images_requested {
-            let states = self.crash_states(&mut prober, &target, at);
+            let states = self.crash_states(&mut lister, &target, at);
             let only_new = target.once;
-            point.process = prober.report_images(Death::Process, states.process, only_new);
-            point.power = prober.report_images(Death::Power, states.power, only_new);
+            point.process = lister.report_images(Death::Process, states.process, only_new);
+            point.power = lister.report_images(Death::Power, states.power, only_new);
         }
-        match &mut prober.history {
+        match &mut lister.history {
             Some(tracker) => tracker.moments.list.push(Moment::Crash(point)),
-            None => prober.results.points.push(point),
+            None => lister.results.points.push(point),
         }
-        self.prober = Some(prober);
+        self.lister = Some(lister);
     }
 
     /// The number and request of each operation that a crash at `at` would interrupt, in the order in which a
@@ -238,10 +238,15 @@ impl World {
     }
 
     /// The disk states that a crash at the current point, `at`, could leave.
-    fn crash_states(&mut self, prober: &mut Prober, target: &ProbedIncarnation, at: When) -> CrashStates {
+    fn crash_states(
+        &mut self,
+        lister: &mut CrashPointLister,
+        target: &ProbedIncarnation,
+        at: When,
+    ) -> CrashStates {
         let interrupted = self.interrupted_operations(target, at);
         let (numbers, requests): (InterruptedOperations, Vec<Request>) = interrupted.into_iter().unzip();
-        if let Some((cached_numbers, states)) = &prober.cached_states
+        if let Some((cached_numbers, states)) = &lister.cached_states
             && *cached_numbers == numbers
         {
             return states.clone();
@@ -251,16 +256,16 @@ impl World {
         // An external program leaves too many unflushed changes to enumerate, so its states are sampled.
         let states = if self.protection().is_external() {
             disk.sampled_crash_states(&requests, is_deleted_unread, target.most_images)
-        } else if let Some(tracker) = &prober.history {
+        } else if let Some(tracker) = &lister.history {
             let is_known = |state| {
-                prober.reported_states.contains(&(Death::Process, state))
-                    || tracker.is_crash_explored(prober.visible_events_digest, state)
+                lister.reported_states.contains(&(Death::Process, state))
+                    || tracker.is_crash_explored(lister.visible_events_digest, state)
             };
             disk.new_crash_states(&requests, is_deleted_unread, target.most_images, &is_known)
         } else {
             disk.crash_states(&requests, is_deleted_unread, target.most_images)
         };
-        prober.cached_states = Some((numbers, states.clone()));
+        lister.cached_states = Some((numbers, states.clone()));
         states
     }
 }

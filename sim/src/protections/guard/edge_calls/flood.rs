@@ -1,10 +1,10 @@
-//! Probes that exceed a guard's default capacities: its Bloom filters, its peer table and its reputation
+//! Edge calls that exceed a guard's default capacities: its Bloom filters, its peer table and its reputation
 //! table. They run if `guard.probe_floods` is 1, and the invariants check every verdict.
 
 use crate::program::Peer;
+use crate::protections::edge_calls::numbered_id;
 use crate::protections::guard::calls::{ObservedGuard, Provenance};
 use crate::protections::guard::node::NETWORK;
-use crate::protections::probes::numbered_id;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use groundhog_engine::guard::envelope::Envelope;

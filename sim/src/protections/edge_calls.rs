@@ -1,20 +1,20 @@
-//! Helpers for the probes of guard, registry and receipts.
+//! Helpers for the edge calls of guard, registry and receipts.
 //!
-//! Honest nodes produce tidy input: small counters, unrelated ids, and times far from any limit. A probe is a
-//! call that one node makes directly to its engine with input at those edges. A prober only chooses input.
-//! The protection's reference model judges the result, as it does for every other call.
+//! Honest nodes produce tidy input: small counters, unrelated ids, and times far from any limit. An *edge call* is one
+//! that a node makes directly to its engine with input at those edges. The caller only chooses input, and the
+//! reference model judges the result. The keys `probes` and `probe_floods` enable them.
 
 use crate::plan::Dice;
 use crate::program::Peer;
 use crate::units::NodeId;
 
-/// The node that makes the probes, so that their cost does not grow with the network.
-pub(super) const PROBER: NodeId = NodeId(1);
+/// The node that makes the edge calls, so that their cost does not grow with the network.
+pub(super) const EDGE_CALLER: NodeId = NodeId(1);
 
 /// Bit widths at which an integer type, a variable-length encoding or a float runs out.
 const WIDTHS: [u32; 11] = [7, 8, 14, 15, 16, 24, 31, 32, 53, 63, 64];
 
-/// The argument of [`Peer::random`] that seeds the probes. No message or fault uses it.
+/// The argument of [`Peer::random`] that seeds the edge calls. No message or fault uses it.
 const RANDOM_SEED_PURPOSE: u64 = u64::MAX;
 
 /// A random number generator that is determined by the seed, the node, its current boot and `purpose`.

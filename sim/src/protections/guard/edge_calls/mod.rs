@@ -1,8 +1,8 @@
-//! Probes of the guard: direct calls with edge-case input, on behalf of senders that are not in the network.
-//! See [`crate::protections::probes`].
+//! The edge calls of the guard, which are made on behalf of senders that are not in the network.
+//! See [`crate::protections::edge_calls`].
 //!
-//! Each probe pauses, and then delivers messages, issues sequences, runs a cleanup or reads reputations. The
-//! prober only chooses input; the invariants check the results.
+//! Each edge call pauses, and then delivers messages, issues sequences, runs a cleanup or reads reputations. The
+//! caller only chooses input; the invariants check the results.
 //!
 //! A *relay* is an imaginary peer whose connection carries the messages of other senders, and which is
 //! therefore penalised for the forgeries among them.
@@ -21,7 +21,7 @@ use super::limits::GuardLimits;
 use super::node::NETWORK;
 use crate::plan::Dice;
 use crate::program::Peer;
-use crate::protections::probes::{self, numbered_id, one_of};
+use crate::protections::edge_calls::{self, numbered_id, one_of};
 use futures_util::future::join_all;
 use groundhog_engine::guard::envelope::Envelope;
 use groundhog_engine::guard::regime::Shown;
@@ -34,16 +34,16 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The most messages that one probe delivers at once.
+/// The most messages that one edge call delivers at once.
 pub(super) const MAX_CONCURRENT: u64 = 4;
 
 /// The most records that the floods add to the store: one for each peer of `fill_peer_table`, and one for the
 /// sender of `fill_filters`.
 pub(super) const FLOOD_RECORDS: u64 = flood::PEERS as u64 + 1;
 
-/// The number of probes that one relay carries, which is enough for a few forgeries. A permanent relay would
+/// The number of edge calls that one relay carries, which is enough for a few forgeries. A permanent relay would
 /// soon be banned.
-const PROBES_PER_RELAY: u32 = 25;
+const CALLS_PER_RELAY: u32 = 25;
 
 /// The number of former relays whose reputation is still read, to check that it recovers.
 const OBSERVED_RELAYS: u32 = 32;
@@ -54,7 +54,7 @@ const HOUR_MS: u64 = 3_600_000;
 /// The shortest time between two cleanups that arriving messages start.
 pub(super) const CLEANUP_INTERVAL_MS: u64 = 60_000;
 
-/// Runs the floods, if enabled, and then the configured number of probes.
+/// Runs the floods, if enabled, and then the configured number of edge calls.
 pub(super) async fn run(peer: Peer, config: Config, guard: Arc<ObservedGuard>) {
     if config.probe_floods == 1 {
         flood::fill_filters(&peer, &guard).await;
@@ -63,8 +63,8 @@ pub(super) async fn run(peer: Peer, config: Config, guard: Arc<ObservedGuard>) {
         flood::fill_peer_table(&peer, &guard).await;
         flood::fill_reputations(&peer, &guard).await;
     }
-    let mut prober = Prober {
-        dice: probes::boot_dice(&peer, "guard probes"),
+    let mut caller = Caller {
+        dice: edge_calls::boot_dice(&peer, "guard probes"),
         senders: senders::all(&peer),
         limits: config.limits,
         asks_for_counter: config.checks_counters(peer.id(), peer.life()),
@@ -74,8 +74,8 @@ pub(super) async fn run(peer: Peer, config: Config, guard: Arc<ObservedGuard>) {
         guard,
     };
     for number in 0..config.probes {
-        prober.relay = number / PROBES_PER_RELAY;
-        prober.probe().await;
+        caller.relay = number / CALLS_PER_RELAY;
+        caller.make_call().await;
     }
 }
 
@@ -92,7 +92,7 @@ enum Input {
     Verified(Message),
 }
 
-struct Prober {
+struct Caller {
     peer: Peer,
     guard: Arc<ObservedGuard>,
     dice: Dice,
@@ -102,16 +102,16 @@ struct Prober {
     asks_for_counter: bool,
     /// The number of the current relay.
     relay: u32,
-    /// The last sequence that the guard has issued to the prober.
+    /// The last sequence that the guard has issued to the caller.
     last_issued: Option<u64>,
 }
 
 // In these methods, `sender` is an index into `self.senders`.
-impl Prober {
-    async fn probe(&mut self) {
+impl Caller {
+    async fn make_call(&mut self) {
         let sender = self.dice.below(self.senders.len() as u64) as usize;
         self.pause(sender).await;
-        // Further probes would keep their senders from expiring.
+        // Further edge calls would keep their senders from expiring.
         if self.peer.node.alive(|world| world.is_in_aftermath()) == Some(true) {
             std::future::pending::<()>().await;
         }
@@ -138,7 +138,7 @@ impl Prober {
         }
     }
 
-    /// Sometimes sleeps before a probe.
+    /// Sometimes sleeps before an edge call.
     async fn pause(&mut self, sender: usize) {
         let expiry =
             self.senders[sender].accepted_at.plus(Duration::from_millis(self.limits.max_peer_age_ms));

@@ -3,10 +3,10 @@
 
 use super::failed_batches::{close, judge_all, open};
 use crate::program::Peer;
+use crate::protections::edge_calls::numbered_id;
 use crate::protections::guard::format::canonical_key;
 use crate::protections::guard::node::NETWORK;
 use crate::protections::guard::opening::report_mistake;
-use crate::protections::probes::numbered_id;
 use crate::world::DATA_DIRECTORY;
 use futures_util::FutureExt;
 use groundhog_engine::guard::record::OWN_KEY;

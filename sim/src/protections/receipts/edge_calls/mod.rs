@@ -2,7 +2,7 @@
 //!
 //! The node runs an extra instance of the engine for this, so that the workload's instance is not disturbed.
 //!
-//! This file sets up that engine and has the basic calls to it. `random` chooses the probes, and `flood`
+//! This file sets up that engine and has the basic calls to it. `random` chooses the edge calls, and `flood`
 //! exceeds the default limits. The reference model checks the engine's response to both. `introduction` and
 //! `backlog` run scripted cases, which bring their own expected results.
 
@@ -17,11 +17,11 @@ use super::calls::{CopyTag, Instance, ObservedReceipts, Observer};
 use super::wire::{self, KINDS};
 use crate::plan::Dice;
 use crate::program::Peer;
-use crate::protections::probe_host::probe_host;
-use crate::protections::probes::{self, numbered_id, one_of};
+use crate::protections::edge_calls::{self, numbered_id, one_of};
+use crate::protections::extra_host::extra_host;
 use crate::sorted::SortedSet;
 use bytes::Bytes;
-use device::{ProbeDevice, Script};
+use device::{Script, ScriptedDevice};
 use futures_util::FutureExt;
 use futures_util::future::{FusedFuture, pending};
 use groundhog_engine::identity::Did;
@@ -30,7 +30,7 @@ use groundhog_engine::receipts::{Attempt, Jitter, Kind, Message, MessageId, Send
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Lets the tasks of one probe run before the next begins, so that the order of their calls is unambiguous.
+/// Lets the tasks of one edge call run before the next begins, so that their order is unambiguous.
 const MIN_PAUSE: Duration = Duration::from_micros(10);
 
 /// Long enough for all work to end under the default limits. A send takes up to 37.4 s (three windows of
@@ -55,19 +55,19 @@ pub(super) struct CheckedCase {
     pub expected: &'static str,
 }
 
-/// Runs all probes and scripted cases of one boot.
+/// Runs all edge calls and scripted cases of one boot.
 pub(super) async fn run(peer: Peer, config: Config) {
-    let observer = Observer::new(&peer, Instance::Probed);
-    let device = ProbeDevice::new(&peer, observer.clone());
+    let observer = Observer::new(&peer, Instance::Extra);
+    let device = ScriptedDevice::new(&peer, observer.clone());
     let receipts = ObservedReceipts::new(
-        &probe_host(&peer),
+        &extra_host(&peer),
         observer,
         device.clone(),
         config.engine_config(&peer),
         config.timing.attempts,
     );
-    let mut prober = Prober {
-        dice: probes::boot_dice(&peer, "receipts probes"),
+    let mut caller = Caller {
+        dice: edge_calls::boot_dice(&peer, "receipts probes"),
         receipts: Arc::new(receipts),
         earlier_attempts: Vec::new(),
         sends_without_receipt: SortedSet::new(),
@@ -78,19 +78,19 @@ pub(super) async fn run(peer: Peer, config: Config) {
         device,
     };
     for _ in 0..config.faults.probes {
-        prober.probe().await;
+        caller.make_call().await;
     }
-    prober.wait_until_idle().await;
-    prober.exchange_without_receipts().await;
-    introduction::check_replies(&prober.peer);
-    introduction::check_invitation_limit(&prober.peer);
-    backlog::check_limit(&prober.peer).await;
-    prober.resend_acknowledged().await;
+    caller.wait_until_idle().await;
+    caller.exchange_without_receipts().await;
+    introduction::check_replies(&caller.peer);
+    introduction::check_invitation_limit(&caller.peer);
+    backlog::check_limit(&caller.peer).await;
+    caller.resend_acknowledged().await;
     // The flood fills the engine's tables. It comes last, so that an entry which the engine has leaked during
-    // the probes makes a table fill early.
+    // the edge calls makes a table fill early.
     let is_flood_enabled = config.faults.probe_floods == 1;
     if is_flood_enabled {
-        prober.flood().await;
+        caller.flood().await;
     }
 }
 
@@ -103,17 +103,17 @@ fn kind_of(id: MessageId) -> Kind {
 }
 
 /// Makes the calls of one boot to the extra engine. The modules `random` and `flood` add methods to it.
-struct Prober {
-    /// The simulated node that the prober runs on. In contrast, the `peer` of an `Attempt` is the made-up
+struct Caller {
+    /// The simulated node that the caller runs on. In contrast, the `peer` of an `Attempt` is the made-up
     /// identity of a remote device.
     peer: Peer,
     config: Config,
     dice: Dice,
-    device: ProbeDevice,
+    device: ScriptedDevice,
     receipts: Arc<ObservedReceipts>,
-    /// The attempts of earlier probes, in both directions.
+    /// The attempts of earlier edge calls, in both directions.
     earlier_attempts: Vec<Attempt>,
-    /// The recipient and id of each send that expected no receipt. The prober never repeats one, because the
+    /// The recipient and id of each send that expected no receipt. The caller never repeats one, because the
     /// model could not distinguish the two.
     sends_without_receipt: SortedSet<(Did, MessageId)>,
     /// The number of fresh message ids so far.
@@ -122,7 +122,7 @@ struct Prober {
     copy_count: u64,
 }
 
-impl Prober {
+impl Caller {
     async fn sleep(&self, duration: Duration) {
         self.peer.host().sleep(duration.max(MIN_PAUSE)).await;
     }
@@ -236,7 +236,7 @@ impl Prober {
     /// Tests messages that ask for no receipt. For each kind, the engine sends one such message, and then
     /// receives one twice, so that the model also checks how it treats the duplicate.
     async fn exchange_without_receipts(&mut self) {
-        // The random probes use another identity, so their sends cannot be confused with these.
+        // The random edge calls use another identity, so their sends cannot be confused with these.
         let remote = Did([0xee; 20]);
         for kind in KINDS {
             let attempt = Attempt { peer: remote, number: NO_RECEIPT, ..self.fresh_attempt(kind) };

@@ -1,9 +1,9 @@
-//! Forges envelopes for the probes of the guard, which must refuse each one as an invalid signature.
+//! Forges envelopes for the edge calls of the guard, which must refuse each one as an invalid signature.
 
 use crate::accounts::derive_key;
 use crate::plan::Dice;
+use crate::protections::edge_calls::{flip_bit, one_of};
 use crate::protections::guard::node::NETWORK;
-use crate::protections::probes::{flip_bit, one_of};
 use groundhog_engine::guard::envelope::Envelope;
 use groundhog_engine::identity::NetworkId;
 use groundhog_engine::identity::signing::{
