@@ -77,6 +77,24 @@ pub struct MessageId {
     pub ordinal: u32,
 }
 
+/// Why a message is sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum MessageKind {
+    Workload,
+    /// It measures when a node serves its sender again, in a second run of the plan.
+    Probe,
+    /// It checks that its route is served, after the work of the run.
+    Retry,
+}
+
+/// The messages of one lane from one sender to one receiver.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct Route {
+    pub from: NodeId,
+    pub to: NodeId,
+    pub lane: Lane,
+}
+
 impl fmt::Display for MessageId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}#{}", self.action.0, self.ordinal)

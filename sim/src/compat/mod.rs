@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `cells` | How a maximum is stored in the released type of a table cell |
 //! | `keys` | The released structs of scenario keys |
+//! | `message_kind` | How the kind of a message is stored in its released id |
 //! | `methods`, `streams_methods` | Deprecated methods that forward to their new names |
 //! | `modules`, `paths` | Old paths of modules and items that have moved |
 //! | `renamed` | Old names of items that were renamed in place |
@@ -19,6 +20,7 @@ mod cells;
 mod entry_options;
 #[doc(hidden)]
 pub mod keys;
+mod message_kind;
 mod methods;
 #[doc(hidden)]
 pub mod modules;

@@ -6,7 +6,7 @@
 //! - A message without a failure is waiting, and so is [mail that is safe](Keeper) whatever becomes of other copies.
 
 use super::backlog::CountedUntil;
-use crate::ledger::causes::{Causes, Route};
+use crate::ledger::causes::{Causes, Trail};
 use crate::ledger::loss::{LossCause, STILL_HELD, UNEXPLAINED};
 use crate::ledger::spans::{PeriodId, Periods};
 use crate::sorted::SharedSort;
@@ -107,7 +107,7 @@ pub(crate) enum Keeper {
 
 /// What has happened to an undelivered message.
 pub(super) struct Journey {
-    pub route: Route,
+    pub trail: Trail,
     /// The fault behind the failure that is about to be recorded.
     pub traced: Option<PeriodId>,
     /// The fault because of which it became mail.
@@ -119,8 +119,8 @@ pub(super) struct Journey {
 }
 
 impl Journey {
-    pub const fn new(route: Route) -> Self {
-        Self { route, traced: None, diverted_by: None, setback: None, keeper: None, counted_until: None }
+    pub const fn new(trail: Trail) -> Self {
+        Self { trail, traced: None, diverted_by: None, setback: None, keeper: None, counted_until: None }
     }
 
     pub fn failed_by(&self) -> Option<PeriodId> {
@@ -131,7 +131,7 @@ impl Journey {
     #[cfg(feature = "streams")]
     pub fn survives_refusal_by(&self, node: crate::units::NodeId) -> bool {
         match self.keeper {
-            Some(Keeper::Carriers) => node != self.route.receiver,
+            Some(Keeper::Carriers) => node != self.trail.receiver,
             Some(Keeper::Receiver) => true,
             None => false,
         }
@@ -146,9 +146,9 @@ impl Journey {
         }
         setback.latest_at = causes.now;
         setback.latest_failure = new.failure;
-        setback.met.extend(self.route.met(causes));
+        setback.met.extend(self.trail.met(causes));
         if setback.fault.is_none() {
-            setback.met.extend(self.route.lingering(causes));
+            setback.met.extend(self.trail.lingering(causes));
         }
         setback.met.order();
         setback.met.dedup();
@@ -157,17 +157,17 @@ impl Journey {
 
     /// Why the message is undelivered if the run ends now.
     pub fn conclusion(&self, causes: &Causes) -> Setback {
-        let route = &self.route;
+        let trail = &self.trail;
         let (loss, fault) = match &self.setback {
             Some(setback) if self.keeper != Some(Keeper::Receiver) => return Setback::clone(setback),
-            _ if route.is_mail => {
+            _ if trail.is_mail => {
                 let is_admitted = self.keeper == Some(Keeper::Receiver);
-                let application = if is_admitted { causes.slow_application(route.receiver) } else { None };
-                (STILL_HELD, application.or(causes.custody_stall(route.receiver)).or(self.diverted_by))
+                let application = if is_admitted { causes.slow_application(trail.receiver) } else { None };
+                (STILL_HELD, application.or(causes.custody_stall(trail.receiver)).or(self.diverted_by))
             }
-            _ => (UNEXPLAINED, causes.delay(route)),
+            _ => (UNEXPLAINED, causes.delay(trail)),
         };
         let failure = Failure { kind: FailureKind::Waiting, reason: "in-flight", loss, is_routine: false };
-        Setback::new(failure, fault, causes.now, route.met(causes))
+        Setback::new(failure, fault, causes.now, trail.met(causes))
     }
 }

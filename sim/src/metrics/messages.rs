@@ -13,7 +13,7 @@ use super::slices::Slices;
 use super::{OUTCOMES, REASONS, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, WARMUP, WARMUP_REFUSALS};
 use crate::figures::{Figure, Shape};
 use crate::latency::Latency;
-use crate::ledger::causes::{Causes, Route};
+use crate::ledger::causes::{Causes, Trail};
 use crate::ledger::paged_map::PagedMap;
 use crate::ledger::spans::PeriodId;
 use crate::outcome::Outcome;
@@ -104,14 +104,14 @@ impl Messages {
         *self.outcomes.entry(name).or_default() += messages;
     }
 
-    pub fn offer(&mut self, message: MessageId, route: Route, class: &'static str) {
-        let Route { offered_at, sender: from, receiver: to, .. } = route;
+    pub fn offer(&mut self, message: MessageId, trail: Trail, class: &'static str) {
+        let Trail { offered_at, sender: from, receiver: to, .. } = trail;
         if let Some(log) = &mut self.log {
             let record = MessageRecord { message, from, to, class, offered_at, ..MessageRecord::default() };
             *log.records.get_or_default(message) = record;
         }
         self.undelivered.remove(message);
-        self.undelivered.get_or_insert_with(message, || Journey::new(route));
+        self.undelivered.get_or_insert_with(message, || Journey::new(trail));
         self.series.offer(offered_at);
         self.counts_at(offered_at).offered += 1;
         self.record_activity(offered_at);
@@ -173,14 +173,14 @@ impl Messages {
             self.backlog.remove(now);
             self.settled.push(Settled { message, is_delivered: true });
         }
-        let route = &journey.route;
-        let latency_ns = now.0 - route.offered_at.0;
+        let trail = &journey.trail;
+        let latency_ns = now.0 - trail.offered_at.0;
         self.series.deliver(now, latency_ns, class);
         let (fault, met) = self.effects.deliver(message, &journey);
         self.completed += u64::from(self.is_measured(now));
-        if self.window.is_some() && self.is_measured(route.offered_at) {
+        if self.window.is_some() && self.is_measured(trail.offered_at) {
             // Record the latency both from the offer and from the first frame that was sent.
-            let sent_at = route.hops.first().map_or(route.offered_at, |hop| hop.sent_at);
+            let sent_at = trail.hops.first().map_or(trail.offered_at, |hop| hop.sent_at);
             self.latency.record(latency_ns, now.0 - sent_at.0);
             self.met_in_window.extend(&met);
         }
@@ -200,7 +200,7 @@ impl Messages {
         let MessageRecord { from, to, offered_at, ended_at, .. } = *record;
         self.series.retract(ended_at, ended_at.0 - offered_at.0);
         self.completed -= u64::from(self.is_measured(ended_at));
-        let mut journey = Journey::new(Route::new(offered_at, from, to, Lane(0)));
+        let mut journey = Journey::new(Trail::new(offered_at, from, to, Lane(0)));
         journey.fail(failure, None, &self.effects.causes);
         let now = self.effects.causes.now;
         self.backlog.add(now);
@@ -213,10 +213,10 @@ impl Messages {
         let undelivered = std::mem::take(&mut self.undelivered);
         let mut losses = BTreeMap::new();
         let mut reasons = BTreeMap::new();
-        for (message, journey @ Journey { route, .. }) in undelivered.iter() {
+        for (message, journey @ Journey { trail, .. }) in undelivered.iter() {
             let mut setback = journey.conclusion(&self.effects.causes);
             setback.met.extend(setback.fault);
-            self.effects.never_delivered(message, route, &setback);
+            self.effects.never_delivered(message, trail, &setback);
             *reasons.entry(setback.failure.reason).or_default() += 1;
             let Setback { failure, fault, at: failed_at, latest_at: ended_at, latest_failure, met } = setback;
             self.count_outcome(failure.kind.id(), 1);
@@ -225,14 +225,14 @@ impl Messages {
             {
                 self.backlog.extend_to_end(counted_until);
             }
-            self.series.never_delivered(route.offered_at, failure.kind);
+            self.series.never_delivered(trail.offered_at, failure.kind);
             *losses.entry(failure.loss).or_default() += 1;
-            let counts = self.counts_at(route.offered_at);
+            let counts = self.counts_at(trail.offered_at);
             counts.undelivered += 1;
             if failure.kind == FailureKind::Refused {
                 *counts.refused.entry(failure.reason).or_default() += 1;
             }
-            if self.is_measured(route.offered_at) {
+            if self.is_measured(trail.offered_at) {
                 self.met_in_window.extend(&met);
             }
             if let Some(record) = self.record(message) {

@@ -9,7 +9,7 @@ use super::outages::Outages;
 use super::slices::Slices;
 use super::{FOOTPRINT, Failure, FailureKind, Instrument, Metrics, UnseenRecovery};
 use crate::figures::{ByName, Figure, Shape};
-use crate::ledger::causes::{Causes, Route};
+use crate::ledger::causes::{Causes, Trail};
 use crate::ledger::event::Event;
 use crate::ledger::spans::FaultSpans;
 use crate::outcome::Outcome;
@@ -83,7 +83,7 @@ impl Meter {
     /// Counts the messages that were refused or lost, and have not been delivered since.
     pub fn count_failed(&self, offered_before: SimTime, only_refusals: bool) -> u64 {
         let journeys = self.metrics.messages.undelivered.values();
-        let old = journeys.filter(|journey| journey.route.offered_at < offered_before);
+        let old = journeys.filter(|journey| journey.trail.offered_at < offered_before);
         let kinds = old.filter_map(|journey| Some(journey.setback.as_ref()?.failure.kind));
         kinds.filter(|kind| !only_refusals || *kind == FailureKind::Refused).count() as u64
     }
@@ -107,7 +107,7 @@ impl Meter {
     /// When a message was offered, unless it has settled.
     pub fn in_flight_since(&self, message: MessageId) -> Option<SimTime> {
         let journey = self.metrics.messages.undelivered.get(message)?;
-        journey.counted_until.is_none().then_some(journey.route.offered_at)
+        journey.counted_until.is_none().then_some(journey.trail.offered_at)
     }
 
     /// Records the space that a node's files occupy.
@@ -153,11 +153,11 @@ fn record_common_event(metrics: &mut Metrics, now: SimTime, event: &Event<'_>, i
     match *event {
         Event::Intended { message, node, to, lane } => {
             let class = metrics.lanes.get(usize::from(lane.0)).unwrap_or(&"traffic");
-            metrics.messages.offer(message, Route::new(intended_at, node, to, lane), class)
+            metrics.messages.offer(message, Trail::new(intended_at, node, to, lane), class)
         }
         Event::FrameSent { message: Some(message), from, to, channel, .. } => {
             if let Some((journey, _)) = metrics.messages.journey(message) {
-                journey.route.send(now, from, to, channel);
+                journey.trail.send(now, from, to, channel);
             }
             let effects = &mut metrics.messages.effects;
             if let Some(stalled_links) = &mut effects.stalled_links {
@@ -166,14 +166,14 @@ fn record_common_event(metrics: &mut Metrics, now: SimTime, event: &Event<'_>, i
         }
         Event::FrameDelivered { message: Some(message), to, .. } => {
             if let Some((journey, _)) = metrics.messages.journey(message) {
-                journey.route.arrive(now, to);
+                journey.trail.arrive(now, to);
             }
         }
         Event::NotSent { message, cause, .. } | Event::FrameLost { message: Some(message), cause, .. } => {
             // A loss on the way to a relay has been traced already.
             let (node, _) = event.place();
-            metrics.trace(message, |causes, route| {
-                causes.loss(route.lane, cause, node.unwrap_or(route.sender), route.receiver)
+            metrics.trace(message, |causes, trail| {
+                causes.loss(trail.lane, cause, node.unwrap_or(trail.sender), trail.receiver)
             });
             metrics.messages.fail(now, message, Failure::of_loss(cause));
         }

@@ -61,7 +61,7 @@ pub use {
 };
 
 use crate::figures::{ByName, Cell, Figure, LimitUse, Shape};
-use crate::ledger::causes::{Causes, Route};
+use crate::ledger::causes::{Causes, Trail};
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
 use crate::ledger::spans::PeriodId;
@@ -227,12 +227,12 @@ impl Metrics {
     pub(crate) fn trace(
         &mut self,
         message: MessageId,
-        find: impl FnOnce(&Causes, &Route) -> Option<PeriodId>,
+        find: impl FnOnce(&Causes, &Trail) -> Option<PeriodId>,
     ) {
         if let Some((journey, causes)) = self.messages.journey(message)
             && journey.traced.is_none()
         {
-            journey.traced = find(causes, &journey.route);
+            journey.traced = find(causes, &journey.trail);
         }
     }
 
@@ -240,8 +240,8 @@ impl Metrics {
     #[cfg(feature = "streams")]
     pub(crate) fn became_mail(&mut self, message: MessageId) {
         if let Some((journey, causes)) = self.messages.journey(message) {
-            journey.route.is_mail = true;
-            journey.diverted_by = journey.diverted_by.or_else(|| causes.absence(journey.route.receiver));
+            journey.trail.is_mail = true;
+            journey.diverted_by = journey.diverted_by.or_else(|| causes.absence(journey.trail.receiver));
             if let Some(record) = self.messages.record(message) {
                 record.class = MAIL_CLASS;
             }

@@ -10,7 +10,7 @@ use super::work::{ControlMessage, Message, Packet, Work};
 use crate::accounts::{account, key_pair};
 use crate::ledger::actor::Task;
 use crate::ledger::alias::{Alias, AliasKind};
-use crate::ledger::causes::{Causes, Route};
+use crate::ledger::causes::{Causes, Trail};
 use crate::ledger::event::{Event, Observation};
 use crate::ledger::loss::LossCause;
 use crate::ledger::spans::PeriodId;
@@ -316,7 +316,7 @@ impl Peer {
         not(any(feature = "guard", feature = "registry", feature = "receipts")),
         expect(dead_code, reason = "only the built-in programs trace their refusals")
     )]
-    pub(crate) fn trace(&self, message: MessageId, find: impl FnOnce(&Causes, &Route) -> Option<PeriodId>) {
+    pub(crate) fn trace(&self, message: MessageId, find: impl FnOnce(&Causes, &Trail) -> Option<PeriodId>) {
         self.node.alive(|world| world.trace(Some(message), find));
     }
 

@@ -2,7 +2,7 @@
 
 use super::World;
 use super::network::{FrameHandle, Outgoing};
-use crate::ledger::causes::{Causes, ClockError, Queue, Route};
+use crate::ledger::causes::{Causes, ClockError, Queue, Trail};
 use crate::ledger::effects::{Effect, EffectCause};
 use crate::ledger::loss::LossCause;
 use crate::ledger::spans::{Attack, PeriodId, Site};
@@ -62,7 +62,7 @@ impl World {
     pub(crate) fn trace(
         &mut self,
         message: Option<MessageId>,
-        find: impl FnOnce(&Causes, &Route) -> Option<PeriodId>,
+        find: impl FnOnce(&Causes, &Trail) -> Option<PeriodId>,
     ) {
         if let Some(message) = message
             && let Some(metrics) = self.metrics()

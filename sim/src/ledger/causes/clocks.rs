@@ -1,6 +1,6 @@
 //! Records what each fault adds to the error of a wall clock, to find the one that made a timestamp fail.
 
-use super::{Causes, Route};
+use super::{Causes, Trail};
 use crate::ledger::spans::{Lifetime, Period, PeriodId, Site};
 use crate::plan::NodePlan;
 use crate::units::{NodeId, SimTime};
@@ -47,7 +47,7 @@ pub(crate) struct Stamp {
     pub at: SimTime,
 }
 
-impl Route {
+impl Trail {
     /// The timestamp that the sender has put on the message.
     pub fn stamp(&self, causes: &Causes) -> Stamp {
         Stamp { node: self.sender, at: self.handed_over_at(causes) }
@@ -92,11 +92,11 @@ impl Causes {
     }
 
     /// Why `judge` takes a timestamp on a message to have expired. By true clocks, it does so at `expiry`.
-    pub fn too_old(&self, route: &Route, stamp: Stamp, expiry: SimTime, judge: NodeId) -> Option<PeriodId> {
+    pub fn too_old(&self, trail: &Trail, stamp: Stamp, expiry: SimTime, judge: NodeId) -> Option<PeriodId> {
         if self.now < expiry {
             self.skew(Stamp { node: judge, at: self.now }, stamp)
-        } else if route.handed_over_at(self) < expiry {
-            self.delay(route)
+        } else if trail.handed_over_at(self) < expiry {
+            self.delay(trail)
         } else {
             None
         }

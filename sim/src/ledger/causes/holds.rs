@@ -1,6 +1,6 @@
 //! Records when faults held up each queue, and for how long that kept a message waiting.
 
-use super::{Causes, Route};
+use super::{Causes, Trail};
 use crate::ledger::spans::{Lifetime, PeriodId};
 use crate::units::{Lane, NodeId, SimTime};
 use hdrhistogram::Histogram;
@@ -109,14 +109,14 @@ impl Causes {
     }
 
     /// Records that a message which a fault has held is delivered now. Those behind it had to wait as well.
-    pub fn hold_followers(&mut self, route: &Route, by: PeriodId) {
-        let Some(hop) = route.hops.last().filter(|_| !route.is_mail) else { return };
-        let lane = Queue::Lane { from: hop.from, to: hop.to, lane: route.lane };
+    pub fn hold_followers(&mut self, trail: &Trail, by: PeriodId) {
+        let Some(hop) = trail.hops.last().filter(|_| !trail.is_mail) else { return };
+        let lane = Queue::Lane { from: hop.from, to: hop.to, lane: trail.lane };
         self.holds.add(lane, hop.sent_at..self.now, by);
         let Some(arrived_at) = hop.arrived_at() else { return };
-        let handler = Queue::Handler(hop.to, route.lane);
+        let handler = Queue::Handler(hop.to, trail.lane);
         // Whatever else has held it at its receiver has kept the lane full for as long.
-        let unread = Queue::Receiver { from: hop.from, to: hop.to, lane: route.lane };
+        let unread = Queue::Receiver { from: hop.from, to: hop.to, lane: trail.lane };
         for queue in [unread, Queue::Work(hop.to), handler] {
             let others = self.holds.during(queue, arrived_at..self.now).filter(|(other, _)| *other != by);
             for (other, held) in Vec::from_iter(others) {
@@ -132,12 +132,12 @@ impl Causes {
     }
 
     /// The fault that has held a message longest, if faults account for half of its time so far.
-    pub fn holder(&self, route: &Route) -> Option<PeriodId> {
+    pub fn holder(&self, trail: &Trail) -> Option<PeriodId> {
         if self.holds.by_queue.is_empty() {
             return None;
         }
         let mut shares: SmallVec<[Share; 4]> = SmallVec::new();
-        self.visit_waits(route, |queue, wait| {
+        self.visit_waits(trail, |queue, wait| {
             for (by, held) in self.holds.during(queue, wait) {
                 let index = shares.iter().position(|share| share.by == by).unwrap_or_else(|| {
                     shares.push(Share { by, ns: 0, direct_ns: 0 });
@@ -152,7 +152,7 @@ impl Causes {
         for Share { by, ns, .. } in &mut shares {
             *ns = (*ns).min(self.holds.released_at[by].0.saturating_sub(self.spans.get(*by).from.0));
         }
-        let elapsed_ns = self.now.0 - route.offered_at.0;
+        let elapsed_ns = self.now.0 - trail.offered_at.0;
         let total_ns: u64 = shares.iter().map(|share| share.ns).sum();
         let direct_ns: u64 = shares.iter().map(|share| share.direct_ns).sum();
         // A backlog explains only the time in which no fault held the message itself.
@@ -169,20 +169,20 @@ impl Causes {
     }
 
     /// The fault that has made a message late so far.
-    pub fn delay(&self, route: &Route) -> Option<PeriodId> {
-        self.holder(route).filter(|_| self.is_late(route))
+    pub fn delay(&self, trail: &Trail) -> Option<PeriodId> {
+        self.holder(trail).filter(|_| self.is_late(trail))
     }
 
     /// Visits each queue that a message has waited for, with the time of that wait.
-    fn visit_waits(&self, route: &Route, mut visitor: impl FnMut(Queue, Range<SimTime>)) {
-        let lane = route.lane;
-        let mut node = route.sender;
-        let mut sent_at = route.handed_over_at(self);
+    fn visit_waits(&self, trail: &Trail, mut visitor: impl FnMut(Queue, Range<SimTime>)) {
+        let lane = trail.lane;
+        let mut node = trail.sender;
+        let mut sent_at = trail.handed_over_at(self);
         let mut arrived_at = sent_at;
-        if route.offered_at < sent_at {
-            visitor(Queue::Machine(node), route.offered_at..sent_at);
+        if trail.offered_at < sent_at {
+            visitor(Queue::Machine(node), trail.offered_at..sent_at);
         }
-        for hop in &route.hops {
+        for hop in &trail.hops {
             visitor(Queue::Machine(node), sent_at..hop.sent_at);
             visitor(Queue::Work(node), arrived_at..hop.sent_at);
             let next_arrival = hop.arrived_at().unwrap_or(self.now);
@@ -192,23 +192,23 @@ impl Causes {
             sent_at = hop.sent_at;
             arrived_at = next_arrival;
         }
-        if route.is_mail {
-            visitor(Queue::Work(route.receiver), arrived_at..self.now);
-            return visitor(Queue::Inbox(route.receiver), arrived_at..self.now);
+        if trail.is_mail {
+            visitor(Queue::Work(trail.receiver), arrived_at..self.now);
+            return visitor(Queue::Inbox(trail.receiver), arrived_at..self.now);
         }
         for node in std::iter::once(node).chain(self.server) {
             visitor(Queue::Machine(node), sent_at..self.now);
             visitor(Queue::Work(node), arrived_at..self.now);
         }
-        let to = route.receiver;
+        let to = trail.receiver;
         let last = if node == to { Queue::Handler(to, lane) } else { Queue::Lane { from: node, to, lane } };
         visitor(last, arrived_at..self.now);
     }
 
     /// Records that a message which no fault has affected is delivered now.
-    pub fn record_usual_latency(&mut self, route: &Route) {
+    pub fn record_usual_latency(&mut self, trail: &Trail) {
         // A latency beyond the histogram's range is no usual one.
-        let _ = self.holds.usual_latencies.record(self.now.0 - route.offered_at.0);
+        let _ = self.holds.usual_latencies.record(self.now.0 - trail.offered_at.0);
         self.holds.usual_ns.take();
     }
 
@@ -218,7 +218,7 @@ impl Causes {
     }
 
     /// Without any usual latency so far, every message is late.
-    pub fn is_late(&self, route: &Route) -> bool {
-        self.now.0 - route.offered_at.0 > self.usual_latency_ns().saturating_mul(LATE_FACTOR)
+    pub fn is_late(&self, trail: &Trail) -> bool {
+        self.now.0 - trail.offered_at.0 > self.usual_latency_ns().saturating_mul(LATE_FACTOR)
     }
 }

@@ -5,13 +5,13 @@
 
 mod clocks;
 mod holds;
-mod route;
+mod trail;
 
 pub(crate) use clocks::ClockError;
 #[cfg(feature = "streams")]
 pub(crate) use clocks::Stamp;
 pub(crate) use holds::{LATE_FACTOR, Queue};
-pub(crate) use route::Route;
+pub(crate) use trail::Trail;
 
 use super::event::Event;
 use super::loss::LossCause;

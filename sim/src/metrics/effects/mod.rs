@@ -26,11 +26,11 @@ pub(crate) use without::plan_without;
 
 use super::EVICTED_BY_OTHER_SENDER;
 use super::journey::{Failure, FailureKind, Journey, Setback};
-use crate::ledger::causes::{Causes, Route};
+use crate::ledger::causes::{Causes, Trail};
 use crate::ledger::spans::{Lifetime, Period, PeriodId, Periods};
 use crate::sorted::SortedMap;
 use crate::units::{MessageId, NodeId, SimTime};
-use outages::{Outages, is_probe};
+use outages::Outages;
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
@@ -71,9 +71,9 @@ impl FaultEffects {
         if failure.reason != EVICTED_BY_OTHER_SENDER {
             fault = fault.or(journey.diverted_by);
         }
-        if is_probe(message) {
+        if message.is_probe() {
             // The sender has not been served since that fault.
-            fault = fault.or_else(|| self.outages.current_fault(&journey.route));
+            fault = fault.or_else(|| self.outages.current_fault(&journey.trail));
         }
         let setback = journey.fail(failure, fault, &self.causes);
         // A later copy shows that an outage goes on only if it fails as the first did.
@@ -86,12 +86,12 @@ impl FaultEffects {
         }
         let is_lockout = failure.kind == FailureKind::Refused && !failure.is_routine;
         if fault.is_some() || (is_lockout && self.causes.plan.ending().probes_recovery) {
-            self.record_outage(message, &journey.route, fault);
+            self.record_outage(message, &journey.trail, fault);
         }
     }
 
-    fn record_outage(&mut self, message: MessageId, route: &Route, fault: Option<PeriodId>) {
-        if self.outages.fail(message, route, fault, &self.causes)
+    fn record_outage(&mut self, message: MessageId, trail: &Trail, fault: Option<PeriodId>) {
+        if self.outages.fail(message, trail, fault, &self.causes)
             && let Some(fault) = fault
         {
             self.last_cost_at.insert(fault, self.causes.now);
@@ -100,30 +100,30 @@ impl FaultEffects {
 
     /// Counts a message that is delivered now. Returns the fault that made it late, and all that it met.
     pub fn deliver(&mut self, message: MessageId, journey: &Journey) -> (Option<PeriodId>, Periods) {
-        let route = &journey.route;
-        self.outages.serve(route, &self.causes);
-        if is_probe(message) {
+        let trail = &journey.trail;
+        self.outages.serve(trail, &self.causes);
+        if message.is_probe() {
             return (None, Periods::new());
         }
         if self.causes.spans.is_empty() {
-            self.causes.record_usual_latency(route);
+            self.causes.record_usual_latency(trail);
             return (None, Periods::new());
         }
-        let newest = self.newest_delivered.entry((route.sender, route.receiver)).or_default();
-        let is_overtaken = *newest > route.offered_at;
-        *newest = route.offered_at.max(*newest);
+        let newest = self.newest_delivered.entry((trail.sender, trail.receiver)).or_default();
+        let is_overtaken = *newest > trail.offered_at;
+        *newest = trail.offered_at.max(*newest);
 
-        let mut met = route.met(&self.causes);
+        let mut met = trail.met(&self.causes);
         let mut delayed_by = None;
-        let holder = self.causes.holder(route);
+        let holder = self.causes.holder(trail);
         match journey.failed_by().or(holder).or(journey.diverted_by) {
-            Some(fault) if self.causes.is_late(route) => {
+            Some(fault) if self.causes.is_late(trail) => {
                 if let Some(holder) = holder {
-                    self.causes.hold_followers(route, holder);
+                    self.causes.hold_followers(trail, holder);
                 }
                 delayed_by = Some(fault);
                 self.record_late_arrival(journey, fault);
-                let latency_ns = self.causes.now.0 - route.offered_at.0;
+                let latency_ns = self.causes.now.0 - trail.offered_at.0;
                 let effect = self.costs_of(fault);
                 effect.delayed += 1;
                 effect.overtaken += u64::from(is_overtaken);
@@ -143,7 +143,7 @@ impl FaultEffects {
         let now = self.causes.now;
         if let Some(absence) = journey.diverted_by
             && let Some(since) = self.causes.spans.get(absence).ended_at
-            && let untaken_ns @ 1.. = self.causes.untaken_ns(journey.route.receiver, since)
+            && let untaken_ns @ 1.. = self.causes.untaken_ns(journey.trail.receiver, since)
         {
             let last_cost_at = self.last_cost_at.entry(absence).or_default();
             *last_cost_at = SimTime(now.0 - untaken_ns).max(*last_cost_at);
@@ -158,16 +158,16 @@ impl FaultEffects {
         let is_suspect =
             |id: &PeriodId| journey.setback.is_some() || may_delay_unseen(self.causes.spans.get(*id));
         let suspects = Vec::from_iter(met.iter().copied().filter(is_suspect));
-        if !suspects.is_empty() && self.causes.is_late(&journey.route) {
+        if !suspects.is_empty() && self.causes.is_late(&journey.trail) {
             self.count_by_kind(&suspects, |effect| &mut effect.untraced_late);
         } else if journey.setback.is_none() {
-            self.causes.record_usual_latency(&journey.route);
+            self.causes.record_usual_latency(&journey.trail);
         }
     }
 
     /// Counts a message whose answer has met a fault.
     pub fn lose_answer(&mut self, message: MessageId, fault: PeriodId) {
-        if self.lost_answers.insert(message, fault) != Some(fault) && !is_probe(message) {
+        if self.lost_answers.insert(message, fault) != Some(fault) && !message.is_probe() {
             self.count_by_kind(&[fault], |effect| &mut effect.met);
         }
     }
@@ -179,7 +179,7 @@ impl FaultEffects {
     }
 
     /// Counts a message that is undelivered at the end of the run.
-    pub fn never_delivered(&mut self, message: MessageId, route: &Route, setback: &Setback) {
+    pub fn never_delivered(&mut self, message: MessageId, trail: &Trail, setback: &Setback) {
         self.count_by_kind(&setback.met, |effect| &mut effect.met);
         let Some(fault) = setback.fault else {
             *self.other_causes.entry(setback.failure.reason).or_default() += 1;
@@ -189,8 +189,8 @@ impl FaultEffects {
             }
             return;
         };
-        if setback.failure.kind == FailureKind::Waiting && !is_probe(message) {
-            self.record_outage(message, route, Some(fault));
+        if setback.failure.kind == FailureKind::Waiting && !message.is_probe() {
+            self.record_outage(message, trail, Some(fault));
         }
         let effect = self.costs_of(fault);
         match setback.failure.kind {

@@ -1,37 +1,44 @@
 //! Follows each sender from a failed message until it is served again. That time is an *outage*.
 //!
+//! ```text
+//!    first_failed_at        last_failed_at          ended_by
+//! ---------x------x---------------x---------------------o-------> time
+//!                                 |<- the end is here ->|
+//! ```
+//!
 //! The last failure is only a lower bound on the end of an outage, and the next served message an upper bound. If
 //! they are far apart, the end is *unseen*.
+//!
+//! Messages overtake each other, so the times of their *offers* decide which is the newer one. An outage ends when
+//! a message is served that is no older than any that has failed.
 
-use crate::ledger::causes::{Causes, Route};
+use crate::ledger::causes::{Causes, Trail};
 use crate::ledger::spans::{Lifetime, PeriodId};
 use crate::sorted::{SharedSort, SortedMap};
-use crate::units::{Lane, MessageId, NodeId, SimTime};
+use crate::units::{MessageId, Route, SimTime};
 use rustc_hash::FxHashMap;
 
 /// The end of an outage is seen if its bounds differ by at most the recovery time, divided by this.
 pub(crate) const PRECISION_DIVISOR: u64 = 32;
 
-/// A [probe](crate::world::liveness) repeats an action under an ordinal from this one on.
-pub(crate) const FIRST_PROBE: u32 = 1 << 31;
-
-pub(super) const fn is_probe(message: MessageId) -> bool {
-    message.ordinal >= FIRST_PROBE
-}
-
-/// The messages of one kind from one sender to one receiver.
+/// The messages of a route that travel as mail, or the others.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Flow {
-    pub sender: NodeId,
-    pub receiver: NodeId,
-    lane: Lane,
+    pub route: Route,
     pub is_mail: bool,
 }
 
 impl Flow {
-    const fn of(route: &Route) -> Self {
-        Self { sender: route.sender, receiver: route.receiver, lane: route.lane, is_mail: route.is_mail }
+    const fn of(trail: &Trail) -> Self {
+        Self { route: trail.route(), is_mail: trail.is_mail }
     }
+}
+
+/// A message, and when the workload meant to send it. The newer one is the greater.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Offer {
+    pub at: SimTime,
+    pub message: MessageId,
 }
 
 #[derive(Clone, Copy)]
@@ -42,12 +49,10 @@ pub(crate) struct Outage {
     /// Whether the fault has changed the sender's store, so that it may be reusing numbers.
     pub is_sender_damaged: bool,
     first_failed_at: SimTime,
-    pub failed_at: SimTime,
-    /// The latest message that failed.
-    pub message: MessageId,
-    pub offered_at: SimTime,
-    /// When the next served message was offered.
-    served_at: Option<SimTime>,
+    pub last_failed_at: SimTime,
+    /// `None` until the sender is served again.
+    ended_by: Option<SimTime>,
+    pub newest_failed: Offer,
     /// Whether the sender went on to fail for another kind of cause, which may have hidden that this one lasted.
     pub(super) is_end_hidden: bool,
 }
@@ -60,19 +65,19 @@ impl Outage {
 
     /// Whether the sender was served within about `recovery_ns`.
     pub(super) fn ends_within(&self, recovery_ns: u64, since: SimTime) -> bool {
-        self.served_at.is_some_and(|at| at <= since.plus_ns(recovery_ns + recovery_ns / PRECISION_DIVISOR))
+        self.ended_by.is_some_and(|at| at <= since.plus_ns(recovery_ns + recovery_ns / PRECISION_DIVISOR))
     }
 
     /// Whether the sender was served again, and had failed only while a node was down or a fault was active.
     pub(super) fn has_ended_with_fault(&self, causes: &Causes) -> bool {
         let Some(period) = self.fault.map(|fault| causes.spans.get(fault)) else { return false };
         matches!(period.lifetime, Lifetime::Timed | Lifetime::Downtime)
-            && Some(self.failed_at) <= period.closed_at
-            && self.served_at.is_some()
+            && Some(self.last_failed_at) <= period.closed_at
+            && self.ended_by.is_some()
     }
 
     pub(super) const fn is_open(&self) -> bool {
-        self.served_at.is_none()
+        self.ended_by.is_none()
     }
 }
 
@@ -110,32 +115,30 @@ impl Outages {
     pub(super) fn fail(
         &mut self,
         message: MessageId,
-        route: &Route,
+        trail: &Trail,
         fault: Option<PeriodId>,
         causes: &Causes,
     ) -> bool {
-        let flow = Flow::of(route);
+        let flow = Flow::of(trail);
         let FlowState { newest_served, open } = self.flows.entry(flow).or_default();
-        if *newest_served > Some(route.offered_at) {
+        if *newest_served > Some(trail.offered_at) {
             return false;
         }
         let mut outage = Outage {
             flow,
             fault,
-            is_sender_damaged: fault.is_some() && fault == causes.node(route.sender).latest_damage,
+            is_sender_damaged: fault.is_some() && fault == causes.node(trail.sender).latest_damage,
             first_failed_at: causes.now,
-            failed_at: causes.now,
-            message,
-            offered_at: route.offered_at,
-            served_at: None,
+            last_failed_at: causes.now,
+            ended_by: None,
+            newest_failed: Offer { at: trail.offered_at, message },
             is_end_hidden: false,
         };
         if let Some(index) = open.iter().rposition(|earlier| earlier.fault == fault) {
             let earlier = open.remove(index);
             outage.first_failed_at = earlier.first_failed_at;
             // A copy of an older message can fail after a newer message.
-            (outage.offered_at, outage.message) =
-                (earlier.offered_at, earlier.message).max((route.offered_at, message));
+            outage.newest_failed = outage.newest_failed.max(earlier.newest_failed);
         }
         let kind_of = |fault: Option<PeriodId>| fault.map(|fault| causes.spans.get(fault).kind);
         for earlier in open.iter_mut() {
@@ -149,30 +152,34 @@ impl Outages {
     }
 
     /// Records a delivery.
-    pub(super) fn serve(&mut self, route: &Route, causes: &Causes) {
-        let FlowState { newest_served, open } = self.flows.entry(Flow::of(route)).or_default();
-        *newest_served = Some(route.offered_at).max(*newest_served);
-        let last_failed_at = open.last().map(|outage| outage.failed_at);
-        for mut outage in open.extract_if(.., |outage| outage.offered_at <= route.offered_at) {
+    pub(super) fn serve(&mut self, trail: &Trail, causes: &Causes) {
+        let FlowState { newest_served, open } = self.flows.entry(Flow::of(trail)).or_default();
+        *newest_served = Some(trail.offered_at).max(*newest_served);
+        let latest_failure_at = open.last().map(|outage| outage.last_failed_at);
+        for mut outage in open.extract_if(.., |outage| outage.newest_failed.at <= trail.offered_at) {
             // Mail can be offered long before a pass accepts it.
-            let served_at =
-                if route.is_mail { causes.now } else { route.handed_over_at(causes).max(outage.failed_at) };
-            outage.served_at = Some(served_at);
+            let ended_by = if trail.is_mail {
+                causes.now
+            } else {
+                trail.handed_over_at(causes).max(outage.last_failed_at)
+            };
+            outage.ended_by = Some(ended_by);
             let Some(since) = outage.recovering_since(causes) else { continue };
             let period = outage.fault.map(|fault| causes.spans.get(fault));
             if period.is_some_and(|period| period.exact_recovery_ns().is_some()) {
                 continue;
             }
-            let is_latest = Some(outage.failed_at) == last_failed_at;
+            let is_latest = Some(outage.last_failed_at) == latest_failure_at;
             let served = self.served.entry(period.map(|period| period.kind)).or_default();
-            let after_ns = served_at.0.saturating_sub(since.0);
+            let after_ns = ended_by.0.saturating_sub(since.0);
             // Otherwise a later fault of the same kind has taken the outage over.
             if is_latest || outage.is_end_hidden {
                 served.after_ns = served.after_ns.max(after_ns);
             }
-            if is_probe(outage.message) && is_latest {
+            let least_recovery_ns = outage.last_failed_at.0.saturating_sub(since.0);
+            if outage.newest_failed.message.is_probe() && is_latest {
                 served.after_probes_ns = served.after_probes_ns.max(after_ns);
-            } else if !outage.ends_within(outage.failed_at.0.saturating_sub(since.0), since) {
+            } else if !outage.ends_within(least_recovery_ns, since) {
                 self.unseen.push(outage);
             }
         }
@@ -185,8 +192,8 @@ impl Outages {
 
     /// The fault under which a probe counts if it fails for no recorded cause. An outage without a fault comes
     /// first, because a fault that interrupts it does not explain it.
-    pub(super) fn current_fault(&self, route: &Route) -> Option<PeriodId> {
-        let open = &self.flows.get(&Flow::of(route))?.open;
+    pub(super) fn current_fault(&self, trail: &Trail) -> Option<PeriodId> {
+        let open = &self.flows.get(&Flow::of(trail))?.open;
         open.iter().min_by_key(|outage| (outage.fault.is_some(), outage.first_failed_at))?.fault
     }
 
@@ -198,7 +205,7 @@ impl Outages {
     /// The outages whose ends may be unseen, in a fixed order.
     pub(super) fn into_unseen(mut self) -> Vec<Outage> {
         self.unseen.extend(self.flows.into_values().flat_map(|state| state.open));
-        self.unseen.order_by_key(|outage| (outage.flow, outage.failed_at, outage.fault));
+        self.unseen.order_by_key(|outage| (outage.flow, outage.last_failed_at, outage.fault));
         self.unseen
     }
 }

@@ -85,8 +85,8 @@ pub(super) fn report(
         let kind = outage.fault.map(|fault| causes.spans.get(fault).kind);
         let seen_ns = kind.map_or(lockout_ns, |kind| costs[&kind].recovery_ns);
         if outage.ends_within(seen_ns, since)
-            || has_left(outage.flow.sender)
-            || has_left(outage.flow.receiver)
+            || has_left(outage.flow.route.from)
+            || has_left(outage.flow.route.to)
         {
             continue;
         }

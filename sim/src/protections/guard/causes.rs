@@ -1,7 +1,7 @@
 //! Finds the fault behind each message that a guard refuses or cannot number.
 
 use super::Config;
-use crate::ledger::causes::{Causes, Queue, Route};
+use crate::ledger::causes::{Causes, Queue, Trail};
 use crate::ledger::spans::PeriodId;
 use crate::units::{Life, NodeId};
 use groundhog_engine::commit::CommitError;
@@ -19,21 +19,21 @@ pub(super) fn of_issue_error(causes: &Causes, node: NodeId, error: &IssueError) 
 
 pub(super) fn of_refusal(
     causes: &Causes,
-    route: &Route,
+    trail: &Trail,
     refused: &Refused,
     settings: &Config,
 ) -> Option<PeriodId> {
-    let Route { sender, receiver, .. } = *route;
-    let handed_over_at = route.handed_over_at(causes);
+    let Trail { sender, receiver, .. } = *trail;
+    let handed_over_at = trail.handed_over_at(causes);
     let damage = || causes.damage(receiver, record_name(&peer_key(&refused.peer)));
     // A node changes its release only at a restart, and a legacy counter then starts again.
     let legacy_restart = |node| causes.node(node).stop.filter(|_| settings.is_legacy(node, Life(0)));
     match &refused.reason {
         Refusal::NotDurable(error) => of_commit_error(causes, receiver, error),
-        Refusal::NotFresh(NotFresh::Future { .. }) => causes.too_new(route.stamp(causes), receiver),
+        Refusal::NotFresh(NotFresh::Future { .. }) => causes.too_new(trail.stamp(causes), receiver),
         Refusal::NotFresh(NotFresh::Stale { .. }) => {
             let expiry = handed_over_at.plus_ns(settings.limits.max_age_ms.saturating_mul(1_000_000));
-            causes.too_old(route, route.stamp(causes), expiry, receiver)
+            causes.too_old(trail, trail.stamp(causes), expiry, receiver)
         }
         Refusal::Quarantined { .. } | Refusal::Unsupported | Refusal::Unproven => {
             damage().or_else(|| legacy_restart(sender).max(legacy_restart(receiver)))
@@ -43,7 +43,7 @@ pub(super) fn of_refusal(
             .stop_since(receiver, handed_over_at)
             .or_else(|| legacy_restart(sender))
             .or(causes.node(sender).latest_damage)
-            .or_else(|| causes.delay(route)),
+            .or_else(|| causes.delay(trail)),
         Refusal::Own | Refusal::InvalidSignature(_) | Refusal::Full { .. } => None,
     }
 }

@@ -138,7 +138,7 @@ impl Node {
                 .shared()
                 .with(|world| world.number_to_sign(message.id, self.peer.life(), issued)),
             Err(error) => {
-                self.peer.trace(message.id, |causes, route| of_issue_error(causes, route.sender, &error));
+                self.peer.trace(message.id, |causes, trail| of_issue_error(causes, trail.sender, &error));
                 return self.peer.withhold(&message);
             }
         };
@@ -222,7 +222,7 @@ impl Node {
                 }
                 if copy != REPLAYED {
                     self.peer
-                        .trace(message, |causes, route| of_refusal(causes, route, &refused, &self.settings));
+                        .trace(message, |causes, trail| of_refusal(causes, trail, &refused, &self.settings));
                 }
                 self.peer.refuse(packet, refused.reason.id());
             }

@@ -13,8 +13,10 @@
 //! | `experiment` | Tests such a reason if the node's state is hidden |
 //! | `saboteur` | Tests the checks |
 //! | `probes` | Measures how long recoveries take |
+//! | `extra_messages` | Sends the retries and the probes |
 
 pub(crate) mod experiment;
+mod extra_messages;
 mod nodes;
 mod probes;
 mod ready;
@@ -64,6 +66,7 @@ pub(crate) type Excused = SortedSet<(NodeId, Reason)>;
 #[derive(Default)]
 pub(crate) struct Liveness {
     routes: routes::Routes,
+    extra_messages: extra_messages::ExtraMessages,
     retries: Option<retries::Retries>,
     rest: Option<rest::Rest>,
     probes: Option<probes::Probes>,

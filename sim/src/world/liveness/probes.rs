@@ -3,8 +3,9 @@
 //! A *probe* repeats the message that failed last. Probes follow at growing intervals until one is served. They
 //! must begin while the plan is still running, where they would change it, so they get a second run of their own.
 
+use super::extra_messages::Purpose;
 use crate::metrics::UnseenRecovery;
-use crate::metrics::outages::{FIRST_PROBE, Outage, PRECISION_DIVISOR};
+use crate::metrics::outages::{Outage, PRECISION_DIVISOR};
 use crate::units::{Life, MessageId, SimTime};
 use crate::world::World;
 use crate::world::timeline::QueueEntry;
@@ -37,8 +38,6 @@ impl Series {
 
 pub(super) struct Probes {
     series: Vec<Series>,
-    /// The index of the series of each probe, in the order of their ordinals.
-    sent: Vec<usize>,
     unfinished: usize,
     /// When the remaining series are given up. `None` until the work is done.
     deadline: Option<SimTime>,
@@ -51,13 +50,13 @@ impl World {
         for (UnseenRecovery { outage, since, seen_ns }, index) in unseen.into_iter().zip(0..) {
             let series = Series { outage, since, longest_ns: seen_ns, latest: None, number: None };
             // An earlier recovery would not be the longest of its kind.
-            let first_at = since.plus_ns(seen_ns).max(outage.failed_at).plus_ns(series.interval_ns());
+            let first_at = since.plus_ns(seen_ns).max(outage.last_failed_at).plus_ns(series.interval_ns());
             self.timeline.schedule(first_at, QueueEntry::Probe(index));
             all.push(series);
         }
         let (outages, _) = self.meter.as_mut().expect("the first run had outages").outages();
         outages.has_probes = true;
-        let probes = Probes { unfinished: all.len(), series: all, sent: Vec::new(), deadline: None };
+        let probes = Probes { unfinished: all.len(), series: all, deadline: None };
         self.liveness.probes = Some(probes);
     }
 
@@ -77,11 +76,11 @@ impl World {
             unreachable!("this is the second run")
         };
         let series = &mut probes.series[index as usize];
-        let Outage { flow, message, offered_at, .. } = series.outage;
+        let Outage { flow, newest_failed, .. } = series.outage;
         let (outages, causes) = meter.outages();
         let current = outages.current(flow);
-        let has_failed_probe = current.is_some_and(|outage| outage.message.ordinal >= FIRST_PROBE);
-        let is_served = outages.has_served(flow, offered_at) && !has_failed_probe;
+        let has_failed_probe = current.is_some_and(|outage| outage.newest_failed.message.is_probe());
+        let is_served = outages.has_served(flow, newest_failed.at) && !has_failed_probe;
         if is_served || probes.deadline.is_some_and(|deadline| now > deadline) {
             probes.unfinished -= 1;
             self.ended = probes.unfinished == 0 && probes.deadline.is_some();
@@ -97,19 +96,20 @@ impl World {
         series.longest_ns = series.longest_ns.max(now.0 - since.0);
         self.timeline.schedule(now.plus_ns(series.interval_ns()), QueueEntry::Probe(index));
         let in_flight_since = series.latest.and_then(|latest| meter.in_flight_since(latest));
-        let is_paused = self.nodes[flow.sender.index()].clock.is_paused();
+        let is_paused = self.nodes[flow.route.from.index()].clock.is_paused();
         if is_paused || in_flight_since.is_some_and(|since| now < since.plus_ns(PATIENCE_NS)) {
             return;
         }
-        let probe = MessageId { ordinal: FIRST_PROBE + probes.sent.len() as u32, ..message };
-        probes.sent.push(index as usize);
-        series.latest = Some(probe);
-        self.protection().send_probe(self, probe, flow.receiver);
+        let series_index = index as usize;
+        let probe = self.send_extra(Purpose::Probe { series_index }, newest_failed.message, flow.route);
+        self.probes().series[series_index].latest = Some(probe);
     }
 
     fn series_of(&mut self, message: MessageId) -> Option<&mut Series> {
-        let probes = self.liveness.probes.as_mut()?;
-        Some(&mut probes.series[probes.sent[message.ordinal.checked_sub(FIRST_PROBE)? as usize]])
+        match self.liveness.extra_messages.get(message)?.purpose {
+            Purpose::Probe { series_index } => Some(&mut self.probes().series[series_index]),
+            Purpose::Retry => None,
+        }
     }
 
     /// Whether a message is a probe that must travel as mail, although its receiver may be present.

@@ -4,7 +4,7 @@
 //! every lifetime has passed, and then the final rounds decide. The links are perfect by then, so chance is never a
 //! reason.
 
-use super::routes::Route;
+use super::extra_messages::{ExtraMessage, Purpose};
 use super::{FailedRetry, MAX_WAIT_MS, Reason, Symptom, stored_state_subject};
 use crate::invariants::of_world::DELIVERS;
 use crate::ledger::event::Event;
@@ -12,14 +12,11 @@ use crate::ledger::loss::LossCause;
 use crate::ledger::subject::ViolationSubject;
 use crate::metrics::WITHHELD;
 use crate::sorted::{SortedMap, SortedSet};
-use crate::units::{MessageId, NodeId, SimTime};
+use crate::units::{MessageId, NodeId, Route, SimTime};
 use crate::words::{counted, round_time};
 use crate::world::timeline::QueueEntry;
 use crate::world::{World, drain};
 use std::cell::RefCell;
-
-/// A retry repeats the action of its route's latest message, under an ordinal from this one on.
-const FIRST_RETRY: u32 = 3_000_000_000;
 
 const SECOND_NS: u64 = 1_000_000_000;
 
@@ -41,14 +38,6 @@ const MAX_BUSY_NS: u64 = 365 * 86_400 * SECOND_NS;
 
 /// A program's own timers can make a long wait expensive, so that for its clock ends after this many polls.
 const MAX_POLLS_FOR_CLOCK: u64 = 20_000;
-
-impl MessageId {
-    /// Whether it was sent after the work of its run, to check that its route is served.
-    #[doc(hidden)]
-    pub const fn is_retry(self) -> bool {
-        self.ordinal >= FIRST_RETRY
-    }
-}
 
 /// An observation through which a program's checker adds advice and causes to a violation.
 pub(crate) struct RefusalReport {
@@ -116,8 +105,6 @@ pub(super) struct Retries {
     began_at: SimTime,
     lifetimes_ns: u64,
     unserved: SortedMap<Route, Series>,
-    /// The route and the time of each retry, in the order of their ordinals.
-    sent: Vec<(Route, SimTime)>,
     next_round: usize,
     /// The routes that the current round has yet to retry.
     due: Vec<Route>,
@@ -131,10 +118,6 @@ pub(super) struct Retries {
 }
 
 impl Retries {
-    fn retry_of(&self, message: MessageId) -> Option<(Route, SimTime)> {
-        self.sent.get(message.ordinal.checked_sub(FIRST_RETRY)? as usize).copied()
-    }
-
     const fn is_final(&self) -> bool {
         self.next_round > FIRST_FINAL_ROUND
     }
@@ -248,9 +231,8 @@ impl World {
         };
         self.timeline.schedule(now.plus_ns(retries.pause_ns()), QueueEntry::Retry);
         if let Some(series) = retries.unserved.get(&route) {
-            let message = MessageId { ordinal: FIRST_RETRY + retries.sent.len() as u32, ..series.repeats };
-            retries.sent.push((route, now));
-            self.protection().send_probe(self, message, route.to);
+            let original = series.repeats;
+            self.send_extra(Purpose::Retry, original, route);
         }
     }
 
@@ -277,8 +259,9 @@ impl World {
 
     pub(super) fn follow_retries(&mut self, event: &Event<'_>) {
         let Some(retries) = &mut self.liveness.retries else { return };
+        let route_of = |message| Some(self.liveness.extra_messages.get(message)?.route);
         match *event {
-            Event::Intended { message, .. } if let Some((route, _)) = retries.retry_of(message) => {
+            Event::Intended { message, .. } if let Some(route) = route_of(message) => {
                 retries.unserved.get_mut(&route).expect("only an unserved route is retried").sent += 1;
             }
             Event::NotSent { message, node, cause: LossCause::REFUSED } => {
@@ -296,10 +279,7 @@ impl World {
                 self.record_failure(message, event.place().0, Symptom::Refused(reason));
             }
             Event::Seen { event } => {
-                let Some((route, _)) = event.dispatched().and_then(|message| retries.retry_of(message))
-                else {
-                    return;
-                };
+                let Some(route) = event.dispatched().and_then(route_of) else { return };
                 retries.serving.extend(event.place().0);
                 if retries.unserved.remove(&route).is_none() {
                     return;
@@ -316,7 +296,10 @@ impl World {
 
     fn record_failure(&mut self, message: MessageId, refuser: Option<NodeId>, symptom: Symptom) {
         let retries = self.liveness.retries.as_ref().expect("the retries are in progress");
-        let Some((route @ Route { from, to, .. }, sent_at)) = retries.retry_of(message) else { return };
+        let Some(ExtraMessage { route, sent_at, .. }) = self.liveness.extra_messages.get(message) else {
+            return;
+        };
+        let Route { from, to, .. } = route;
         let retry = FailedRetry { message, from, to, sent_at, node: refuser.unwrap_or(to), symptom };
         let (node, mut reason) = self.reason_to_fail(&retry).unzip();
         let has_lapsed =

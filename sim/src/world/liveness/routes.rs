@@ -2,17 +2,9 @@
 
 use crate::ledger::event::Event;
 use crate::sorted::SharedSort;
-use crate::units::{Lane, MessageId, NodeId, SimTime};
+use crate::units::{MessageId, Route, SimTime};
 use crate::world::World;
 use rustc_hash::FxHashMap;
-
-/// The messages of one class from one sender to one receiver.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Route {
-    pub from: NodeId,
-    pub to: NodeId,
-    lane: Lane,
-}
 
 #[derive(Clone, Copy)]
 pub(super) struct Traffic {

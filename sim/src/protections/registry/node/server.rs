@@ -7,7 +7,7 @@ use super::observed::Observed;
 use super::submission::{IdWord, Submission};
 use super::visit::Visited;
 use crate::ledger::alias::AliasKind;
-use crate::ledger::causes::{Causes, Route};
+use crate::ledger::causes::{Causes, Trail};
 use crate::ledger::spans::PeriodId;
 use crate::program::{Packet, Peer};
 use crate::protections::registry::Config;
@@ -122,7 +122,7 @@ impl Application {
             if packet.copy != units::REPLAYED
                 && let Some(Err(Rejection::NotReserved(refusal))) = returned
             {
-                self.peer.trace(workload_id, |causes, route| self.cause_of(refusal, causes, route));
+                self.peer.trace(workload_id, |causes, trail| self.cause_of(refusal, causes, trail));
             }
             self.peer.refuse(packet, answer);
         }
@@ -130,24 +130,24 @@ impl Application {
     }
 
     /// The fault behind a refusal.
-    fn cause_of(&self, refusal: NotReserved, causes: &Causes, route: &Route) -> Option<PeriodId> {
+    fn cause_of(&self, refusal: NotReserved, causes: &Causes, trail: &Trail) -> Option<PeriodId> {
         const NS_PER_S: u64 = 1_000_000_000;
         let valid_for_s = self.config.valid_for_s;
         match refusal {
             NotReserved::Expired { .. } => {
                 // A message is valid until the end of its last second.
-                let expiry_s = route.handed_over_at(causes).0 / NS_PER_S + valid_for_s + 1;
+                let expiry_s = trail.handed_over_at(causes).0 / NS_PER_S + valid_for_s + 1;
                 causes.too_old(
-                    route,
-                    route.stamp(causes),
+                    trail,
+                    trail.stamp(causes),
                     units::SimTime(expiry_s.saturating_mul(NS_PER_S)),
-                    route.receiver,
+                    trail.receiver,
                 )
             }
             NotReserved::TooFarAhead { .. } if valid_for_s <= self.config.lifetime_limit_s() => {
-                causes.too_new(route.stamp(causes), route.receiver)
+                causes.too_new(trail.stamp(causes), trail.receiver)
             }
-            NotReserved::OldCertificate { .. } => causes.delay(route),
+            NotReserved::OldCertificate { .. } => causes.delay(trail),
             NotReserved::TooFarAhead { .. }
             | NotReserved::AlreadyReceived { .. }
             | NotReserved::Full { .. } => None,

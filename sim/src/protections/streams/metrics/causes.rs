@@ -2,7 +2,7 @@
 
 use super::custody_causes::{CustodyCauses, loss_of_mail};
 use super::refusal::{Condition, Refused, Untimely};
-use crate::ledger::causes::{Causes, Queue, Route, Stamp};
+use crate::ledger::causes::{Causes, Queue, Stamp, Trail};
 use crate::ledger::spans::{Lifetime, PeriodId, Site};
 use crate::ledger::totals::uncounted;
 use crate::metrics::Metrics;
@@ -109,7 +109,7 @@ impl Tracer {
                 }
             }
             Observed::Link { node, event: LinkEvent::Dropped { message: Some(message) }, .. } => {
-                metrics.trace(message, |causes, route| causes.holder_of(Queue::Handler(node, route.lane)));
+                metrics.trace(message, |causes, trail| causes.holder_of(Queue::Handler(node, trail.lane)));
             }
             Observed::Mail { node, transaction, step: MailStep::Held { .. }, .. } => {
                 let origin = transaction.stream.origin;
@@ -125,10 +125,10 @@ impl Tracer {
                     MailGone::LostEverywhere | MailGone::CarrierLost => Some(loss_of_mail(node, causes)),
                     _ => stall.or(causes.slow_application(node)),
                 };
-                metrics.trace(message, |causes, route| {
+                metrics.trace(message, |causes, trail| {
                     let flood = causes.spans.latest(Site::Node(node), MAIL_FLOOD.kind);
                     let is_newer = flood.is_some_and(|id| {
-                        causes.spans.get(id).closed_at >= Some(route.handed_over_at(causes))
+                        causes.spans.get(id).closed_at >= Some(trail.handed_over_at(causes))
                     });
                     if why == MailGone::PushedOut && is_newer { flood } else { fault }
                 });
@@ -176,18 +176,18 @@ impl Tracer {
         if let Condition::FullCustody = refused.condition {
             self.custody.begin_stall(node, metrics.causes());
         }
-        metrics.trace(refused.message, |causes, route| {
+        metrics.trace(refused.message, |causes, trail| {
             let record = |table, stream| uncounted(|| record_name(&storage_key(table, &stream)));
             let damage_at_either_end = |stream| {
-                let at_sender = causes.damage(route.sender, record(Table::Sender, stream));
+                let at_sender = causes.damage(trail.sender, record(Table::Sender, stream));
                 at_sender.or_else(|| causes.damage(node, record(Table::Receiver, stream)))
             };
             match refused.condition {
                 Condition::UsedSequence(stream) => damage_at_either_end(stream),
                 // A message is overtaken if it is held, or if its sender restarts and skips the rest of its lease.
                 Condition::BelowWindow(stream) => causes
-                    .delay(route)
-                    .or_else(|| causes.stop_since(route.sender, route.handed_over_at(causes)))
+                    .delay(trail)
+                    .or_else(|| causes.stop_since(trail.sender, trail.handed_over_at(causes)))
                     .or_else(|| damage_at_either_end(stream)),
                 Condition::UnusableRecord(table, stream) => causes.damage(node, record(table, stream)),
                 Condition::FullTable(stream) => {
@@ -197,7 +197,7 @@ impl Tracer {
                 Condition::FailedBatch => causes.node(node).failed_batch,
                 Condition::Overloaded => causes.holder_of(Queue::Work(node)),
                 Condition::Stopping => causes.absence(node),
-                Condition::Untimely(untimely) => self.of_timestamp(causes, route, node, untimely),
+                Condition::Untimely(untimely) => self.of_timestamp(causes, trail, node, untimely),
                 Condition::Untraceable => None,
             }
         });
@@ -206,15 +206,15 @@ impl Tracer {
     fn of_timestamp(
         &self,
         causes: &Causes,
-        route: &Route,
+        trail: &Trail,
         node: NodeId,
         untimely: Untimely,
     ) -> Option<PeriodId> {
         // A relay signs its hop, so a frame has up to two timestamps and delegations.
-        let last_hop = route.hops.iter().rfind(|hop| hop.to == node && hop.from != route.sender);
-        let mut stamps = std::iter::once(route.stamp(causes))
+        let last_hop = trail.hops.iter().rfind(|hop| hop.to == node && hop.from != trail.sender);
+        let mut stamps = std::iter::once(trail.stamp(causes))
             .chain(last_hop.map(|hop| Stamp { node: hop.from, at: hop.sent_at }));
-        let signed_at = route.handed_over_at(causes);
+        let signed_at = trail.handed_over_at(causes);
         match untimely {
             // Without a valid delegation, it would not have passed with true clocks either.
             _ if stamps.clone().any(|stamp| self.delegation(&causes.plan, stamp).1 <= signed_at) => None,
@@ -224,12 +224,12 @@ impl Tracer {
             }
             Untimely::LateTransaction => {
                 let expiry = signed_at.plus_ns(self.config.transaction_lifetime_ms.saturating_mul(NS_PER_MS));
-                stamps.find_map(|stamp| causes.too_old(route, stamp, expiry, node))
+                stamps.find_map(|stamp| causes.too_old(trail, stamp, expiry, node))
             }
             Untimely::LateDelegation => {
                 let delegations = stamps.map(|stamp| self.delegation(&causes.plan, stamp));
                 let (issue, expiry) = delegations.min_by_key(|(_, expiry)| *expiry)?;
-                causes.too_old(route, issue, expiry, node)
+                causes.too_old(trail, issue, expiry, node)
             }
         }
     }

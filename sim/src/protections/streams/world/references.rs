@@ -131,7 +131,7 @@ impl StreamsWorld<'_> {
             // Delivery accounting follows only the first delivery of a duplicated frame.
             if !duplicate {
                 // The delegation was evicted while the frame was in flight.
-                self.trace(message, |causes, route| causes.delay(route));
+                self.trace(message, |causes, trail| causes.delay(trail));
                 self.record(&Event::FrameLost { frame, message, cause: LossCause::REFERENCE_MISS });
             }
             // Return the frame's flow-control credit.

@@ -2,7 +2,7 @@
 
 use super::Causes;
 use crate::ledger::spans::{Lifetime, PeriodId, Periods, Site};
-use crate::units::{Lane, NodeId, SimTime};
+use crate::units::{Lane, NodeId, Route, SimTime};
 use smallvec::SmallVec;
 
 /// A link that a message has used.
@@ -25,7 +25,7 @@ impl Hop {
     }
 }
 
-pub(crate) struct Route {
+pub(crate) struct Trail {
     /// When the workload meant to send it. A paused sender [gets it later](Self::handed_over_at).
     pub offered_at: SimTime,
     pub sender: NodeId,
@@ -46,7 +46,11 @@ impl Causes {
     }
 }
 
-impl Route {
+impl Trail {
+    pub const fn route(&self) -> Route {
+        Route { from: self.sender, to: self.receiver, lane: self.lane }
+    }
+
     pub fn new(offered_at: SimTime, sender: NodeId, receiver: NodeId, lane: Lane) -> Self {
         Self { offered_at, sender, receiver, lane, hops: SmallVec::new(), is_mail: false }
     }
