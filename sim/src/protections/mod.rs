@@ -13,6 +13,8 @@ pub mod guard;
 #[cfg(feature = "receipts")]
 #[doc(hidden)]
 pub mod receipts;
+#[cfg(any(feature = "streams", feature = "guard", feature = "registry"))]
+mod refusal_kinds;
 mod registered;
 #[cfg(feature = "registry")]
 #[doc(hidden)]

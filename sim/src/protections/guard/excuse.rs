@@ -6,15 +6,28 @@ use super::visit::RecordKind;
 use crate::accounts::account;
 use crate::invariants::{EffectCause, FileId, LoadedRecord, RecordImage, View};
 use crate::program::WITHHELD;
+use crate::protections::refusal_kinds::refusal_kinds;
 use crate::units::{Life, NodeId};
 use crate::world::World;
 use crate::world::liveness::{FailedRetry, Reason};
 use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::store::name::record_name;
 
-pub(super) const NOT_DURABLE: &str = "not-durable";
+refusal_kinds! {
+    Own = "own",
+    Stale = "stale",
+    Future = "future",
+    Replay = "replay",
+    Floor = "floor",
+    Quarantined = "quarantined",
+    Full = "full",
+    Unsupported = "unsupported",
+    Unproven = "unproven",
+    NotDurable = "not-durable",
+}
 
 pub(super) fn of(world: &World, retry: &FailedRetry, refusal: &str) -> Option<Reason> {
+    use RefusalKind::*;
     let FailedRetry { node, from, .. } = *retry;
     let config: Config = world.plan.config.read_validated();
     let view = world.view();
@@ -26,27 +39,36 @@ pub(super) fn of(world: &World, retry: &FailedRetry, refusal: &str) -> Option<Re
         let keys = storage_keys(account(world.plan.seed, from));
         keys.into_iter().map(|key| view.loaded_record(node, record_name(&key)))
     };
-    match refusal {
-        WITHHELD | NOT_DURABLE if retry.has_lacked_space(world) => Some(Reason::NoSpace),
-        WITHHELD if is_lease_damaged(&view, node) => Some(Reason::Damaged),
-        // It has waited behind a batch that had already run out of space.
-        WITHHELD | NOT_DURABLE if world.recovery.node(node).is_stalled_for_space() => Some(Reason::Temporary),
-        "full" => {
+    if refusal == WITHHELD {
+        let is_damaged = !retry.has_lacked_space(world) && is_lease_damaged(&view, node);
+        return if is_damaged { Some(Reason::Damaged) } else { of_failed_commit(world, retry) };
+    }
+    match RefusalKind::of(refusal)? {
+        NotDurable => of_failed_commit(world, retry),
+        Full => {
             // A message that starts a quarantine takes an entry too.
-            let has_rival = retry.has_rival(world) || retry.has_refused_rival(world, "quarantined");
+            let has_rival = retry.has_rival(world) || retry.has_refused_rival(world, Quarantined.id());
             let unsupported = view.loaded_records(node).into_iter().filter(is_unsupported).count();
             (has_rival || unsupported >= config.limits.max_peers).then_some(Reason::Full)
         }
-        "unsupported" => records_of_sender().any(|record| is_unsupported(&record)).then_some(Reason::Damaged),
-        "unproven" => {
+        Unsupported => records_of_sender().any(|record| is_unsupported(&record)).then_some(Reason::Damaged),
+        Unproven => {
             let is_downgrade =
                 config.checks_counters(node, world.life(node)) && config.is_legacy(from, world.life(from));
             let has_proof = records_of_sender().any(|record| has_durable_counter(&record.image));
             (is_downgrade && has_proof).then_some(Reason::Settings)
         }
-        "stale" if retry.age_ms(world) >= config.limits.max_age_ms => Some(Reason::Settings),
-        _ => None,
+        Stale => (retry.age_ms(world) >= config.limits.max_age_ms).then_some(Reason::Settings),
+        Own | Future | Replay | Floor | Quarantined => None,
     }
+}
+
+fn of_failed_commit(world: &World, retry: &FailedRetry) -> Option<Reason> {
+    if retry.has_lacked_space(world) {
+        return Some(Reason::NoSpace);
+    }
+    // It has waited behind a batch that had already run out of space.
+    world.recovery.node(retry.node).is_stalled_for_space().then_some(Reason::Temporary)
 }
 
 fn has_durable_counter(image: &RecordImage) -> bool {

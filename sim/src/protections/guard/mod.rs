@@ -165,7 +165,7 @@ impl Program for Guard {
     // `guard/true-refusal` and `guard/verdict` check each of these.
     const EXPECTED_REFUSALS: &'static [&'static str] =
         &["stale", "future", "replay", "floor", "quarantined", "full", "unsupported", "unproven"];
-    const OTHER_REFUSALS: &'static [&'static str] = &[excuse::NOT_DURABLE];
+    const OTHER_REFUSALS: &'static [&'static str] = &[excuse::RefusalKind::NotDurable.id()];
     const LEASE_KEY: Option<&'static str> = Some(format::LEASE_KEY);
     const PEER_KEY: Option<fn(Did) -> Arc<str>> = Some(format::canonical_key);
 

@@ -27,6 +27,7 @@ use crate::program::prelude::*;
 use crate::program::{WITHHELD, settle_time};
 use crate::world::World;
 use crate::world::liveness::{FailedRetry, Reason};
+use groundhog_engine::receipts::Dropped;
 use groundhog_engine::receipts::ReceiptsConfig;
 use serde::Deserialize;
 use std::num::{NonZeroU32, NonZeroUsize};
@@ -146,7 +147,7 @@ impl Program for Receipts {
     }
 
     fn excuse(&self, world: &World, retry: &FailedRetry, refusal: &str) -> Option<Reason> {
-        (refusal == "introduction-rate-exhausted" && retry.has_rival(world)).then_some(Reason::Full)
+        (refusal == Dropped::IntroductionRateExhausted.id() && retry.has_rival(world)).then_some(Reason::Full)
     }
 
     fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {

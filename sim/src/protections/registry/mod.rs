@@ -25,6 +25,7 @@ use crate::plan::traffic::ExtraAccounts;
 use crate::program::prelude::*;
 use crate::program::settle_time;
 use crate::protections::edge_calls::EDGE_CALLER;
+use crate::protections::refusal_kinds::refusal_kinds;
 use crate::world::World;
 use crate::world::liveness::{FailedRetry, Reason};
 use calls::ExtraRegistry;
@@ -33,6 +34,15 @@ use node::server::Server;
 use node::visit::Visited;
 use serde::Deserialize;
 use std::sync::Arc;
+
+refusal_kinds! {
+    Expired = "expired",
+    TooFar = "too-far",
+    Invalid = "invalid",
+    AlreadyReceived = "already-received",
+    Full = "full",
+    OldCertificate = "old-certificate",
+}
 
 /// The specified defaults. They are repeated here so that the invariants notice a change in the engine.
 const SPECIFIED_ENTRIES: usize = 10_000;
@@ -114,8 +124,10 @@ impl Program for Registry {
     const DEVIATIONS: &'static [Deviation] = invariants::DEVIATIONS;
     const COVERAGE: &'static [Point] = invariants::COVERAGE;
     // `registry/true-refusal` checks each of these.
-    const EXPECTED_REFUSALS: &'static [&'static str] =
-        &["expired", "too-far", "invalid", "full", "old-certificate"];
+    const EXPECTED_REFUSALS: &'static [&'static str] = {
+        use RefusalKind::*;
+        &[Expired.id(), TooFar.id(), Invalid.id(), Full.id(), OldCertificate.id()]
+    };
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
         invariants::all()
@@ -146,11 +158,13 @@ impl Program for Registry {
         // An expiry has 32 bits, so no message is valid after the year 2106.
         let has_expiry = u32::try_from(world.wall_now(retry.from).0 / 1_000 + config.valid_for_s).is_ok();
         let expiry_ms = (retry.sent_at.as_us() / 1_000_000 + config.valid_for_s + 1) * 1_000;
-        match refusal {
-            "full" if config.entry_limit() == 0 => Some(Reason::Settings),
-            "full" if retry.has_rival(world) => Some(Reason::Full),
-            "expired" if world.now().as_us() / 1_000 >= expiry_ms || !has_expiry => Some(Reason::Settings),
-            "too-far" if config.valid_for_s > config.lifetime_limit_s() => Some(Reason::Settings),
+        match RefusalKind::of(refusal)? {
+            RefusalKind::Full if config.entry_limit() == 0 => Some(Reason::Settings),
+            RefusalKind::Full if retry.has_rival(world) => Some(Reason::Full),
+            RefusalKind::Expired if world.now().as_us() / 1_000 >= expiry_ms || !has_expiry => {
+                Some(Reason::Settings)
+            }
+            RefusalKind::TooFar if config.valid_for_s > config.lifetime_limit_s() => Some(Reason::Settings),
             _ => None,
         }
     }

@@ -20,7 +20,7 @@ pub enum Reason {
     NoSpace,
     /// The node has loaded damaged data that the route depends on.
     Damaged,
-    /// Entries that have not expired fill a table or a budget.
+    /// A table or a budget has no room, because of records that are stored or other routes that were served.
     Full,
     /// The scenario's settings cannot deliver this message, such as one that expires in transit.
     Settings,

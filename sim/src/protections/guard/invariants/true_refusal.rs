@@ -12,6 +12,7 @@ use crate::accounts::Account;
 use crate::ledger::mask::EventMask;
 use crate::program::prelude::*;
 use crate::protections::guard::calls::Call;
+use crate::protections::guard::excuse::RefusalKind::{self, *};
 use crate::protections::guard::format::CURRENT_VERSION;
 use crate::protections::guard::inherited;
 
@@ -43,29 +44,27 @@ impl Assessment {
 }
 
 impl TrueRefusal {
-    fn assess(&self, decision: &Decision, reason: &str, found: &Found<'_>) -> Assessment {
+    fn assess(&self, decision: &Decision, reason: RefusalKind, found: &Found<'_>) -> Assessment {
         let Decision { node, signed, arrived_ms, .. } = *decision;
         let now_ms = found.view.wall_clock(node, found.at).map_or(arrived_ms, |wall| wall.0);
         let limits = self.history.config.limits;
         let is_justified = match reason {
-            "replay" | "floor" => return assess_replay_refusal(decision, reason, found),
+            Replay | Floor => return assess_replay_refusal(decision, reason, found),
             // The peer table can be full only if the receiver may remember enough other senders to fill it.
-            "full" => decision.other_senders >= limits.max_peers,
-            "own" => signed.sender == Account::own(node),
-            "stale" => {
-                now_ms > signed.stamped_ms + limits.max_age_ms && self.is_age_explained(decision, found)
-            }
-            "future" => signed.stamped_ms > now_ms + limits.max_skew_ms,
-            "not-durable" => decision.disk_failed,
-            "quarantined" => {
+            Full => decision.other_senders >= limits.max_peers,
+            Own => signed.sender == Account::own(node),
+            Stale => now_ms > signed.stamped_ms + limits.max_age_ms && self.is_age_explained(decision, found),
+            Future => signed.stamped_ms > now_ms + limits.max_skew_ms,
+            NotDurable => decision.disk_failed,
+            Quarantined => {
                 // Both fields identify a boot by the time at which it became ready.
                 let this_boot_read_damage = decision.damaged_at == Some(decision.ready_at);
                 this_boot_read_damage || decision.may_be_in_upgrade_quarantine
             }
             // This reason means that the sender is known to have a durable counter, but the message came over
             // a connection that declares none. Only an attacker's replay arrives that way.
-            "unproven" => decision.is_replayed,
-            _ => false,
+            Unproven => decision.is_replayed,
+            Unsupported => false,
         };
         Assessment::justified_if(is_justified)
     }
@@ -94,14 +93,14 @@ impl TrueRefusal {
         let config = &self.history.config;
         let inherits = config.inherits(decision.node, decision.signed.sender.node);
         let free_entries = config.limits.max_peers.saturating_sub(decision.other_senders);
-        match decision.refusal {
-            Some("full") => {
+        match decision.refusal.and_then(RefusalKind::of) {
+            Some(Full) => {
                 config.makes_edge_calls(decision.node)
                     || (1..=config.unobserved_peers(decision.node)).contains(&free_entries)
             }
-            Some("floor") => inherits && decision.signed.sequence <= inherited::MAX_SEQUENCE,
-            Some("quarantined") if decision.may_be_evicted => true,
-            Some("quarantined" | "unsupported" | "unproven") => inherits,
+            Some(Floor) => inherits && decision.signed.sequence <= inherited::MAX_SEQUENCE,
+            Some(Quarantined) if decision.may_be_evicted => true,
+            Some(Quarantined | Unsupported | Unproven) => inherits,
             _ => false,
         }
     }
@@ -125,7 +124,8 @@ impl Judge for TrueRefusal {
         if !found.checked_if(can_judge) {
             return;
         }
-        match self.assess(&decision, reason, found) {
+        let assessment = RefusalKind::of(reason).map(|kind| self.assess(&decision, kind, found));
+        match assessment.unwrap_or(Assessment::Unjustified) {
             Assessment::Justified => {}
             Assessment::Tolerated(deviation) => found.tolerated(deviation),
             Assessment::Unjustified => report_unjustified(&decision, reason, found),
@@ -138,7 +138,7 @@ impl Judge for TrueRefusal {
 ///
 /// A pending copy can justify the refusal too, because the guard enters a message in its filter at once, but
 /// accepts it only once it is durable.
-fn assess_replay_refusal(decision: &Decision, reason: &str, found: &Found<'_>) -> Assessment {
+fn assess_replay_refusal(decision: &Decision, reason: RefusalKind, found: &Found<'_>) -> Assessment {
     if decision.previous_acceptance.is_some() {
         return Assessment::Justified;
     }
@@ -149,7 +149,7 @@ fn assess_replay_refusal(decision: &Decision, reason: &str, found: &Found<'_>) -
     if decision.overlaps_other_counter {
         return Assessment::Tolerated("counted-from-one-again");
     }
-    if reason == "floor" {
+    if reason == Floor {
         assess_floor(decision)
     } else if may_be_false_positive(decision) {
         Assessment::Tolerated(FILTER_REFUSED_NEW_MESSAGE)
@@ -198,12 +198,13 @@ fn may_be_false_positive(decision: &Decision) -> bool {
 
 fn report_unjustified(decision: &Decision, reason: &str, found: &mut Found<'_>) {
     let Decision { node, message, signed, highest_before_boot, .. } = *decision;
-    let evidence = match (reason, highest_before_boot) {
-        ("replay", _) => "the message was never accepted".to_owned(),
-        ("floor", Some(highest)) => {
+    let kind = RefusalKind::of(reason);
+    let evidence = match (kind, highest_before_boot) {
+        (Some(Replay), _) => "the message was never accepted".to_owned(),
+        (Some(Floor), Some(highest)) => {
             format!("the highest sequence received before this boot was {highest}")
         }
-        ("floor", None) => "nothing from that sender arrived before this boot".to_owned(),
+        (Some(Floor), None) => "nothing from that sender arrived before this boot".to_owned(),
         _ => "nothing that was observed justifies that reason".to_owned(),
     };
     let sender = signed.sender;
@@ -213,8 +214,8 @@ fn report_unjustified(decision: &Decision, reason: &str, found: &mut Found<'_>) 
     // The subject selects the faults that the report lists as causes: those of the clocks for a refused
     // timestamp, and otherwise those of the sender's record.
     let start_of_run = SimTime(0);
-    let subject = match reason {
-        "stale" | "future" => ViolationSubject::message(node, message).with_clocks(decision.arrived_at),
+    let subject = match kind {
+        Some(Stale | Future) => ViolationSubject::message(node, message).with_clocks(decision.arrived_at),
         _ => decision.record.subject(found.view, start_of_run),
     };
     found.violation_about(subject, description);

@@ -4,6 +4,7 @@
 use super::history::{Decision, SharedHistory};
 use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
+use crate::protections::registry::RefusalKind::{self, *};
 
 /// Checks that the reason for each refusal is true.
 #[derive(Debug, Default)]
@@ -29,24 +30,24 @@ impl Judge for TrueRefusal {
         // If the message had expired before the clock went back, the registry may have forgotten the id,
         // which then counts as new.
         let is_reserved = decision.is_reserved() && !decision.may_be_forgotten();
-        let is_full_despite_room = reason == "full" && !is_reserved && other_held_ids < entry_limit;
+        let kind = RefusalKind::of(reason);
+        let is_full_despite_room = kind == Some(Full) && !is_reserved && other_held_ids < entry_limit;
         if is_full_despite_room && decision.clock_went_back() {
             // The registry may still hold ids that had expired before the clock went back.
             return found.skipped();
         }
         found.checked();
-        let is_justified = match reason {
-            "expired" => now_s > expires_at_s,
-            "too-far" => expires_at_s > now_s + decision.lifetime_limit_s,
-            "invalid" => !decision.authentic,
+        let is_justified = kind.is_some_and(|kind| match kind {
+            Expired => now_s > expires_at_s,
+            TooFar => expires_at_s > now_s + decision.lifetime_limit_s,
+            Invalid => !decision.authentic,
             // The registry need not have forgotten an expired id, so this ignores `may_be_forgotten`.
-            "already-received" => decision.is_reserved(),
+            AlreadyReceived => decision.is_reserved(),
             // The registry looks for a duplicate first, so these two reasons apply only to new ids.
-            "full" => !is_reserved && other_held_ids >= entry_limit,
+            Full => !is_reserved && other_held_ids >= entry_limit,
             // The registry has seen a newer certificate of the same signer.
-            "old-certificate" => !is_reserved && decision.newest_certificate > Some(decision.certificate),
-            _ => false,
-        };
+            OldCertificate => !is_reserved && decision.newest_certificate > Some(decision.certificate),
+        });
         if !is_justified {
             let evidence = if is_reserved { "it has handled it before" } else { "it has never handled it" };
             let description = format!(

@@ -5,6 +5,7 @@ use super::prelude::*;
 use crate::invariants::{EffectKind, FileId, RecordImage, View};
 use crate::metrics::WITHHELD;
 use crate::protections::streams::model::reference_quota::DELEGATED_MIN_CHARGE_BYTES;
+use crate::protections::streams::model::refusals::RefusalKind;
 use crate::protections::streams::model::store_budget::MAX_GROWTH_BYTES;
 use crate::protections::streams::model::stored_records::{is_in_place, lease_in, record_name_of};
 use crate::world::liveness::{FailedRetry, Reason, Symptom};
@@ -14,16 +15,19 @@ use groundhog_engine::streams::key::Table;
 const ENVELOPE_BYTES: u64 = 39;
 
 /// The refusals that can last, from which a saboteur chooses.
-pub(super) const REFUSALS: &[&str] = &[
-    "persistence",
-    "stream-unavailable",
-    "storage-unavailable",
-    "stream-capacity-exceeded",
-    "message-rate-exhausted",
-    "expired",
-    "from-the-future",
-    "stale",
-];
+pub(super) const REFUSALS: [RefusalKind; 8] = {
+    use RefusalKind::*;
+    [
+        Persistence,
+        StreamUnavailable,
+        StorageUnavailable,
+        StreamCapacityExceeded,
+        MessageRateExhausted,
+        Expired,
+        FromTheFuture,
+        Stale,
+    ]
+};
 
 pub(super) fn of(world: &World, retry: &FailedRetry) -> Option<Reason> {
     let plan = &world.protection_state::<RunState>().plan;
@@ -41,44 +45,45 @@ pub(super) fn of(world: &World, retry: &FailedRetry) -> Option<Reason> {
 }
 
 fn of_refusal(world: &World, retry: &FailedRetry, refusal: &str) -> Option<Reason> {
+    use RefusalKind::*;
     let RunState { plan, nodes, .. } = world.protection_state();
     let node = retry.node;
     let config = &plan.config;
     let burst = burst_of(plan, retry.message);
     let is_enveloped = config.links.namespace.is_some() && burst.envelopes > 0;
     let bytes = u64::from(burst.bytes) + if is_enveloped { ENVELOPE_BYTES } else { 0 };
-    let (is_true, reason) = match refusal {
-        "persistence" if retry.has_lacked_space(world) => (true, Reason::NoSpace),
-        "persistence" if is_store_removed(world, node) => (true, Reason::Damaged),
-        "persistence" => {
+    let (is_true, reason) = match RefusalKind::of(refusal)? {
+        Persistence if retry.has_lacked_space(world) => (true, Reason::NoSpace),
+        Persistence if is_store_removed(world, node) => (true, Reason::Damaged),
+        Persistence => {
             let needed_bytes = budgeted_bytes(world, node) + MAX_GROWTH_BYTES;
             (needed_bytes > nodes[node.index()].volatile.budget_bytes, Reason::Full)
         }
-        "stream-unavailable" | "sequence-exhausted" => (has_bad_record(world, retry), Reason::Damaged),
+        StreamUnavailable | SequenceExhausted => (has_bad_record(world, retry), Reason::Damaged),
         // Unlike a stored window, that of a connection does not expire.
-        "stale" | "fork" if is_enveloped && burst.via.is_none() => {
+        Stale | Fork if is_enveloped && burst.via.is_none() => {
             (has_lost_lease(world, retry), Reason::Damaged)
         }
-        "stream-capacity-exceeded" => (is_table_full(world, retry), Reason::Full),
-        "quota-table-capacity-exhausted" => (retry.has_rival(world), Reason::Full),
-        "storage-unavailable" => (plan.nodes_without_store.contains(&node), Reason::Settings),
-        "byte-rate-exhausted" => {
+        StreamCapacityExceeded => (is_table_full(world, retry), Reason::Full),
+        QuotaTableCapacityExhausted => (retry.has_rival(world), Reason::Full),
+        StorageUnavailable => (plan.nodes_without_store.contains(&node), Reason::Settings),
+        ByteRateExhausted => {
             let is_delegated = is_enveloped
                 && config.links.namespace.is_some_and(|namespace| namespace.delegates_message_limit);
             let charge = if is_delegated { bytes.max(DELEGATED_MIN_CHARGE_BYTES) } else { bytes };
             (config.quota.is_some_and(|quota| charge >= quota.byte_burst), Reason::Settings)
         }
-        "expired" | "spent" => (retry.age_ms(world) >= config.transaction_lifetime_ms, Reason::Settings),
-        "delegation-expired" => (2 * retry.age_ms(world) >= config.delegation_lifetime_ms, Reason::Settings),
-        "too-many-messages" => {
+        Expired | Spent => (retry.age_ms(world) >= config.transaction_lifetime_ms, Reason::Settings),
+        DelegationExpired => (2 * retry.age_ms(world) >= config.delegation_lifetime_ms, Reason::Settings),
+        TooManyMessages => {
             (config.links.chunks.is_some_and(|chunks| chunks.pending_messages == 0), Reason::Settings)
         }
         // Reassembly also charges for each chunk.
-        "peer-full" | "reassembly-full" => {
+        PeerFull | ReassemblyFull => {
             let limit = config.links.chunks.map(|chunks| chunks.peer_cost_bytes.min(chunks.cost_bytes));
             (limit.is_some_and(|limit| 2 * bytes >= limit), Reason::Settings)
         }
-        _ => return None,
+        Stale | Fork | MessageRateExhausted | FromTheFuture | DelegationNotYet => return None,
     };
     is_true.then_some(reason)
 }

@@ -132,7 +132,7 @@ impl Protection for Streams {
     }
 
     fn refusal_reasons(&self) -> Vec<&'static str> {
-        excuse::REFUSALS.to_vec()
+        excuse::REFUSALS.map(|refusal| refusal.id()).to_vec()
     }
 
     /// Creates the collector of a run's throughput metrics.

@@ -7,6 +7,7 @@
 use super::{DueMessage, EXPIRED_BY_CLOCK};
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
+use crate::protections::streams::model::refusals::RefusalKind;
 use crate::protections::streams::world::SET_UP_BEFORE_MS;
 
 /// When and why a message was rejected.
@@ -18,27 +19,29 @@ pub(super) struct Rejection {
 impl Rejection {
     /// Whether the protection had to reject the message. Counts a deviation if only clock skew explains it.
     pub(super) fn is_justified(&self, due: &DueMessage, now: &Now<'_>, findings: &mut Found) -> bool {
+        use RefusalKind::*;
+        let Some(refusal) = RefusalKind::of(self.reason) else { return false };
         let plan = &now.plan;
         let path = possible_path(due, plan);
         let rejected_ms = self.at.as_us().div_ceil(1_000);
         // How far clocks must differ to explain the rejection. For an expiry, that is the lifetime that
         // remained in true time.
-        let required_skew_ms = match self.reason {
+        let required_skew_ms = match refusal {
             // The limits of reassembly do not depend on clocks, but apply only if the plan has chunking.
-            "too-many-messages" | "peer-full" | "reassembly-full" => {
+            TooManyMessages | PeerFull | ReassemblyFull => {
                 return plan.config.links.chunks.is_some();
             }
-            "expired" => {
+            Expired => {
                 let expiry_ms = due.sent_at.as_us() / 1_000 + plan.config.transaction_lifetime_ms;
                 expiry_ms.saturating_sub(rejected_ms)
             }
-            "delegation-expired" => {
+            DelegationExpired => {
                 let (_, to, _) = due.ends;
                 let signers = path.iter().filter(|node| **node != to);
                 let expiries_ms = signers.map(|signer| delegation_end_ms(*signer, due.sent_at, plan));
                 expiries_ms.min().unwrap_or(u64::MAX).saturating_sub(rejected_ms)
             }
-            "from-the-future" | "delegation-not-yet" => CLOCK_TOLERANCE_MS,
+            FromTheFuture | DelegationNotYet => CLOCK_TOLERANCE_MS,
             _ => return false,
         };
         // The message or its delegation had expired even by a correct clock.
@@ -54,7 +57,10 @@ impl Rejection {
 
     /// The most by which two clocks on `path` can have differed between the sending and this rejection.
     fn max_skew_ms(&self, path: &[NodeId], sent_at: SimTime, now: &Now<'_>) -> u64 {
-        let is_delegation_rejected = matches!(self.reason, "delegation-expired" | "delegation-not-yet");
+        let is_delegation_rejected = matches!(
+            RefusalKind::of(self.reason),
+            Some(RefusalKind::DelegationExpired | RefusalKind::DelegationNotYet)
+        );
         let mut behind_ms = 0;
         let mut ahead_ms = 0;
         for &node in path {
