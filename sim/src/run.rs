@@ -359,10 +359,10 @@ async fn drive_to_outcome(
     let finished = shared.with(|world| {
         let outcome = world.outcome(early_end_reason);
         let moments = world.take_moments();
-        let unseen_recoveries = std::mem::take(&mut world.unseen_recoveries);
+        let unseen_recoveries = std::mem::take(&mut world.meters.unseen_recoveries);
         FinishedRun {
             explanations: world.explain(&outcome),
-            messages: world.message_log.take().unwrap_or_default(),
+            messages: world.meters.message_log.take().unwrap_or_default(),
             probed: world.probed(),
             disk_copy: world.take_node_copy(),
             moments,
@@ -380,7 +380,7 @@ async fn drive_to_outcome(
 
 /// Fails if the world has aborted the run. Unlike a violation, that means that it could not be simulated.
 fn check_not_aborted(shared: &Shared) -> Result<(), RunError> {
-    match shared.with(|world| world.failure.take()) {
+    match shared.with(|world| world.end.failure.take()) {
         Some(failure) => Err(RunError::Simulator(failure)),
         None => Ok(()),
     }

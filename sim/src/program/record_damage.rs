@@ -131,7 +131,7 @@ pub(super) fn begin(world: &mut World, index: usize, lease_key: &str, peer_key: 
     world.disk_mut(node).prepare_boot();
     let key = if peer == node { lease_key.into() } else { peer_key(account(world.plan.seed, peer)) };
     if !world.tamper_with_disk(node, Some(fault), |disk| damage.apply(disk, record_name(&key))) {
-        world.ineffective.faults.insert(fault);
+        world.faults.ineffective.faults.insert(fault);
     }
     if !was_up {
         world.end_fault(index);

@@ -23,12 +23,12 @@ impl World {
 
     /// The number of clock adjustments so far, on all nodes. Each one invalidates predicted clock readings.
     pub const fn clock_changes(&self) -> u64 {
-        self.clock_changes
+        self.faults.clock_changes
     }
 
     /// The node's disk.
     pub fn disk(&self, node: NodeId) -> &Disk {
-        &self.disks[node.index()]
+        &self.storage.disks[node.index()]
     }
 
     /// The node's disk, for changes that take no simulated time and record no events. A fault should use
@@ -36,12 +36,12 @@ impl World {
     pub fn disk_mut(&mut self, node: NodeId) -> &mut Disk {
         // The caller may change the disk, so the cached states that a crash could leave become invalid.
         self.invalidate_crash_states();
-        &mut self.disks[node.index()]
+        &mut self.storage.disks[node.index()]
     }
 
     /// The network.
     pub const fn network(&self) -> &Network {
-        &self.network
+        &self.links.network
     }
 
     /// Adds a link that the plan does not list. Use [`World::connect`] to open a connection over it.
@@ -49,7 +49,7 @@ impl World {
     /// # Panics
     /// If the link does not join two nodes of the plan.
     pub fn add_link(&mut self, link: LinkPlan) {
-        self.network.on_demand(link);
+        self.links.network.on_demand(link);
     }
 
     /// Like [`World::crash_and_reboot`], but attributes the crash to the fault at `fault_index` in the plan.
@@ -92,7 +92,7 @@ impl World {
     #[cfg(feature = "external")]
     pub(crate) fn was_disturbed(&self, node: NodeId, since: crate::units::SimTime) -> bool {
         let state = &self.nodes[node.index()];
-        let mut disk_calls = self.disk_calls.open_slots();
+        let mut disk_calls = self.storage.calls.open_slots();
         state.disturbed_at >= Some(since)
             || state.clock.is_paused()
             || disk_calls.any(|(_, call)| call.node == node && call.effect.is_delayed)
@@ -101,11 +101,11 @@ impl World {
     /// Describes the current callback. If two runs diverge during it, the determinism check prints the
     /// description.
     pub fn describe_step(&mut self, description: &'static str) {
-        self.actor = Actor::World(description);
+        self.tasks.actor = Actor::World(description);
     }
 
     /// The nondeterminism that this run injects to test the determinism check, if any.
     pub const fn nondeterminism(&self) -> Option<&Arc<InjectedNondeterminism>> {
-        self.nondeterminism.as_ref()
+        self.faults.nondeterminism.as_ref()
     }
 }

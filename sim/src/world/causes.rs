@@ -42,7 +42,7 @@ impl World {
 
     /// `None` if the protection has no instrument.
     pub(crate) fn metrics(&mut self) -> Option<&mut Metrics> {
-        Some(self.meter.as_mut()?.metrics_at(self.timeline.now()))
+        Some(self.meters.messages.as_mut()?.metrics_at(self.timeline.now()))
     }
 
     pub(crate) fn causes(&mut self) -> Option<&mut Causes> {
@@ -112,7 +112,9 @@ impl World {
     }
 
     pub(super) fn record_stalled_frame(&mut self, handle: FrameHandle) {
-        let Some(&Outgoing { from, to, lane, channel, .. }) = self.network.outgoing(handle) else { return };
+        let Some(&Outgoing { from, to, lane, channel, .. }) = self.links.network.outgoing(handle) else {
+            return;
+        };
         self.record_stall(
             (from, to),
             channel,

@@ -118,7 +118,7 @@ impl World {
     #[inline]
     pub(super) fn list_operation_point(&mut self, key: SlotKey, phase: Phase) {
         let Some(lister) = self.lister.as_mut().filter(|lister| lister.target.is_some()) else { return };
-        let call = self.disk_calls.meta(key).expect("the slot is open");
+        let call = self.storage.calls.meta(key).expect("the slot is open");
         let (node, life, operation) = (call.node, call.life, call.number);
         if phase == Phase::After && call.request.changes_the_disk() {
             lister.cached_states = None;
@@ -147,9 +147,10 @@ impl World {
         let Some(lister) = &mut self.lister else { return };
         let Some(fault) = survival.fault else { return };
         let Some(decided_changes) = survival.decided_count() else { return };
-        let is_deleted_unread: IsDeletedUnread<'_> = &|path| is_temporary_store_file(&self.store_root, path);
+        let is_deleted_unread: IsDeletedUnread<'_> =
+            &|path| is_temporary_store_file(&self.storage.store_root, path);
         let decided_changes = u32::try_from(decided_changes).unwrap_or(u32::MAX);
-        let state = self.disks[survival.node.index()].state(is_deleted_unread);
+        let state = self.storage.disks[survival.node.index()].state(is_deleted_unread);
         lister.results.deaths.push(ObservedCrash { fault, of: decided_changes, state });
     }
 
@@ -220,7 +221,7 @@ impl World {
     fn interrupted_operations(&mut self, target: &ProbedIncarnation, at: When) -> Vec<(u64, Request)> {
         let mut interrupted: Vec<(u64, Request)> = Vec::new();
         for (number, key) in self.outstanding_disk_calls(target.node, target.life) {
-            let Some(call) = self.disk_calls.meta_if_waiting(key) else { continue };
+            let Some(call) = self.storage.calls.meta_if_waiting(key) else { continue };
             let request = call.request.clone();
             match at {
                 // A crash before or after its own operation does not interrupt it. One during it does, and
@@ -251,8 +252,9 @@ impl World {
         {
             return states.clone();
         }
-        let is_deleted_unread: IsDeletedUnread<'_> = &|path| is_temporary_store_file(&self.store_root, path);
-        let disk = &self.disks[target.node.index()];
+        let is_deleted_unread: IsDeletedUnread<'_> =
+            &|path| is_temporary_store_file(&self.storage.store_root, path);
+        let disk = &self.storage.disks[target.node.index()];
         // An external program leaves too many unflushed changes to enumerate, so its states are sampled.
         let states = if self.protection().is_external() {
             disk.sampled_crash_states(&requests, is_deleted_unread, target.most_images)

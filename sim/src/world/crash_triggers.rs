@@ -201,6 +201,6 @@ impl World {
     /// Whether an attacker should replay recent packets to a node that is becoming ready: it has restarted
     /// from a planned crash, and the period with faults is not over.
     pub(crate) fn is_exposed_by_crash(&self, node: NodeId) -> bool {
-        !self.quiesced && self.faults.crashes.recovering.contains(&node)
+        !self.faults.have_ended && self.faults.crashes.recovering.contains(&node)
     }
 }

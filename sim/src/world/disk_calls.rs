@@ -4,7 +4,7 @@
 //! partly or not at all. [`Survival`] decides which, from the plan or from random values that are derived
 //! from the operation's number. The outcome therefore does not depend on the task schedule.
 //!
-//! Each operation occupies a slot in `World::disk_calls`. The slot holds its [`DiskCallMeta`], and is
+//! Each operation occupies a slot in `Storage::calls`. The slot holds its [`DiskCallMeta`], and is
 //! filled with the result when the operation completes. A planned crash can strike at one of three phases of
 //! an operation: `Before` it has any effect, when it has `Partly` taken effect, or `After` it has taken
 //! effect but before it returns.
@@ -107,8 +107,8 @@ impl World {
         }
         let number = self.node(node).next_operation;
         self.node(node).next_operation += 1;
-        request.share_data(&mut self.latest_large_write);
-        let dsync = self.disks[node.index()].is_dsync(&request);
+        request.share_data(&mut self.storage.latest_large_write);
+        let dsync = self.storage.disks[node.index()].is_dsync(&request);
         let mut call = DiskCallMeta::new(node, life, number, request, dsync);
         // Start the faults that wait for this operation, and find any crash that is aimed at it.
         call.planned_crash = self.begin_faults_at_operation(&call);
@@ -124,7 +124,7 @@ impl World {
         }
         let planned_crash = call.planned_crash;
         let is_stuck = call.effect.held_by_fault.is_some();
-        let key = self.disk_calls.open(call);
+        let key = self.storage.calls.open(call);
         self.track_disk_call(key);
         if self.crash_at_phase(key, planned_crash, Phase::Before) {
             return None;
@@ -152,13 +152,14 @@ impl World {
         if crash_phase != phase {
             return false;
         }
-        let DiskCallMeta { node, life, request, .. } = self.disk_calls.free(key).expect("the slot is open");
+        let DiskCallMeta { node, life, request, .. } =
+            self.storage.calls.free(key).expect("the slot is open");
         let mut survival = self.survival(fault_index, node);
         if phase == Phase::Partly {
-            survival.interrupt(&mut self.disks[node.index()], &request);
+            survival.interrupt(&mut self.storage.disks[node.index()], &request);
         }
         // No crash strikes after quiescence, or while its own fault is already active.
-        if self.is_alive(node, life) && !self.quiesced && !self.faults.is_active[fault_index] {
+        if self.is_alive(node, life) && !self.faults.have_ended && !self.faults.is_active[fault_index] {
             self.strike_crash(fault_index, survival);
         }
         true
@@ -166,14 +167,14 @@ impl World {
 
     /// Called when the caller drops the operation's future.
     pub(super) fn abandon_disk_call(&mut self, key: SlotKey) {
-        match self.disk_calls.meta_if_waiting(key) {
+        match self.storage.calls.meta_if_waiting(key) {
             Some(call) => call.abandoned = true,
             // It has already ended, and nobody will read its result.
             None => {
-                let node = self.disk_calls.meta(key).map(|call| call.node);
-                let answer = self.disk_calls.take_or_wait(key, Waker::noop());
+                let node = self.storage.calls.meta(key).map(|call| call.node);
+                let answer = self.storage.calls.take_or_wait(key, Waker::noop());
                 if let (Some(node), Some(Ok(DiskAnswer::File(file)))) = (node, answer) {
-                    self.disks[node.index()].close(file);
+                    self.storage.disks[node.index()].close(file);
                 }
             }
         }
@@ -181,7 +182,7 @@ impl World {
 
     /// Executes an operation that is due, and delivers its result.
     pub(super) fn complete_disk_call(&mut self, key: SlotKey) {
-        let Some(call) = self.disk_calls.meta_if_waiting(key) else { return };
+        let Some(call) = self.storage.calls.meta_if_waiting(key) else { return };
         let DiskCallMeta { node, planned_crash, .. } = *call;
         let operation = call.request.operation();
         let queue_class = call.queue_class();
@@ -189,7 +190,7 @@ impl World {
             // As on a real machine, no operation of the previous owner takes effect under the next one.
             let number = call.number;
             let is_earlier = |other: &DiskCallMeta| other.node == node && other.number < number;
-            if self.disk_calls.open_slots().any(|(_, other)| other.abandoned && is_earlier(other)) {
+            if self.storage.calls.open_slots().any(|(_, other)| other.abandoned && is_earlier(other)) {
                 return self.timeline.schedule(self.now().plus_ns(LOCK_RETRY_NS), QueueEntry::Disk(key));
             }
         }
@@ -199,7 +200,7 @@ impl World {
         }
         // Execute the operation, and record what it read and what its fault did.
         let answer = self.execute_recorded(key);
-        let call = self.disk_calls.meta(key).expect("the slot is open");
+        let call = self.storage.calls.meta(key).expect("the slot is open");
         let DiskCallMeta { life, number, abandoned, struck_by, has_second_error, .. } = *call;
         if call.effect.is_delayed {
             self.nodes[node.index()].disturbed_at = Some(self.timeline.now());
@@ -208,11 +209,11 @@ impl World {
         let bytes = call.request.payload().map_or(0, |(_, bytes)| bytes.len());
         let bytes = u32::try_from(bytes).expect("a write is below 4 GiB");
         let error = answer.as_ref().err().map(|error| error.kind);
-        if injected && let Some(audit) = &mut self.restart_audit {
+        if injected && let Some(audit) = &mut self.audits.restarts {
             audit.note_fault(node, operation, error.is_some());
         }
         // Name the files in the timeline's line for the next event.
-        self.ledger.annotate(|| Annotation::Files(self.disks[node.index()].files_of(&call.request)));
+        self.ledger.annotate(|| Annotation::Files(self.storage.disks[node.index()].files_of(&call.request)));
         if injected
             && has_second_error
             && let Some(fault) = struck_by
@@ -225,11 +226,12 @@ impl World {
         self.record(&Event::DiskAnswered { node, life, number, operation, bytes, error, injected });
         let capacity_bytes = self.plan.profile.disk_capacity_bytes;
         if capacity_bytes > 0
-            && let Some(meter) = &mut self.meter
+            && let Some(meter) = &mut self.meters.messages
         {
             // A disk is full once it refuses a write, even if part of a block is left.
             let is_full = error == Some(DiskErrorKind::NoSpace) && !injected;
-            let bytes = if is_full { capacity_bytes } else { self.disks[node.index()].occupied_bytes() };
+            let bytes =
+                if is_full { capacity_bytes } else { self.storage.disks[node.index()].occupied_bytes() };
             meter.set_disk_space(node, bytes);
         }
         if injected
@@ -240,22 +242,22 @@ impl World {
         }
         if abandoned {
             if let Ok(DiskAnswer::File(file)) = answer {
-                self.disks[node.index()].close(file);
+                self.storage.disks[node.index()].close(file);
             }
-            self.disk_calls.free(key);
+            self.storage.calls.free(key);
         } else {
-            self.disk_calls.fill(key, answer);
+            self.storage.calls.fill(key, answer);
         }
     }
 
     /// Applies none, part or all of each operation that is in flight at a crash, in submission order.
     pub(super) fn interrupt_disk_calls(&mut self, node: NodeId, life: Life, survival: &mut Survival) {
-        self.disk_queues.remove(&node);
+        self.storage.queues.remove(&node);
         for (_, key) in self.outstanding_disk_calls(node, life) {
-            let is_in_flight = self.disk_calls.is_waiting(key);
-            let call = self.disk_calls.free(key).expect("the slot is open");
+            let is_in_flight = self.storage.calls.is_waiting(key);
+            let call = self.storage.calls.free(key).expect("the slot is open");
             if is_in_flight {
-                survival.resolve_in_flight(&mut self.disks[node.index()], &call);
+                survival.resolve_in_flight(&mut self.storage.disks[node.index()], &call);
             }
         }
     }
@@ -263,7 +265,7 @@ impl World {
     /// The numbers and slots of an incarnation's operations that are in flight or have an unread result, in
     /// submission order.
     pub(super) fn outstanding_disk_calls(&self, node: NodeId, life: Life) -> Vec<(u64, SlotKey)> {
-        let calls = self.disk_calls.open_slots();
+        let calls = self.storage.calls.open_slots();
         let calls = calls.filter(|(_, call)| call.node == node && call.life == life);
         let mut outstanding: Vec<_> = calls.map(|(key, call)| (call.number, key)).collect();
         outstanding.order();
@@ -272,13 +274,16 @@ impl World {
 
     /// Completes the operations that the fault at `fault_index` held, with an error if `fails`.
     pub(super) fn release_held_calls(&mut self, fault_index: usize, fails: bool) {
-        let held =
-            self.disk_calls.open_slots().filter(|(_, call)| call.effect.held_by_fault == Some(fault_index));
+        let held = self
+            .storage
+            .calls
+            .open_slots()
+            .filter(|(_, call)| call.effect.held_by_fault == Some(fault_index));
         let mut held: Vec<_> = held.map(|(key, call)| (call.node, call.number, key)).collect();
         held.order();
         for (node, _, key) in held {
             // An earlier completion may have crashed the node, which frees its other operations.
-            let Some(call) = self.disk_calls.meta(key) else { continue };
+            let Some(call) = self.storage.calls.meta(key) else { continue };
             call.effect.held_by_fault = None;
             if fails {
                 call.effect.fault = Some(call.plain_error().into());
@@ -298,15 +303,15 @@ impl World {
     /// Removes injected errors and planned crashes from the operations in flight, at quiescence. A slowed
     /// operation takes no longer than if it started now.
     pub(super) fn clear_disk_call_faults(&mut self) {
-        for key in self.disk_calls.keys(|_| true) {
-            let call = self.disk_calls.meta(key).expect("the slot is open");
+        for key in self.storage.calls.keys(|_| true) {
+            let call = self.storage.calls.meta(key).expect("the slot is open");
             call.effect.fault = None;
             call.planned_crash = None;
             if call.queued {
                 call.effect.slow_factor = 1;
             } else if call.effect.slow_factor > 1 && call.effect.held_by_fault.is_none() {
                 // The operation is now scheduled twice, and completes at the earlier time.
-                let latency_ns = call.latency_ns(&self.plan, &self.disks[call.node.index()]);
+                let latency_ns = call.latency_ns(&self.plan, &self.storage.disks[call.node.index()]);
                 self.timeline.schedule(self.timeline.now().plus_ns(latency_ns), QueueEntry::Disk(key));
             }
         }
@@ -319,7 +324,7 @@ mod tests {
     use crate::plan::Crypto;
     use crate::protections::streams::workload::benchmark_plans;
     use crate::world::DATA_DIRECTORY;
-    use crate::world::setup::new_disk;
+    use crate::world::storage::new_disk;
     use groundhog_engine::host::disk::DiskPath;
 
     #[test]

@@ -82,7 +82,7 @@ impl World {
 
     /// Notes that the fault at `index` has failed calls, and ends it if that uses up its count.
     pub(crate) fn record_failed_calls(&mut self, node: NodeId, index: usize, failures: u64) {
-        self.recovery.record_failed_call(node, self.life(node));
+        self.liveness.recovery.record_failed_call(node, self.life(node));
         let id = self.plan.faults[index].id;
         self.faults.without_effect.remove(&id);
         self.record_cause(id, |causes, by| {
@@ -172,7 +172,7 @@ impl World {
     /// Makes a random part of a node's unflushed changes durable.
     fn write_back_early(&mut self, node: NodeId, life: Life) {
         let seed = self.plan.seed;
-        self.disks[node.index()]
+        self.storage.disks[node.index()]
             .write_back(&mut |choice| survives(seed, Purpose::DiskWriteBack, node, life, choice));
         // A crash sweep caches the states of the disk, which has just changed.
         self.invalidate_crash_states();

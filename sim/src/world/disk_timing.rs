@@ -1,6 +1,6 @@
 //! When a disk operation completes: its service time, and the queue in front of the disk.
 //!
-//! A *call* is an operation in flight, identified by the key of its slot in `World::disk_calls`. Its *class*
+//! A *call* is an operation in flight, identified by the key of its slot in `Storage::calls`. Its *class*
 //! is its kind of operation, except that an `O_DSYNC` write counts as a flush. Each node has two FIFO queues,
 //! one for flushes and one for all other calls. A queue's *depth* limits how many calls it serves at once. A
 //! fault can slow a call, which is then served for longer, or make it stuck, so that it enters no queue.
@@ -82,7 +82,7 @@ const fn is_flush(class: DiskOperation) -> bool {
 impl World {
     /// Starts to serve a call, or queues it if the disk is busy.
     pub(super) fn schedule_disk_call(&mut self, key: SlotKey) {
-        let call = self.disk_calls.meta(key).expect("the slot is open");
+        let call = self.storage.calls.meta(key).expect("the slot is open");
         let class = call.queue_class();
         // A depth of 0 means that the disk serves any number of calls at once.
         let depth = match self.plan.disk_model() {
@@ -91,7 +91,7 @@ impl World {
             None => 0,
         };
         if depth > 0 {
-            let queue = self.disk_queues.entry(call.node).or_default().queue_for(class);
+            let queue = self.storage.queues.entry(call.node).or_default().queue_for(class);
             if queue.serving.len() >= depth as usize {
                 call.queued = true;
                 queue.waiting.push_back(WaitingCall { key, class });
@@ -109,10 +109,10 @@ impl World {
             && model.flush_name_ns > 0
             && matches!(class, DiskOperation::Create | DiskOperation::Rename | DiskOperation::Remove)
         {
-            let queues = self.disk_queues.entry(node).or_default();
+            let queues = self.storage.queues.entry(node).or_default();
             queues.unflushed_names_ns = queues.unflushed_names_ns.saturating_add(model.flush_name_ns);
         }
-        let Some(queues) = self.disk_queues.get_mut(&node) else { return };
+        let Some(queues) = self.storage.queues.get_mut(&node) else { return };
         let merge = is_flush(class) && self.plan.disk_model().is_some_and(|model| model.merge_flushes);
         if let Some(group) = queues.queue_for(class).release(completed, merge) {
             self.serve_disk_calls(&group);
@@ -122,16 +122,16 @@ impl World {
     /// Schedules the completion of calls that are served as one. A fault that slows one of them slows them
     /// all.
     fn serve_disk_calls(&mut self, group: &[SlotKey]) {
-        let factors = group.iter().filter_map(|key| Some(self.disk_calls.meta(*key)?.effect.slow_factor));
+        let factors = group.iter().filter_map(|key| Some(self.storage.calls.meta(*key)?.effect.slow_factor));
         let slow_factor = factors.max().unwrap_or(1);
-        let node = self.disk_calls.meta(group[0]).expect("the slot is open").node;
+        let node = self.storage.calls.meta(group[0]).expect("the slot is open").node;
         let latency_ns = self.take_group_latency_ns(group);
         let served_at = self.now().plus_ns(latency_ns.saturating_mul(slow_factor));
         // Record the busy time of the disk for the metrics.
-        self.capacity.use_disk(node, self.timeline.now()..served_at);
+        self.meters.capacity.use_disk(node, self.timeline.now()..served_at);
         let completes_at = served_at.plus_ns(self.spend_processor_time(node, group));
         for key in group {
-            let call = self.disk_calls.meta(*key).expect("the slot is open");
+            let call = self.storage.calls.meta(*key).expect("the slot is open");
             call.queued = false;
             // Every call records the group's factor, so that it is rescheduled when the faults end.
             call.effect.slow_factor = slow_factor;
@@ -145,7 +145,7 @@ impl World {
     /// But a flush ends a request of a real store, whose task then needs a core.
     fn spend_processor_time(&mut self, node: NodeId, group: &[SlotKey]) -> u64 {
         let model = self.plan.processor_model();
-        let call = self.disk_calls.meta(group[0]).expect("the slot is open");
+        let call = self.storage.calls.meta(group[0]).expect("the slot is open");
         let is_flush = is_flush(call.queue_class());
         let cost_ns = model.disk_cost_ns(call.queue_class());
         if cost_ns == 0 {
@@ -154,7 +154,7 @@ impl World {
         let now = self.timeline.now();
         let cores = &mut self.nodes[node.index()].processor;
         let queued_ns = cores.free_at().0.saturating_sub(now.0);
-        let spare_cores = &mut self.disk_queues.entry(node).or_default().spare_cores;
+        let spare_cores = &mut self.storage.queues.entry(node).or_default().spare_cores;
         if model.spare_cores > 0 {
             spare_cores.get_or_insert_with(|| Processor::new(model.spare_cores));
         }
@@ -163,7 +163,7 @@ impl World {
                 Some(spare) if spare.free_at() <= cores.free_at().max(now) => {
                     spare.occupy_unawaited(now, cost_ns);
                 }
-                _ => self.capacity.use_core(node, cores.occupy_unawaited(now, cost_ns)),
+                _ => self.meters.capacity.use_core(node, cores.occupy_unawaited(now, cost_ns)),
             }
         }
         if is_flush { queued_ns.min(MAX_RESUME_WAIT_NS) } else { 0 }
@@ -172,18 +172,18 @@ impl World {
     /// The service time of calls that are served as one, without faults. A directory flush also takes over
     /// the time that has accumulated in `unflushed_names_ns`, and resets that sum.
     fn take_group_latency_ns(&mut self, group: &[SlotKey]) -> u64 {
-        let first = self.disk_calls.meta(group[0]).expect("the slot is open");
+        let first = self.storage.calls.meta(group[0]).expect("the slot is open");
         let node = first.node;
-        let first_ns = first.latency_ns(&self.plan, &self.disks[node.index()]);
+        let first_ns = first.latency_ns(&self.plan, &self.storage.disks[node.index()]);
         let ns_per_merged_flush = self.plan.disk_model().map_or(0, |model| model.merged_flush_ns);
         let merged_flushes = group.len() as u64 - 1;
         let mut latency_ns = first_ns + ns_per_merged_flush * merged_flushes;
         if first.queue_class() == DiskOperation::FlushDirectory
-            && let Some(queues) = self.disk_queues.get_mut(&node)
+            && let Some(queues) = self.storage.queues.get_mut(&node)
         {
             latency_ns = latency_ns.saturating_add(std::mem::take(&mut queues.unflushed_names_ns));
         }
-        if self.has_instant_boots && !self.is_ready(node) { INSTANT_LATENCY_NS } else { latency_ns }
+        if self.storage.has_instant_boots && !self.is_ready(node) { INSTANT_LATENCY_NS } else { latency_ns }
     }
 }
 

@@ -27,7 +27,7 @@ const NODES_PER_PRUNE_BATCH: usize = 100;
 ///
 /// Setting `stop` interrupts the run. `reached_us` receives its progress in simulated microseconds.
 pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -> Option<Cut> {
-    let ready_tasks = shared.with(|world| Arc::clone(&world.ready_tasks));
+    let ready_tasks = shared.with(|world| Arc::clone(&world.tasks.ready));
     let batches_per_prune = shared.with(|world| world.nodes.len()).div_ceil(NODES_PER_PRUNE_BATCH);
     let mut batches: usize = 0;
     let mut entries_in_batch: u64 = 0;
@@ -40,12 +40,12 @@ pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -
         // Handle entries that wake no task in one go, without unlocking the world or yielding to the
         // executor.
         let (now, ended) = shared.with(|world| {
-            while !world.ended && !ready_tasks.any_ready() && entries_in_batch < ENTRIES_PER_BATCH {
+            while !world.end.has_come && !ready_tasks.any_ready() && entries_in_batch < ENTRIES_PER_BATCH {
                 if !world.count_result() {
                     entries_in_batch += world.process_instant(stop);
                 }
             }
-            (world.now(), world.ended)
+            (world.now(), world.end.has_come)
         });
         let is_batch_full = entries_in_batch >= ENTRIES_PER_BATCH;
         if is_batch_full && stop.load(Ordering::Relaxed) {
@@ -92,12 +92,14 @@ pub async fn stop_all_nodes(shared: &Shared) {
 impl World {
     /// Makes the run end early once it exceeds `tolerance`, if its plan allows that.
     pub(crate) fn limit_losses(&mut self, tolerance: Tolerance) {
-        self.capacity.loss_limit = LossLimit::new(tolerance, &self.plan);
+        self.meters.capacity.loss_limit = LossLimit::new(tolerance, &self.plan);
     }
 
     fn exceeds_loss_limit(&mut self) -> bool {
         let now = self.now();
-        let (Some(limit), Some(meter)) = (&mut self.capacity.loss_limit, &self.meter) else { return false };
+        let (Some(limit), Some(meter)) = (&mut self.meters.capacity.loss_limit, &self.meters.messages) else {
+            return false;
+        };
         // Once the traffic has ended, little time is left to save.
         now < SimTime::from_us(self.plan.quiesce_us) && limit.check(now, meter)
     }
@@ -110,7 +112,7 @@ impl World {
         self.compare_due_stores();
         let mut processed = 0;
         // The first entry advances time. The others are those that are due at that same time.
-        while processed == 0 || (!self.ended && self.timeline.is_due()) {
+        while processed == 0 || (!self.end.has_come && self.timeline.is_due()) {
             let previous = self.now();
             // The queue is never empty, because it holds an `End`, `Retry`, `Visit` or `Probe` until the run has ended.
             let entry = self.timeline.pop().expect("the end is always due");
@@ -127,8 +129,8 @@ impl World {
 
     fn process_entry(&mut self, entry: QueueEntry) {
         // The actor is shown as the cause of each event. It is kept only if the run tracks its tasks.
-        if self.ready_tasks.tracks_task {
-            self.actor = Actor::World(entry.description());
+        if self.tasks.ready.tracks_task {
+            self.tasks.actor = Actor::World(entry.description());
         }
         if let Some(node) = self.node_whose_pause_delays(entry)
             && self.node(node).clock.is_paused()
@@ -149,14 +151,14 @@ impl World {
             QueueEntry::Own { number, .. } => self.protection().due(self, number),
             // `drain` is set once the run has passed its planned end with work in progress. The workload has
             // stopped by then, and only its backlog is processed.
-            QueueEntry::Act { .. } if self.drain.is_some() || self.is_in_aftermath() => {}
+            QueueEntry::Act { .. } if self.end.drain.is_some() || self.is_in_aftermath() => {}
             QueueEntry::Act { index, ordinal } => {
                 self.pacer.overdue.begin_action(index, ordinal);
                 // The pacer queues the action's later messages, and the protection performs this one.
                 self.pacer.schedule_next(index, &mut self.timeline);
-                self.ineffective.is_current_action = false;
+                self.faults.ineffective.is_current_action = false;
                 self.protection().act(self, index, ordinal);
-                self.ineffective.end_action(index as usize);
+                self.faults.ineffective.end_action(index as usize);
                 self.pacer.overdue.end_action();
             }
             QueueEntry::FaultBegin(index) => self.begin_fault(index as usize),

@@ -8,17 +8,22 @@ use super::clock::{Clock, ClockChange};
 use super::crash_triggers::WaitingCrashes;
 use super::disk_faults::ActiveDiskFault;
 use super::fault_triggers::WaitingFaults;
+use super::nondeterminism::InjectedNondeterminism;
+use super::results::ExposedResults;
 use super::timeline::QueueEntry;
 use crate::ledger::event::Event;
 use crate::outcome::FaultSpan;
+use crate::plan::script::IneffectiveItems;
 use crate::plan::{DiskFault, FaultKind, Plan};
 use crate::sorted::SortedSet;
 use crate::units::{FaultId, NodeId, SimTime};
 use std::sync::Arc;
 
 /// The state of a run's faults.
-#[derive(Debug, Default)]
-pub struct ActiveFaults {
+#[derive(Default)]
+pub(crate) struct ActiveFaults {
+    /// Whether the run has quiesced.
+    pub(super) have_ended: bool,
     /// The faults that begin at a certain disk operation, step or poll of a node.
     pub(super) waiting: WaitingFaults,
     pub(super) disks: Vec<Vec<ActiveDiskFault>>,
@@ -31,12 +36,23 @@ pub struct ActiveFaults {
     pub(super) crashes: WaitingCrashes,
     /// The [second disk errors](super::second_errors) that have struck.
     pub(super) second_errors: Vec<FaultSpan>,
+    pub(super) results: Option<ExposedResults>,
+    /// The number of clock adjustments on all nodes.
+    pub(super) clock_changes: u64,
+    pub(super) nondeterminism: Option<Arc<InjectedNondeterminism>>,
+    pub ineffective: IneffectiveItems,
 }
 
 impl ActiveFaults {
     /// The state at the start of a run, when no fault is active.
-    pub fn new(plan: &Plan) -> Self {
+    pub(super) fn new(
+        plan: &Plan,
+        results: Option<ExposedResults>,
+        nondeterminism: Option<InjectedNondeterminism>,
+    ) -> Self {
         Self {
+            results,
+            nondeterminism: nondeterminism.map(Arc::new),
             waiting: WaitingFaults::new(plan),
             disks: plan.nodes.iter().map(|_| Vec::new()).collect(),
             is_active: vec![false; plan.faults.len()],
@@ -48,7 +64,7 @@ impl ActiveFaults {
 impl World {
     /// Starts the fault at `index` in the plan, unless it is active or the run has quiesced.
     pub(super) fn begin_fault(&mut self, index: usize) {
-        if self.quiesced || self.faults.is_active[index] {
+        if self.faults.have_ended || self.faults.is_active[index] {
             return;
         }
         let plan = Arc::clone(&self.plan);
@@ -132,7 +148,7 @@ impl World {
     /// its pause are scheduled now.
     pub(super) fn clock_changed(&mut self, node: NodeId, change: ClockChange) {
         // Code that relies on an earlier reading of a clock compares this count to detect a change.
-        self.clock_changes += 1;
+        self.faults.clock_changes += 1;
         let state = &mut self.nodes[node.index()];
         state.fault_record.clocks.push(self.timeline.now(), &state.clock);
         if change.set.is_some() || change.monotonic_changed {

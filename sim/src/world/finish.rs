@@ -16,13 +16,12 @@ impl World {
     pub(super) fn outcome_of_work(&mut self, cut: Option<Cut>) -> Outcome {
         let cryptography = cryptography_figure(TALLY.get());
         // Let the protection record its final events, which `record` would ignore after the end.
-        self.ended = false;
+        self.end.has_come = false;
         self.protection().over(self);
-        self.ended = true;
-        let view = DiskView::new(&self.disks, &self.nodes, &self.store_root)
-            .with_fault_record(&self.link_delays, &self.explanations);
+        self.end.has_come = true;
+        let view = DiskView::of_world(&self.storage, &self.nodes, &self.links, &self.audits);
         // End-of-run checks would misjudge a run that stopped with work in progress.
-        let is_complete = cut.is_none() && !self.is_abandoned;
+        let is_complete = cut.is_none() && !self.end.is_abandoned;
         let mut outcome = Outcome { cut, ..self.ledger.finish(self.timeline.now(), &view, is_complete) };
         if let Some(metrics) = self.metrics() {
             metrics.messages.conclude(&mut outcome);
@@ -34,21 +33,21 @@ impl World {
         if is_complete {
             self.audit_resources();
             self.compare_all_stores();
-            self.ineffective.report(&self.plan, &mut outcome);
+            self.faults.ineffective.report(&self.plan, &mut outcome);
         }
         self.report_resources(&mut outcome);
         self.report_restarts(&mut outcome);
-        if let Some(drain) = &self.drain {
+        if let Some(drain) = &self.end.drain {
             drain.report(&mut outcome);
         }
-        if self.is_abandoned {
+        if self.end.is_abandoned {
             // Attribute the unresolved messages to the backlog, instead of reporting them as lost without a
             // cause.
             outcome.losses.remove("unexplained");
             let resolved = outcome.dispatched + outcome.losses.values().sum::<u64>();
             outcome.losses.insert("backlog", outcome.intended.saturating_sub(resolved));
         }
-        if let Some(nondeterminism) = &self.nondeterminism {
+        if let Some(nondeterminism) = &self.faults.nondeterminism {
             nondeterminism.alter_outcome(&mut outcome);
         }
         self.report_metrics(&mut outcome);
@@ -65,17 +64,19 @@ impl World {
                 causes.node_mut(node).has_left = has_left;
             }
         }
-        if let Some(mut meter) = self.meter.take() {
-            self.message_log = meter.metrics.messages.log.take();
-            if let Some(figure) = self.capacity.exposure(&self.plan, &meter, &self.faults.without_effect) {
+        if let Some(mut meter) = self.meters.messages.take() {
+            self.meters.message_log = meter.metrics.messages.log.take();
+            if let Some(figure) =
+                self.meters.capacity.exposure(&self.plan, &meter, &self.faults.without_effect)
+            {
                 outcome.figures.insert(MET_TRAFFIC, figure);
             }
-            self.unseen_recoveries =
+            self.meters.unseen_recoveries =
                 meter.finish(outcome, &self.faults.without_effect, |memory_per_record| {
-                    footprint::metric(&self.disks, &self.store_root, memory_per_record)
+                    footprint::metric(&self.storage.disks, &self.storage.store_root, memory_per_record)
                 });
         }
-        self.capacity.finish(&self.plan, self.timeline.now(), outcome);
+        self.meters.capacity.finish(&self.plan, self.timeline.now(), outcome);
     }
 
     /// Keeps the record of each message, and optionally the readings of gauges. Call it before the first is offered.
@@ -87,7 +88,7 @@ impl World {
 
     /// Explains each violation of the run's outcome.
     pub(crate) fn explain(&self, outcome: &Outcome) -> Vec<Explanation> {
-        let explanations = self.explanations.borrow();
+        let explanations = self.audits.explanations.borrow();
         let explanation_of = |violation: &Violation| {
             let entry = explanations.iter().find(|(explained, _)| explained == violation);
             entry.map_or_else(Explanation::default, |(_, explanation)| explanation.clone())

@@ -209,14 +209,14 @@ impl World {
     /// Lists a disk call that is being submitted, or notes that a fault makes it fail.
     pub(super) fn track_disk_call(&mut self, key: SlotKey) {
         let Some(swept) = self.history_tracker().map(|tracker| tracker.request.node) else { return };
-        let call = self.disk_calls.meta(key).expect("the slot is open");
+        let call = self.storage.calls.meta(key).expect("the slot is open");
         let DiskCallMeta { node, life, .. } = *call;
         let operation = call.queue_class();
         if node != swept {
             return;
         }
         if call.effect.fault.is_some() {
-            let files = self.disks[node.index()].files_of(&call.request);
+            let files = self.storage.disks[node.index()].files_of(&call.request);
             let tracker = self.history_tracker().expect("it exists");
             tracker.boot_digest = chain(tracker.boot_digest, &[operation.id().as_bytes(), files.as_bytes()]);
             return;
@@ -241,7 +241,9 @@ impl World {
     }
 
     fn swept_disk_state(&self, node: NodeId, digest: fn(&Disk, IsDeletedUnread<'_>) -> State) -> State {
-        digest(&self.disks[node.index()], &|path| is_temporary_store_file(&self.store_root, path))
+        digest(&self.storage.disks[node.index()], &|path| {
+            is_temporary_store_file(&self.storage.store_root, path)
+        })
     }
 
     fn add_checkpoint(&mut self, node: NodeId, stage: &[u8]) {

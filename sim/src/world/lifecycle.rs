@@ -139,9 +139,9 @@ impl World {
         }
         let now = self.now();
         let shared = self.shared();
-        let ready_tasks = Arc::clone(&self.ready_tasks);
+        let ready_tasks = Arc::clone(&self.tasks.ready);
         let state = &mut self.nodes[node.index()];
-        let executor = executor::restart(&self.executor, state.executor);
+        let executor = executor::restart(&self.tasks.executor, state.executor);
         let life = state.life;
         state.status = Status::Opening;
         // A fault can be triggered by the n-th poll of the incarnation's tasks, counted from 0.
@@ -258,14 +258,14 @@ impl World {
         let state = &mut self.nodes[node.index()];
         state.processor.restart();
         state.life = Life(life.0 + 1);
-        self.executor.kill(state.executor);
+        self.tasks.executor.kill(state.executor);
         self.boot_at(self.now().plus_ns(self.slowed_period_ns(down_us.saturating_mul(1_000))), node);
     }
 
     /// Decides what a crash leaves on the node's disk, and labels each loss with `origin`.
     fn crash_disk(&mut self, death: Death, origin: EffectOrigin, survival: &mut Survival) {
         let Survival { node, life, .. } = *survival;
-        self.disks[node.index()].set_effect_origin(origin);
+        self.storage.disks[node.index()].set_effect_origin(origin);
         self.interrupt_disk_calls(node, life, survival);
         self.with_effects(node, origin, Disk::process_crash);
         if death == Death::Power {

@@ -9,14 +9,18 @@
 //! both call `World::other_end_notices`, which calls `Protection::closed` for the other end once a
 //! notification of the close has reached it or it has timed out.
 
-use super::completions::SlotKey;
-use super::network::{Connection, Delivery, Frame, FrameHandle, Outgoing, Scheduled, Sent, UnnoticedClose};
+use super::completions::{SlotKey, Slots};
+use super::network::{
+    Connection, Delivery, Frame, FrameHandle, Network, Outgoing, Scheduled, Sent, UnnoticedClose,
+};
+use super::record::LinkDelays;
 use super::timeline::QueueEntry;
 use super::{AnswerTo, World};
 use crate::ledger::causes::{Causes, Queue};
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
-use crate::plan::{Fault, FaultKind, LinkFault};
+use crate::plan::{Fault, FaultKind, LinkFault, Plan};
+use crate::sorted::SortedMap;
 use crate::units::{FaultId, NodeId, SimTime};
 
 /// One direction of a link.
@@ -29,16 +33,40 @@ pub struct Direction {
 }
 
 /// A frame that the transport has accepted, and that waits because its receiver is stalled.
-pub(super) struct HeldFrame {
+struct HeldFrame {
     frame: Frame,
     /// Whether it is an extra copy that the network made.
     duplicate: bool,
 }
 
+pub(super) struct Links {
+    pub network: Network,
+    /// Until when faults have delayed the frames between each pair of nodes.
+    pub delays: LinkDelays,
+    /// By direction and channel.
+    held_frames: SortedMap<(Direction, u8), Vec<HeldFrame>>,
+    /// Connections that one end has closed without the other end noticing yet.
+    unnoticed_closes: Slots<UnnoticedClose, ()>,
+    /// After this time, no frame that has been sent is in flight.
+    last_arrival_due: SimTime,
+}
+
+impl Links {
+    pub fn new(plan: &Plan) -> Self {
+        Self {
+            network: Network::new(plan.seed, plan.nodes.len(), &plan.links),
+            delays: LinkDelays::default(),
+            held_frames: SortedMap::new(),
+            unnoticed_closes: Slots::default(),
+            last_arrival_due: SimTime(0),
+        }
+    }
+}
+
 impl World {
     /// Opens every connection that has become possible.
     pub(super) fn connect_ready(&mut self) {
-        for (node, connection) in self.network.connect_ready() {
+        for (node, connection) in self.links.network.connect_ready() {
             self.notify_connected(node, connection);
         }
     }
@@ -53,19 +81,19 @@ impl World {
 
     /// Connects two nodes over the first link between them that has no connection and can have one.
     pub fn connect(&mut self, node: NodeId, peer: NodeId) -> Option<Connection> {
-        let connection = self.network.connect(node, peer)?;
+        let connection = self.links.network.connect(node, peer)?;
         self.notify_connected(node, connection);
         Some(connection)
     }
 
     /// The first open connection between two nodes, as `from` sees it.
     pub fn connection(&self, from: NodeId, to: NodeId) -> Option<Connection> {
-        self.network.connections(from, to).next()
+        self.links.network.connections(from, to).next()
     }
 
     /// Closes one of a node's connections, if it is open.
     pub fn close(&mut self, node: NodeId, connection: Connection) {
-        let Some(lost) = self.network.disconnect(node, &connection) else { return };
+        let Some(lost) = self.links.network.disconnect(node, &connection) else { return };
         let mut lost_from_node = 0;
         let mut lost_from_peer = 0;
         for (frame, cause) in lost {
@@ -89,7 +117,7 @@ impl World {
 
     /// Runs a scheduled check of whether a node has noticed a closed connection.
     pub(super) fn recheck_unnoticed_close(&mut self, key: SlotKey) {
-        let unnoticed = self.unnoticed_closes.free(key).expect("each notice is scheduled once");
+        let unnoticed = self.links.unnoticed_closes.free(key).expect("each notice is scheduled once");
         self.check_unnoticed_close(unnoticed);
     }
 
@@ -101,10 +129,10 @@ impl World {
         }
         // A machine without power cannot announce that its connections have closed.
         let is_peer_silent = self.nodes[connection.peer.index()].is_without_power();
-        match self.network.notices_later(self.now(), &unnoticed, is_peer_silent) {
+        match self.links.network.notices_later(self.now(), &unnoticed, is_peer_silent) {
             Some(at) => {
                 // Store the check, and schedule `recheck_unnoticed_close` with its key.
-                let key = self.unnoticed_closes.open(unnoticed);
+                let key = self.links.unnoticed_closes.open(unnoticed);
                 self.timeline.schedule(at, QueueEntry::Notice { node, key });
             }
             None => self.protection().closed(self, node, connection),
@@ -117,10 +145,10 @@ impl World {
         let Outgoing { from, to, lane, channel, message, copy, .. } = outgoing;
         let bytes = u32::try_from(outgoing.bytes.len()).expect("a frame is below 4 GiB");
         self.track_frame(&outgoing.bytes);
-        let is_impaired = self.network.is_impaired(from, to);
-        let is_lost_anyway = is_impaired && self.network.loses_anyway(&outgoing);
+        let is_impaired = self.links.network.is_impaired(from, to);
+        let is_lost_anyway = is_impaired && self.links.network.loses_anyway(&outgoing);
         let answer = AnswerTo::of(&outgoing);
-        let (frame, sent) = self.network.send(self.timeline.now(), outgoing);
+        let (frame, sent) = self.links.network.send(self.timeline.now(), outgoing);
         self.record(&Event::FrameSent { frame, message, copy, from, to, lane, channel, bytes });
         if is_impaired {
             // Record how long the fault holds up this link, so that invariants can allow for it.
@@ -128,7 +156,7 @@ impl World {
                 Sent::InFlight { scheduled, .. } => scheduled.deliver_at,
                 Sent::Lost { given_up_at, .. } => *given_up_at,
             };
-            self.link_delays.extend(from, to, until);
+            self.links.delays.extend(from, to, until);
         }
         match sent {
             Sent::InFlight { scheduled, latency_ns } => {
@@ -136,8 +164,7 @@ impl World {
                     let extra = self.now().plus_ns(latency_ns)..scheduled.deliver_at;
                     self.record_slow_frame((from, to), (lane, channel), extra);
                 }
-                // The world uses this time to tell whether any frame may still be in flight.
-                self.last_arrival_due = self.last_arrival_due.max(scheduled.deliver_at);
+                self.links.last_arrival_due = self.links.last_arrival_due.max(scheduled.deliver_at);
                 if message.is_some() {
                     self.postpone_rest(scheduled.deliver_at);
                 }
@@ -166,17 +193,17 @@ impl World {
 
     /// Whether a frame that has been sent may still arrive.
     pub(crate) fn has_frames_in_flight(&self) -> bool {
-        self.last_arrival_due >= self.now()
+        self.links.last_arrival_due >= self.now()
     }
 
     /// The time by which all frames that have been sent will have arrived.
     #[cfg(feature = "external")]
     pub(crate) const fn last_arrival_due(&self) -> SimTime {
-        self.last_arrival_due
+        self.links.last_arrival_due
     }
 
     pub(super) fn deliver(&mut self, handle: FrameHandle) {
-        match self.network.deliver(self.timeline.now(), handle) {
+        match self.links.network.deliver(self.timeline.now(), handle) {
             Delivery::Delivered { frame, duplicate, again: second_delivery } => {
                 let to = frame.sent.to;
                 // The network may duplicate the frame, and deliver the copy later.
@@ -193,7 +220,7 @@ impl World {
             Delivery::Gone => {}
             // An earlier frame of its ordered channel must be delivered first.
             Delivery::Postponed(at) => {
-                let to = self.network.receiver(handle).expect("a postponed frame is in flight");
+                let to = self.links.network.receiver(handle).expect("a postponed frame is in flight");
                 self.timeline.schedule(at, QueueEntry::Deliver { to, frame: handle });
             }
             Delivery::Lost { frame, cause, given_up_at } => {
@@ -215,7 +242,7 @@ impl World {
 
     /// Passes a frame from the transport to its receiver, or holds it back while the receiver is stalled.
     pub fn hand_on(&mut self, frame: Frame, duplicate: bool) {
-        if self.network.is_receiver_stalled(&frame) {
+        if self.links.network.is_receiver_stalled(&frame) {
             let Outgoing { from, to, lane, channel, .. } = frame.sent;
             self.record_stall(
                 (from, to),
@@ -223,7 +250,8 @@ impl World {
                 LinkFault::StallReceiver { channel },
                 Queue::Receiver { from, to, lane },
             );
-            self.held_frames
+            self.links
+                .held_frames
                 .entry((Direction { from, to }, channel))
                 .or_default()
                 .push(HeldFrame { frame, duplicate });
@@ -234,7 +262,7 @@ impl World {
 
     /// Closes a crashed node's connections and records their frames as lost.
     pub(super) fn close_connections_of_crashed(&mut self, node: NodeId) {
-        let closed = self.network.disconnect_crashed(node);
+        let closed = self.links.network.disconnect_crashed(node);
         for (frame, cause) in closed.lost {
             self.record_loss(&frame, cause);
         }
@@ -242,7 +270,7 @@ impl World {
             self.protection().peer_died(self, node, connection);
         }
         // The frames that waited for the node's stalled receivers are lost too.
-        let queues = self.held_frames.iter_mut().filter(|((direction, _), _)| direction.to == node);
+        let queues = self.links.held_frames.iter_mut().filter(|((direction, _), _)| direction.to == node);
         let held_frames: Vec<HeldFrame> = queues.flat_map(|(_, queue)| std::mem::take(queue)).collect();
         // Only the loss of an original is recorded, so that no frame counts as lost twice.
         for held in held_frames.into_iter().filter(|held| !held.duplicate) {
@@ -256,14 +284,14 @@ impl World {
         let FaultKind::Link { from, to, number: link_number, one_way, fault: kind } = fault.kind else {
             unreachable!("the fault is a link fault");
         };
-        if !self.network.are_linked(from, to)
+        if !self.links.network.are_linked(from, to)
             && let Some(link) = self.protection().link(&self.plan, from, to)
         {
-            self.network.on_demand(link);
+            self.links.network.on_demand(link);
         }
-        self.network.begin_fault(fault.id, (from, to), link_number, one_way, kind);
+        self.links.network.begin_fault(fault.id, (from, to), link_number, one_way, kind);
         if kind == LinkFault::DropConnection {
-            let open = self.network.connections(from, to);
+            let open = self.links.network.connections(from, to);
             // A fault without a link number affects all links between the two nodes.
             let affected =
                 open.filter(|connection| link_number.is_none_or(|number| number == connection.number));
@@ -278,14 +306,16 @@ impl World {
 
     /// Ends a link fault, reschedules the frames that it delayed, and reconnects nodes.
     pub(super) fn end_link_fault(&mut self, fault: FaultId) {
-        let rescheduled = self.network.end_fault(self.timeline.now(), fault);
+        let rescheduled = self.links.network.end_fault(self.timeline.now(), fault);
         // Offer all held frames again, in order. Those whose receiver is still stalled are held again.
-        for HeldFrame { frame, duplicate } in std::mem::take(&mut self.held_frames).into_values().flatten() {
+        for HeldFrame { frame, duplicate } in
+            std::mem::take(&mut self.links.held_frames).into_values().flatten()
+        {
             self.hand_on(frame, duplicate);
         }
         self.protection().reachability_changed(self);
         for Scheduled { handle, deliver_at } in rescheduled {
-            if let Some(to) = self.network.receiver(handle) {
+            if let Some(to) = self.links.network.receiver(handle) {
                 self.timeline.schedule(deliver_at, QueueEntry::Deliver { to, frame: handle });
             }
         }

@@ -61,10 +61,10 @@ impl World {
     /// `make_alias` is called only if logs are captured. It receives a function that maps an account's
     /// identifier (DID) to the number of its node.
     pub(crate) fn alias(&mut self, make_alias: impl FnOnce(NodeLookup<'_>) -> Alias) {
-        if !self.ended {
+        if !self.end.has_come {
             let alias_from_names =
                 |names: &Names| make_alias(&|did| (names.account_of)(did).map(|node| node.0));
-            self.ledger.show_alias(self.timeline.now(), &self.actor, alias_from_names);
+            self.ledger.show_alias(self.timeline.now(), &self.tasks.actor, alias_from_names);
         }
     }
 
@@ -76,7 +76,7 @@ impl World {
     /// Adds a log line for `node` to the timeline.
     pub(crate) fn log(&mut self, node: NodeId, text: String) {
         let event = Event::Seen { event: &Log { node, life: self.life(node), text } };
-        self.ledger.emit_log_line(self.timeline.now(), &event, &self.actor);
+        self.ledger.emit_log_line(self.timeline.now(), &event, &self.tasks.actor);
     }
 
     /// Names the message in the next frame, which an attacker replays. `name` is called only if there is a
@@ -98,11 +98,11 @@ impl io::Write for TimelineWriter {
         // and those logged outside a task, when the current actor has no node (`place`).
         if let Ok(mut guard) = world_lock.try_lock()
             && let Some(world) = guard.as_deref_mut()
-            && let Some((node, life)) = world.actor.place()
+            && let Some((node, life)) = world.tasks.actor.place()
         {
             let text = String::from_utf8_lossy(bytes).trim().replace('\n', "\\n");
             let event = Event::Seen { event: &Log { node, life, text } };
-            world.ledger.emit_log_line(world.timeline.now(), &event, &world.actor);
+            world.ledger.emit_log_line(world.timeline.now(), &event, &world.tasks.actor);
         }
         Ok(bytes.len())
     }

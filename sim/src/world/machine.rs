@@ -63,7 +63,7 @@ impl SimMachine {
             shared: self.shared.clone(),
             open_slot: Some(move |world: &mut World| world.submit_disk_call(node, life, request)),
             key: None,
-            take_value: |world, key, waker| world.disk_calls.take_or_wait(key, waker),
+            take_value: |world, key, waker| world.storage.calls.take_or_wait(key, waker),
             abandon: World::abandon_disk_call,
         })
     }
@@ -128,7 +128,7 @@ impl Machine for SimMachine {
 
     fn close(&self, file: FileHandle) {
         if self.with_unsimulated_notes(|notes| notes.has_handle(file)) != Some(true) {
-            self.if_alive(|world| world.disks[self.node.index()].close(file));
+            self.if_alive(|world| world.storage.disks[self.node.index()].close(file));
         }
     }
 

@@ -93,8 +93,8 @@ impl World {
         let take_snapshot = copier.take_snapshot.take().filter(|_| self.is_ready(node));
         let snapshot = take_snapshot.and_then(|take_snapshot| take_snapshot(monotonic));
         copier.copy = Some(DiskCopy {
-            disk: self.disks[node.index()].clone(),
-            store_root: self.store_root.clone(),
+            disk: self.storage.disks[node.index()].clone(),
+            store_root: self.storage.store_root.clone(),
             ended_at,
             memory: snapshot.map(|snapshot| Memory { snapshot, wall, monotonic }),
         });

@@ -51,7 +51,7 @@ impl Node {
     pub fn inspect_disk<T>(&self, inspect: impl FnOnce(&Disk) -> T) -> T {
         self.shared().with(|world| {
             world.record_inspection(self.id());
-            inspect(&world.disks[self.id().index()])
+            inspect(&world.storage.disks[self.id().index()])
         })
     }
 
@@ -96,7 +96,7 @@ impl Node {
             state.expected_engine_tasks = state.incarnation.engine_tasks();
             world.record(&Event::Ready { node, life });
             // The network returns the connections that open now that the node is ready.
-            for connection in world.network.ready(node) {
+            for connection in world.links.network.ready(node) {
                 world.notify_connected(node, connection);
             }
             world.protection().ready(world, node);

@@ -27,7 +27,7 @@ impl World {
         self.clear_disk_call_faults();
         let cannot_open = self.nodes_about_to_fail_opening();
         self.end_active_faults();
-        assert!(self.network.is_healed(), "no fault is active after quiescence");
+        assert!(self.links.network.is_healed(), "no fault is active after quiescence");
         // Open the connections that faults have prevented.
         self.connect_ready();
         for node in cannot_open {
@@ -40,7 +40,7 @@ impl World {
         }
         // Tell the protection that all nodes can reach each other again.
         self.protection().reachability_changed(self);
-        self.quiesced = true;
+        self.faults.have_ended = true;
         self.record(&Event::Quiesced);
     }
 
@@ -68,7 +68,7 @@ impl World {
         let is_stuck_then_fails = |index: usize| {
             matches!(faults[index].kind, FaultKind::Disk { fault: DiskFault::Stuck { fails: true }, .. })
         };
-        let calls = self.disk_calls.open_slots().map(|(_, call)| call);
+        let calls = self.storage.calls.open_slots().map(|(_, call)| call);
         let failing_calls = calls.filter(|call| call.effect.held_by_fault.is_some_and(is_stuck_then_fails));
         let nodes: SortedSet<NodeId> = failing_calls.map(|call| call.node).collect();
         nodes.into_iter().filter(|node| self.nodes[node.index()].status == Status::Opening).collect()
@@ -89,9 +89,10 @@ impl World {
     fn heal_node(&mut self, node: NodeId) {
         self.change_clock(node, Clock::quiesce);
         self.heal_processor(node);
-        self.disks[node.index()].heal();
+        self.storage.disks[node.index()].heal();
         // Only a boot remounts a read-only file system as writable.
-        if self.disks[node.index()].is_read_only() && self.nodes[node.index()].status != Status::Down {
+        if self.storage.disks[node.index()].is_read_only() && self.nodes[node.index()].status != Status::Down
+        {
             self.restart_after_disk_fault(node);
         }
         if self.nodes[node.index()].status == Status::Down {

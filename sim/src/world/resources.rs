@@ -27,14 +27,14 @@ impl World {
     pub(crate) fn idle_nodes(&self) -> SortedSet<NodeId> {
         // While tasks are runnable or have been stopped by a poll limit, any node may be in the middle of its
         // work.
-        if self.ready_tasks.exceeded_limit().is_some() || self.ready_tasks.any_ready() {
+        if self.tasks.ready.exceeded_limit().is_some() || self.tasks.ready.any_ready() {
             return SortedSet::new();
         }
         let nodes = self.plan.nodes.iter().map(|node| node.id);
         let mut idle: SortedSet<NodeId> = nodes.filter(|node| self.is_ready(*node)).collect();
         // A pending disk call makes its node busy. So does a pending timer that is not a sleep, because it
         // represents work in progress, such as a computation.
-        for (_, call) in self.disk_calls.open_slots() {
+        for (_, call) in self.storage.calls.open_slots() {
             idle.remove(&call.node);
         }
         for (_, timer) in self.timers.open_slots().filter(|(_, timer)| !timer.is_sleep()) {
@@ -53,7 +53,7 @@ impl World {
     /// Checks every idle node for leaks now.
     pub(super) fn audit_resources(&mut self) {
         // There is no audit if this run does not check the invariant.
-        let Some(mut audit) = self.resource_audit.take() else { return };
+        let Some(mut audit) = self.audits.resources.take() else { return };
         let idle = self.idle_nodes();
         // All timers of an idle node are sleeps.
         let mut sleeps = vec![0; self.nodes.len()];
@@ -74,7 +74,7 @@ impl World {
                 });
             }
         }
-        self.resource_audit = Some(audit);
+        self.audits.resources = Some(audit);
     }
 
     /// Checks that the node's engine holds nothing, so that the same process could open it again. `state`
@@ -82,10 +82,10 @@ impl World {
     #[cfg(feature = "streams")]
     pub(crate) fn audit_closed_engine(&mut self, node: NodeId, state: &str) {
         let at = self.now();
-        let Some(audit) = &mut self.resource_audit else { return };
+        let Some(audit) = &mut self.audits.resources else { return };
         audit.counts.count(true);
         let tasks = self.nodes[node.index()].incarnation.engine_tasks();
-        let leak = match self.disks[node.index()].open_files_and_locks().next() {
+        let leak = match self.storage.disks[node.index()].open_files_and_locks().next() {
             Some(path) => format!("holds {path}"),
             None if tasks > 0 => format!("runs {}", counted(tasks, "engine task")),
             None => return,
@@ -97,8 +97,8 @@ impl World {
     /// Checks that a second owner would be refused the store that the node is using.
     pub(super) fn audit_store_lock(&mut self, node: NodeId) {
         let at = self.now();
-        let Some(audit) = &mut self.resource_audit else { return };
-        if !self.disks[node.index()].has_lock() && audit.violations.is_empty() {
+        let Some(audit) = &mut self.audits.resources else { return };
+        if !self.storage.disks[node.index()].has_lock() && audit.violations.is_empty() {
             audit.counts.count(true);
             let saw = format!("{node} uses its store without the lock, so a second owner could open it");
             audit.violations.push(Violation { invariant: RESOURCES.id, at, node: Some(node), saw });
@@ -107,7 +107,7 @@ impl World {
 
     /// Describes what an idle node has leaked, if anything. `sleeps` is the number of its pending sleeps.
     fn describe_leak(&self, node: NodeId, sleeps: u64) -> Option<String> {
-        let mut open_files: Vec<_> = self.disks[node.index()].open_files().collect();
+        let mut open_files: Vec<_> = self.storage.disks[node.index()].open_files().collect();
         // One handle of a journal, or of a store's note, stays open.
         if let Some(index) = open_files.iter().position(|path| path.name() == JOURNAL || is_note(path.name()))
         {
@@ -118,7 +118,9 @@ impl World {
             return Some(format!("has {} open, starting with {path}", counted(count, "file")));
         }
         let mut held = SortedSet::new();
-        if let Some(path) = self.disks[node.index()].open_files_and_locks().find(|path| !held.insert(*path)) {
+        if let Some(path) =
+            self.storage.disks[node.index()].open_files_and_locks().find(|path| !held.insert(*path))
+        {
             return Some(format!("holds two locks of {path}"));
         }
         let state = &self.nodes[node.index()];
@@ -130,7 +132,7 @@ impl World {
     }
 
     pub(super) fn report_resources(&mut self, outcome: &mut Outcome) {
-        let Some(ResourceAudit { counts, mut violations }) = self.resource_audit.take() else { return };
+        let Some(ResourceAudit { counts, mut violations }) = self.audits.resources.take() else { return };
         violations.truncate(MOST_VIOLATIONS_PER_INVARIANT);
         outcome.violations.extend(violations);
         cases::add_to_outcome(outcome, RESOURCES.id, counts);

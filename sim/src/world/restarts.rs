@@ -164,11 +164,12 @@ impl Node {
     ) {
         let state = Arc::downgrade(state);
         self.alive(|world| {
-            let Some(audit) = &mut world.restart_audit else { return };
+            let Some(audit) = &mut world.audits.restarts else { return };
             let store = WatchedStore {
                 life: self.life(),
                 compare: Box::new(move |copy| state.upgrade().map_or(Ok(()), |state| compare(&state, copy))),
-                is_open_postponed: world.recovery.node(self.id()).lacked_space_in == Some(self.life()),
+                is_open_postponed: world.liveness.recovery.node(self.id()).lacked_space_in
+                    == Some(self.life()),
                 batch: Batch::default(),
                 has_failed_batch: false,
                 unusual_batches: 0,
@@ -183,22 +184,22 @@ impl World {
     /// Call this between two instants.
     #[inline]
     pub(super) fn compare_due_stores(&mut self) {
-        while let Some(node) = self.restart_audit.as_mut().and_then(|audit| audit.candidates.pop()) {
-            if self.disk_calls.open_slots().all(|(_, call)| call.node != node) {
+        while let Some(node) = self.audits.restarts.as_mut().and_then(|audit| audit.candidates.pop()) {
+            if self.storage.calls.open_slots().all(|(_, call)| call.node != node) {
                 self.compare_store(node);
             }
         }
     }
 
     pub(super) fn compare_all_stores(&mut self) {
-        if self.restart_audit.is_some() {
+        if self.audits.restarts.is_some() {
             self.idle_nodes().into_iter().for_each(|node| self.compare_store(node));
         }
     }
 
     /// The node must have no disk call in flight.
     fn compare_store(&mut self, node: NodeId) {
-        let mut audit = self.restart_audit.take().expect("the run checks the invariant");
+        let mut audit = self.audits.restarts.take().expect("the run checks the invariant");
         let is_idle = |store: &WatchedStore| self.is_alive(node, store.life) && !store.batch.is_in_flight;
         if audit.stores.get(&node).is_some_and(is_idle) && !self.nodes[node.index()].is_gathering {
             let mut store = audit.stores.remove(&node).expect("it is idle");
@@ -221,7 +222,7 @@ impl World {
                 None => _ = audit.stores.insert(node, store),
             }
         }
-        self.restart_audit = Some(audit);
+        self.audits.restarts = Some(audit);
     }
 
     /// Whether a fault may have made the disk differ from what this boot has read and written.
@@ -249,20 +250,20 @@ impl World {
         audit: &RestartAudit,
     ) -> Option<StoreCopy> {
         let is_power_failure = death == Death::Power;
-        let disk = &self.disks[node.index()];
+        let disk = &self.storage.disks[node.index()];
         if audit.silently_struck.contains(&node)
             || self.has_unknown_damage(node, store.life)
             || (is_power_failure && store.is_open_postponed)
-            || disk.visible_names(&self.store_root).count() > MAX_FILES
+            || disk.visible_names(&self.storage.store_root).count() > MAX_FILES
         {
             return None;
         }
         let machine = if is_power_failure {
             let mut disk = disk.clone();
             disk.power_failure(&mut |_| false);
-            copy_files(&disk, &self.store_root)?
+            copy_files(&disk, &self.storage.store_root)?
         } else {
-            copy_files(disk, &self.store_root)?
+            copy_files(disk, &self.storage.store_root)?
         };
         let now = self.now();
         let clock = &self.nodes[node.index()].clock;
@@ -282,7 +283,7 @@ impl World {
     }
 
     pub(super) fn report_restarts(&mut self, outcome: &mut Outcome) {
-        let Some(audit) = self.restart_audit.take() else { return };
+        let Some(audit) = self.audits.restarts.take() else { return };
         outcome.violations.extend(audit.violations.into_iter().take(MOST_VIOLATIONS_PER_INVARIANT));
         cases::add_to_outcome(outcome, RESTART.id, audit.counts);
     }

@@ -28,7 +28,7 @@ impl ExposedResults {
 impl World {
     #[inline]
     pub(super) fn note_result(&mut self, event: &Event<'_>) {
-        if let Some(results) = &mut self.results
+        if let Some(results) = &mut self.faults.results
             && matches!(event, Event::Seen { .. } | Event::FrameSent { .. })
             && results.events.holds(event.number())
             && let (Some(node), _) = event.place()
@@ -41,7 +41,7 @@ impl World {
     /// Counts one new result, and starts the faults that wait for it. Returns whether there was one.
     #[inline]
     pub(super) fn count_result(&mut self) -> bool {
-        let Some(results) = &mut self.results else { return false };
+        let Some(results) = &mut self.faults.results else { return false };
         let Some(&(node, life)) = results.uncounted.iter().next() else { return false };
         results.uncounted.remove(&(node, life));
         let count = results.counts.entry((node, life)).or_default();

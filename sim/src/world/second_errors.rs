@@ -51,7 +51,7 @@ impl World {
 
     /// Fails an operation that is being submitted, if the node's second error waits for it.
     pub(super) fn apply_second_error(&mut self, call: &mut DiskCallMeta) {
-        if self.quiesced || call.effect.fault.is_some() {
+        if self.faults.have_ended || call.effect.fault.is_some() {
             return;
         }
         if let Some(fault) = self.take_second_error(call) {
@@ -65,7 +65,7 @@ impl World {
         let node = &mut self.nodes[call.node.index()];
         let operation = call.request.operation();
         if operation == DiskOperation::Read {
-            let disk = &self.disks[call.node.index()];
+            let disk = &self.storage.disks[call.node.index()];
             return node.note_read_error.take_if(|_| disk.files_of(&call.request).split('/').any(is_note));
         }
         let error = node.second_error.as_mut().filter(|error| error.operation == operation)?;

@@ -2,38 +2,32 @@
 //!
 //! The type of that queue is `Timeline`. It holds what is still due, unlike the timeline in a report.
 
+use super::audits::Audits;
 use super::completions::Slots;
 use super::crash_points::CrashPointLister;
-use super::disk::{Disk, DiskConfig};
+use super::end::RunEnd;
+use super::events::Meters;
 use super::faults::ActiveFaults;
 use super::lifecycle::NodeState;
-use super::liveness::{Liveness, Recovery};
-use super::network::Network;
+use super::links::Links;
+use super::liveness::Liveness;
 use super::nondeterminism::InjectedNondeterminism;
 use super::options::RunOptions;
 use super::pacer::Pacer;
 use super::probe::Probe;
 use super::ready_tasks::ReadyTasks;
-use super::record::LinkDelays;
-use super::resources::ResourceAudit;
 use super::results::ExposedResults;
+use super::storage::Storage;
+use super::tasks::Tasks;
 use super::timeline::{QueueEntry, Timeline};
-use super::view::Explanations;
-use super::{DATA_DIRECTORY, Shared, World};
+use super::{Shared, World};
 use crate::executor;
-use crate::invariants::About;
-use crate::invariants::of_world::{RESOURCES, RESTART};
 use crate::ledger::actor::Actor;
 use crate::ledger::{Ledger, LedgerOptions};
 use crate::metrics::{CapacityMeter, Meter};
 use crate::plan::{Plan, PlanError, When};
 use crate::protection::Setup;
-use crate::sorted::SortedMap;
 use crate::units::{NodeId, SimTime};
-use bytes::Bytes;
-use groundhog_engine::host::disk::DiskPath;
-use groundhog_engine::store::frame;
-use groundhog_engine::store::name::FileName;
 use std::sync::{Arc, Mutex};
 
 impl World {
@@ -63,59 +57,38 @@ impl World {
         let lanes = readers.names.lanes;
         let meter = instrument.map(|instrument| Meter::new(instrument, &plan, pacer.window.clone(), lanes));
         let ledger = Ledger::new(readers, unhashed, sink);
-        let is_checked = |about: About| {
-            plan.protection.vocabulary().invariants.contains(&about)
-                && selected_invariants.takes(about.id, about.kind)
-        };
-        let resource_audit = is_checked(RESOURCES).then(ResourceAudit::default);
-        let restart_audit = is_checked(RESTART).then(Box::default);
+        let capacity = CapacityMeter::new(&plan, pacer.window.clone());
+        let results = ExposedResults::new(&plan, probe.is_some(), externally_visible_events);
         let world = Arc::new_cyclic(|shared| {
             Mutex::new(Some(Box::new(World {
                 protection_state,
-                shared: shared.clone(),
-                ready_tasks: ReadyTasks::new(options.poll_budget, ledger.needs_actor()),
-                executor,
-                timeline: Timeline::default(),
-                nodes,
-                disks: plan.nodes.iter().map(|_| new_disk(&plan, &store_root)).collect(),
-                network: Network::new(plan.seed, plan.nodes.len(), &plan.links),
-                held_frames: SortedMap::new(),
-                ineffective: Default::default(),
-                faults: ActiveFaults::new(&plan),
-                ledger,
-                meter,
-                capacity: CapacityMeter::new(&plan, pacer.window.clone()),
-                pacer,
-                clock_changes: 0,
-                disk_calls: Slots::default(),
-                latest_large_write: Bytes::new(),
-                disk_queues: SortedMap::new(),
-                timers: Slots::default(),
-                unnoticed_closes: Slots::default(),
-                quiesced: false,
-                recovery: Recovery::new(&plan),
-                link_delays: LinkDelays::default(),
-                explanations: Explanations::default(),
-                resource_audit,
-                restart_audit,
-                has_instant_boots: plan.protection.has_instant_boots(&plan),
-                drain: None,
-                liveness: Liveness::new(&plan, &selected_invariants),
-                unseen_recoveries: Vec::new(),
-                message_log: None,
-                is_abandoned: false,
-                progress_at: SimTime(0),
-                last_arrival_due: SimTime(0),
-                ended: false,
-                actor: Actor::World("nothing was due yet"),
-                nondeterminism: nondeterminism.map(Arc::new),
-                store_root,
-                failure: None,
-                node_copier: None,
                 #[cfg(feature = "external")]
                 parts: Default::default(),
-                results: ExposedResults::new(&plan, probe.is_some(), externally_visible_events),
+                timeline: Timeline::default(),
+                nodes,
+                tasks: Tasks {
+                    shared: shared.clone(),
+                    ready: ReadyTasks::new(options.poll_budget, ledger.needs_actor()),
+                    executor,
+                    actor: Actor::World("nothing was due yet"),
+                },
+                timers: Slots::default(),
+                storage: Storage::new(&plan, store_root),
+                links: Links::new(&plan),
+                faults: ActiveFaults::new(&plan, results, nondeterminism),
+                pacer,
+                end: RunEnd::default(),
+                ledger,
+                audits: Audits::new(&plan, &selected_invariants),
+                liveness: Liveness::new(&plan, &selected_invariants),
+                meters: Meters {
+                    messages: meter,
+                    capacity,
+                    unseen_recoveries: Vec::new(),
+                    message_log: None,
+                },
                 lister: probe.map(|probe| Box::new(CrashPointLister::new(probe, externally_visible_events))),
+                node_copier: None,
                 plan,
             })))
         });
@@ -147,26 +120,4 @@ impl World {
         self.timeline.schedule(SimTime::from_us(self.plan.quiesce_us), QueueEntry::Quiesce);
         self.timeline.schedule(SimTime::from_us(self.plan.end_us), QueueEntry::End);
     }
-}
-
-/// A node's disk before its first boot.
-pub(super) fn new_disk(plan: &Plan, store_root: &DiskPath) -> Disk {
-    let capacity = plan.profile.disk_capacity_bytes;
-    let mut disk = Disk::new(DiskConfig {
-        profile: plan.profile.disk,
-        capacity_bytes: (capacity > 0).then_some(capacity),
-        directories: vec![DiskPath::new(DATA_DIRECTORY)],
-        // The disk labels each version of a file with this tag: the version number in a record's header.
-        tag: |bytes| frame::check(bytes).ok().map(|header| header.generation.0),
-    });
-    // Count the records of the store for its metrics.
-    disk.count_files(store_root.clone(), |name| matches!(FileName::parse(name), FileName::Record(_)));
-    if let Some(model) = plan.disk_model() {
-        disk.set_model(model, plan.seed);
-    }
-    disk.set_crash_model(plan.crash_model());
-    if plan.profile.disk_ignores_case {
-        disk.ignore_case();
-    }
-    disk
 }

@@ -1,11 +1,12 @@
 //! Wraps every task in a [`NodeTask`], which counts polls, detects livelock, catches panics and stops the
 //! task when its node crashes.
 
-use super::Shared;
 use super::machine::SimMachine;
 use super::panics::last_panic;
 use super::processor::PlacedWork;
 use super::ready_tasks::{ReadyTasks, increment, replace_flag};
+use super::{Shared, World};
+use crate::executor;
 use crate::ledger::actor::{Actor, Task};
 use crate::outcome::LastPoll;
 use crate::units::{Life, NodeId, SimTime};
@@ -13,8 +14,19 @@ use futures_util::future::BoxFuture;
 use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::task::{Context, Poll, Wake, Waker};
+
+/// What the world needs to start tasks and to wait for them.
+pub(super) struct Tasks {
+    /// The world's reference to itself, from which it creates [`Shared`] handles.
+    pub shared: Weak<Mutex<Option<Box<World>>>>,
+    pub ready: Arc<ReadyTasks>,
+    pub executor: executor::Handle,
+    /// What a timeline names as the cause of an event: the task being polled, or else the latest queue entry.
+    /// Tracked only if the ledger lists its events for a timeline.
+    pub actor: Actor,
+}
 
 /// The state that an incarnation's tasks share with the world.
 #[derive(Debug, Default)]
@@ -193,7 +205,7 @@ impl Future for NodeTask {
         // duration of the poll.
         let previous_actor = tracks_task.then(|| {
             let actor = Actor::Task { node: self.node, life: self.life, task: self.task };
-            self.shared.with(|world| std::mem::replace(&mut world.actor, actor))
+            self.shared.with(|world| std::mem::replace(&mut world.tasks.actor, actor))
         });
         self.incarnation.set_latest_work(self.latest_work);
         let poll = self.poll_future();
@@ -205,7 +217,7 @@ impl Future for NodeTask {
             }
         }
         if let Some(previous_actor) = previous_actor {
-            self.shared.with(|world| world.actor = previous_actor);
+            self.shared.with(|world| world.tasks.actor = previous_actor);
         }
         self.task_waker.ready_tasks.wake_driver_if_idle();
         poll

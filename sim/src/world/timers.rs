@@ -82,7 +82,7 @@ impl World {
         let state = &mut self.nodes[node.index()];
         // A real task runs on one core at a time, which matters if capacity is measured. Other runs let its
         // work overlap, because the stored cases of releases depend on that timing.
-        let previous = if self.capacity.has_steady_traffic() {
+        let previous = if self.meters.capacity.has_steady_traffic() {
             state.incarnation.latest_work()
         } else {
             PlacedWork::default()
@@ -93,7 +93,7 @@ impl World {
         // The work may queue for a core first. Only the time on the core counts for the capacity metrics.
         let slowed_ns = cost_ns.saturating_mul(state.processor.slowdown_factor());
         let starts_at = SimTime(ends_at.0.saturating_sub(slowed_ns));
-        self.capacity.use_core(node, starts_at..ends_at);
+        self.meters.capacity.use_core(node, starts_at..ends_at);
         if let Some(fault) = state.processor.slowed_by() {
             // Record that a fault delays this node until `ends_at`, so that invariants can allow for it.
             state.fault_record.delays.extend(ends_at);
@@ -155,7 +155,7 @@ impl World {
     pub(super) fn node_whose_pause_delays(&mut self, entry: QueueEntry) -> Option<NodeId> {
         match entry {
             QueueEntry::Timer(key) => self.timers.meta(key).map(|timer| timer.node),
-            QueueEntry::Disk(key) => self.disk_calls.meta(key).map(|meta| meta.node),
+            QueueEntry::Disk(key) => self.storage.calls.meta(key).map(|meta| meta.node),
             QueueEntry::Deliver { to, .. } => Some(to),
             QueueEntry::Notice { node, .. } => Some(node),
             QueueEntry::Own { node, .. } => node,

@@ -1,9 +1,12 @@
 //! Implements [`View`], the invariants' read-only access to the simulated disks and nodes. The trait
 //! documents each method.
 
+use super::audits::Audits;
 use super::disk::{Disk, FileBytes};
 use super::lifecycle::NodeState;
+use super::links::Links;
 use super::record::{LinkDelays, NodeRecord};
+use super::storage::Storage;
 use crate::invariants::{
     ClockSpan, Effect, Explanation, FileId, FileVersion, LoadedRecord, RecordImage, StoreUse, View,
 };
@@ -42,14 +45,15 @@ impl<'a> DiskView<'a> {
         Self { disks, nodes, root, link_delays: None, explanations: None }
     }
 
-    /// Adds the part of the fault record that belongs to no single node: the delays that faults caused on
-    /// links. Also adds the list that collects the invariants' explanations.
-    pub(super) const fn with_fault_record(
-        self,
-        link_delays: &'a LinkDelays,
-        explanations: &'a Explanations,
+    /// Takes the parts of a world one by one, so that the ledger can change while it reads them.
+    pub(super) fn of_world(
+        storage: &'a Storage,
+        nodes: &'a [NodeState],
+        links: &'a Links,
+        audits: &'a Audits,
     ) -> Self {
-        Self { link_delays: Some(link_delays), explanations: Some(explanations), ..self }
+        let view = Self::new(&storage.disks, nodes, &storage.store_root);
+        Self { link_delays: Some(&links.delays), explanations: Some(&audits.explanations), ..view }
     }
 
     fn fault_record(&self, node: NodeId) -> Option<&NodeRecord> {

@@ -68,7 +68,7 @@ fn of_failed_commit(world: &World, retry: &FailedRetry) -> Option<Reason> {
         return Some(Reason::NoSpace);
     }
     // It has waited behind a batch that had already run out of space.
-    world.recovery.node(retry.node).is_stalled_for_space().then_some(Reason::Temporary)
+    world.liveness.recovery.node(retry.node).is_stalled_for_space().then_some(Reason::Temporary)
 }
 
 fn has_durable_counter(image: &RecordImage) -> bool {

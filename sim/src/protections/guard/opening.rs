@@ -104,7 +104,8 @@ pub(super) async fn open(peer: &Peer, settings: &Config, config: GuardConfig) ->
 }
 
 fn has_found_disk_full(peer: &Peer) -> bool {
-    peer.node.shared().with(|world| world.recovery.node(peer.id()).lacked_space_in) == Some(peer.life())
+    peer.node.shared().with(|world| world.liveness.recovery.node(peer.id()).lacked_space_in)
+        == Some(peer.life())
 }
 
 /// The content of a file of the store, or `None` if it does not exist.

@@ -28,7 +28,6 @@ pub(crate) mod saboteur;
 #[cfg(any(feature = "streams", feature = "guard"))]
 pub(crate) mod space;
 
-pub(super) use nodes::Recovery;
 pub(crate) use nodes::{ROLLBACK_REFUSED, stored_state_subject};
 pub(crate) use reasons::{FailedRetry, Reason, Symptom, has_read_corruption};
 pub(crate) use rest::{Answer, Visit, visitor_keys};
@@ -65,6 +64,7 @@ pub(crate) type Excused = SortedSet<(NodeId, Reason)>;
 
 #[derive(Default)]
 pub(crate) struct Liveness {
+    pub recovery: nodes::Recovery,
     routes: routes::Routes,
     extra_messages: extra_messages::ExtraMessages,
     retries: Option<retries::Retries>,
@@ -83,7 +83,7 @@ pub(crate) struct Liveness {
 
 impl Liveness {
     pub(super) fn new(plan: &Plan, selection: &InvariantSelection) -> Box<Self> {
-        let mut liveness = Box::<Self>::default();
+        let mut liveness = Box::new(Self { recovery: nodes::Recovery::new(plan), ..Self::default() });
         let mut applicable = vec![READY];
         if plan.protection.vocabulary().invariants.contains(&DELIVERS) {
             applicable.push(DELIVERS);
@@ -136,7 +136,7 @@ impl World {
         self.check_readiness();
         self.liveness.outcome_of_work = Some(self.outcome_of_work(None));
         self.liveness.suspended_lister = self.lister.take();
-        self.ended = self.failure.is_some();
+        self.end.has_come = self.end.failure.is_some();
         let checks_rest = self.liveness.rest.is_some();
         if !checks_rest {
             self.copy_node_at_end();
@@ -146,7 +146,7 @@ impl World {
         if checks_rest || self.liveness.findings.contains_key(&DELIVERS.id) {
             self.begin_retries();
         } else {
-            self.ended = true;
+            self.end.has_come = true;
         }
     }
 
@@ -203,7 +203,7 @@ impl World {
             }
             None => self.outcome_of_work(cut),
         };
-        self.ended = true;
+        self.end.has_come = true;
         self.protection().stop_processes(self);
         outcome.violations.append(&mut self.liveness.violations);
         outcome.violations.extend(self.ledger.take_late_violations());

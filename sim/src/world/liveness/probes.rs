@@ -54,7 +54,7 @@ impl World {
             self.timeline.schedule(first_at, QueueEntry::Probe(index));
             all.push(series);
         }
-        let (outages, _) = self.meter.as_mut().expect("the first run had outages").outages();
+        let (outages, _) = self.meters.messages.as_mut().expect("the first run had outages").outages();
         outages.has_probes = true;
         let probes = Probes { unfinished: all.len(), series: all, deadline: None };
         self.liveness.probes = Some(probes);
@@ -66,13 +66,13 @@ impl World {
 
     pub(super) fn await_probes(&mut self) {
         self.probes().deadline = Some(self.now().plus_ns(self.every_lifetime_ns()));
-        self.ended = self.probes().unfinished == 0;
+        self.end.has_come = self.probes().unfinished == 0;
     }
 
     /// Ends a series, or sends its next probe.
     pub(in crate::world) fn continue_probes(&mut self, index: u32) {
         let now = self.now();
-        let (Some(probes), Some(meter)) = (&mut self.liveness.probes, &mut self.meter) else {
+        let (Some(probes), Some(meter)) = (&mut self.liveness.probes, &mut self.meters.messages) else {
             unreachable!("this is the second run")
         };
         let series = &mut probes.series[index as usize];
@@ -83,7 +83,7 @@ impl World {
         let is_served = outages.has_served(flow, newest_failed.at) && !has_failed_probe;
         if is_served || probes.deadline.is_some_and(|deadline| now > deadline) {
             probes.unfinished -= 1;
-            self.ended = probes.unfinished == 0 && probes.deadline.is_some();
+            self.end.has_come = probes.unfinished == 0 && probes.deadline.is_some();
             return;
         }
         // A later fault can take an outage over. The time that it lasts is no recovery.

@@ -26,13 +26,14 @@ impl World {
     /// The number of nodes that are not ready and may only need more time.
     pub(in crate::world) fn recovering_nodes(&self) -> u64 {
         let starting = self.expected_nodes().filter(|node| !self.is_ready(*node));
-        starting.filter(|node| self.recovery.node(*node).restarts < MAX_AWAITED_RESTARTS).count() as u64
+        starting.filter(|node| self.liveness.recovery.node(*node).restarts < MAX_AWAITED_RESTARTS).count()
+            as u64
     }
 
     /// How long a node waits after a failed start. A disk can stay full for days, so the wait then grows, as that of a
     /// service manager does.
     pub(in crate::world) fn reopen_delay_us(&self, node: NodeId) -> u64 {
-        let recovery = self.recovery.node(node);
+        let recovery = self.liveness.recovery.node(node);
         if self.protection().is_external() && recovery.restarts > MAX_PROMPT_RESTARTS {
             // The last one still comes just before the end.
             let remaining_us = self.plan.end_us.saturating_sub(self.now().as_us());
@@ -54,7 +55,7 @@ impl World {
     }
 
     fn report_unready(&mut self, node: NodeId) {
-        let recovery = self.recovery.node(node);
+        let recovery = self.liveness.recovery.node(node);
         let symptom = match recovery.open_failure {
             Some(reason) if recovery.restarts > 0 => {
                 format!("it failed to start {} ({reason})", counted(recovery.restarts.into(), "time"))

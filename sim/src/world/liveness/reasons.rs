@@ -79,7 +79,7 @@ impl FailedRetry {
 
     /// Whether the node's disk has run out of space since the retry was sent.
     pub(crate) fn has_lacked_space(&self, world: &World) -> bool {
-        world.recovery.node(self.node).lacked_space_at >= Some(self.sent_at)
+        world.liveness.recovery.node(self.node).lacked_space_at >= Some(self.sent_at)
     }
 
     /// Whether the node has served another route since the latest wait for lifetimes, which can have filled a table.
@@ -106,7 +106,7 @@ pub(crate) fn has_read_corruption(view: &dyn View, node: NodeId) -> bool {
 impl World {
     /// Why a node that is not ready may stay so.
     pub(super) fn reason_to_be_unready(&self, node: NodeId) -> Option<Reason> {
-        let recovery = self.recovery.node(node);
+        let recovery = self.liveness.recovery.node(node);
         // A panic has the same effect, but another invariant reports that.
         let was_stopped = !self.is_up(node) && recovery.open_failure.is_none();
         if was_stopped || !self.protection().boots(self, node) {
@@ -119,14 +119,14 @@ impl World {
             // A built-in store opens whatever its damage. Only a boot counter, which is outside it, must be intact.
             let damage = self.view().damage_read(node, recovery.failed_boot?);
             let is_outside =
-                damage.iter().any(|effect| effect.path.parent().as_ref() != Some(&self.store_root));
+                damage.iter().any(|effect| effect.path.parent().as_ref() != Some(&self.storage.store_root));
             is_outside.then_some(Reason::Damaged)
         }
     }
 
     /// Why this retry may fail, and the node that has the reason.
     pub(super) fn reason_to_fail(&self, retry: &FailedRetry) -> Option<(NodeId, Reason)> {
-        let lacks_space = |node: &NodeId| self.recovery.node(*node).lacks_space_to_start();
+        let lacks_space = |node: &NodeId| self.liveness.recovery.node(*node).lacks_space_to_start();
         if let Some(node) = [retry.from, retry.to].into_iter().find(lacks_space) {
             return Some((node, Reason::NoSpace));
         }
@@ -152,7 +152,7 @@ impl World {
     pub(crate) fn likely_reason(&self, sender: NodeId, node: NodeId) -> Option<Reason> {
         let mut suspects = [node, sender].into_iter().chain(self.protection().server(&self.plan));
         suspects.find_map(|suspect| {
-            let recovery = self.recovery.node(suspect);
+            let recovery = self.liveness.recovery.node(suspect);
             if recovery.is_stalled_for_space() {
                 Some(Reason::NoSpace)
             } else if has_read_corruption(&self.view(), suspect) {

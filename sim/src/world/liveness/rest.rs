@@ -84,7 +84,7 @@ impl Node {
     /// least a second, which also refills any quota.
     pub(crate) async fn wait_until_idle(&self) {
         let is_busy =
-            |world: &mut World| world.disk_calls.open_slots().any(|(_, call)| call.node == self.id());
+            |world: &mut World| world.storage.calls.open_slots().any(|(_, call)| call.node == self.id());
         loop {
             self.host().sleep(Duration::from_secs(1)).await;
             if self.alive(is_busy) != Some(true) {
@@ -123,7 +123,7 @@ impl World {
             Some(_) => {
                 self.timeline.schedule(self.now().plus_ns(self.every_lifetime_ns()), QueueEntry::Visit)
             }
-            None => self.ended = true,
+            None => self.end.has_come = true,
         }
     }
 
@@ -149,7 +149,7 @@ impl World {
         for node in hanging {
             self.report_unrest(node, "never answered a new sender");
         }
-        self.ended = self.rest().visited.is_empty();
+        self.end.has_come = self.rest().visited.is_empty();
     }
 
     fn start_visit(&mut self, node: NodeId) {
@@ -171,7 +171,7 @@ impl World {
             (None, _) => self.liveness.count(REST, None),
         }
         self.rest().visited.remove(&node);
-        self.ended = self.rest().visited.is_empty();
+        self.end.has_come = self.rest().visited.is_empty();
     }
 
     fn report_unrest(&mut self, node: NodeId, problem: &str) {

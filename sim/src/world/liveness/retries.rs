@@ -15,7 +15,7 @@ use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{MessageId, NodeId, Route, SimTime};
 use crate::words::{counted, round_time};
 use crate::world::timeline::QueueEntry;
-use crate::world::{World, drain};
+use crate::world::{World, end};
 use std::cell::RefCell;
 
 const SECOND_NS: u64 = 1_000_000_000;
@@ -168,10 +168,10 @@ impl Retries {
 
 impl World {
     pub(super) fn begin_retries(&mut self) {
-        self.network.make_perfect();
+        self.links.network.make_perfect();
         // The three long waits together give a program as much time as its backlog has had.
         let settle_ns = (self.plan.end_us - self.plan.quiesce_us).saturating_mul(1_000);
-        let mut lifetimes_ns = settle_ns.max(drain::MIN_TIMEOUT_NS) / 3;
+        let mut lifetimes_ns = settle_ns.max(end::MIN_TIMEOUT_NS) / 3;
         if !self.has_hidden_state() {
             lifetimes_ns = lifetimes_ns.max(self.every_lifetime_ns());
         }
@@ -251,7 +251,7 @@ impl World {
                 .is_some_and(|failure| self.likely_reason(route.from, failure.node) == Some(Reason::Clock))
         });
         let waited_ns = self.now().0 - retries.began_at.0;
-        let polls = self.ready_tasks.polls();
+        let polls = self.tasks.ready.polls();
         let polls_before = *self.liveness.retries.as_mut()?.polls_before_clock_wait.get_or_insert(polls);
         let is_affordable = polls - polls_before < MAX_POLLS_FOR_CLOCK && waited_ns < MAX_WAIT_MS * 1_000_000;
         (is_ahead && is_affordable).then_some(waited_ns / 2)
@@ -340,7 +340,7 @@ impl World {
                 _ if series.sent == 0 => self.liveness.count(DELIVERS, Some(Reason::Settings)),
                 Some(Failure { node, reason: Some(reason), .. }) => self.liveness.excuse_route(node, reason),
                 // Mail waits for its receiver to start, so nothing fails.
-                None if self.recovery.node(route.to).lacks_space_to_start() => {
+                None if self.liveness.recovery.node(route.to).lacks_space_to_start() => {
                     self.liveness.excuse_route(route.to, Reason::NoSpace);
                 }
                 _ => self.report_unserved(route, &series, began_at),

@@ -124,7 +124,7 @@ impl World {
         origin: EffectOrigin,
         change: impl FnOnce(&mut Disk) -> T,
     ) -> T {
-        let disk = &mut self.disks[node.index()];
+        let disk = &mut self.storage.disks[node.index()];
         disk.set_effect_origin(origin);
         let result = change(disk);
         for effect in disk.take_effects() {

@@ -11,7 +11,7 @@ use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskErrorKind};
 impl World {
     /// Executes an operation that is due, and records what its fault did and what it read.
     pub(in crate::world) fn execute_recorded(&mut self, key: SlotKey) -> Result<DiskAnswer, DiskError> {
-        let call = self.disk_calls.meta(key).expect("the slot is open");
+        let call = self.storage.calls.meta(key).expect("the slot is open");
         let &mut DiskCallMeta { node, struck_by, slowed, .. } = call;
         let fault = call.effect.fault;
         let failed_by = call.failed_by.or(struck_by);

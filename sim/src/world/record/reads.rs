@@ -165,7 +165,7 @@ impl World {
         answer: &Result<DiskAnswer, DiskError>,
         failure: Option<Effect>,
     ) {
-        let disk = &self.disks[node.index()];
+        let disk = &self.storage.disks[node.index()];
         let is_opening = self.nodes[node.index()].status == Status::Opening;
         let operation = request.operation();
         let is_read = matches!(
@@ -189,7 +189,9 @@ impl World {
         if is_opening {
             let reads = &mut self.nodes[node.index()].fault_record.reads;
             match (operation, answer) {
-                (DiskOperation::List, Ok(answer)) if path == self.store_root => reads.list_store(answer),
+                (DiskOperation::List, Ok(answer)) if path == self.storage.store_root => {
+                    reads.list_store(answer)
+                }
                 _ => reads.note_answer(operation, &path, answer, &damage),
             }
         }
@@ -199,7 +201,7 @@ impl World {
     /// Records that a starting node has read all damage on its disk. A program that starts from a snapshot of
     /// its disk does that without any read operation.
     pub(in crate::world) fn record_inspection(&mut self, node: NodeId) {
-        let disk = &self.disks[node.index()];
+        let disk = &self.storage.disks[node.index()];
         if self.nodes[node.index()].status == Status::Opening && disk.has_effects() {
             self.record_damage_read(node, disk.all_visible_damage());
         }

@@ -139,7 +139,7 @@ impl StreamsWorld<'_> {
         let needed =
             if let StoreEdit::Act(StoreAct::Rename { .. }) = edit { &names[..1] } else { &names[..] };
         if needed.iter().any(|name| self.disk(node).visible(&record_path(&root, *name)).is_none()) {
-            self.ineffective.faults.insert(fault);
+            self.faults.ineffective.faults.insert(fault);
         }
         if !self.is_up(node) {
             // The operator remounts a file system that has turned read-only. `prepare_boot` does that, as at

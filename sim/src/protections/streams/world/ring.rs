@@ -176,7 +176,7 @@ impl StreamsWorld<'_> {
     /// Makes the node a member and boots it, unless it is a member already.
     pub(super) fn join(&mut self, node: NodeId) {
         let was_member = std::mem::replace(&mut self.node_state(node).should_run, true);
-        self.ineffective.is_current_action = was_member;
+        self.faults.ineffective.is_current_action = was_member;
         if !was_member {
             self.record_observed(&Observed::Joined { node });
             let now = self.now();
@@ -188,7 +188,7 @@ impl StreamsWorld<'_> {
     /// its mail. Otherwise it crashes.
     pub(super) fn leave(&mut self, node: NodeId, hand_off: bool) {
         let was_member = std::mem::replace(&mut self.node_state(node).should_run, false);
-        self.ineffective.is_current_action = !was_member;
+        self.faults.ineffective.is_current_action = !was_member;
         if !was_member {
             return;
         }

@@ -116,7 +116,7 @@ impl StreamsWorld<'_> {
         if self.give_to_holder(sender, &QueuedFrame { message: None, bytes, tag }) {
             self.count_attack(attacks::MAIL_FLOOD, Site::Node(to));
         } else {
-            self.ineffective.is_current_action = true;
+            self.faults.ineffective.is_current_action = true;
         }
     }
 

@@ -20,7 +20,7 @@ impl StreamsWorld<'_> {
         let node = action.node;
         let account = self.account_of(node);
         if matches!(act, MailAct::Lose {} | MailAct::LoseOne {} | MailAct::Unreachable { .. }) {
-            self.ineffective.is_current_action = self.carriers_holding_for(node).is_empty();
+            self.faults.ineffective.is_current_action = self.carriers_holding_for(node).is_empty();
         }
         match *act {
             // All carriers lose the node's mail.

@@ -55,7 +55,7 @@ impl StreamsWorld<'_> {
     ) -> bool {
         if !self.is_ready(node) || self.volatile(node).shutdown.is_some() {
             let fault = self.plan.faults[index].id;
-            self.ineffective.faults.insert(fault);
+            self.faults.ineffective.faults.insert(fault);
             self.end_fault(index);
             return false;
         }

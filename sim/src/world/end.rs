@@ -1,5 +1,5 @@
-//! Draining: a run continues past its planned end while it has unfinished work, to tell a slow system from a
-//! stuck one.
+//! Decides when a run ends. It *drains* first: it continues past its planned end while it has
+//! unfinished work, to tell a slow system from a stuck one.
 //!
 //! Finishing work is *progress*, and a run is stuck once it has been idle for a timeout without any. The
 //! invariants then report the unresolved messages as lost without a cause.
@@ -26,6 +26,19 @@ const INTERVAL_DIVISOR: u64 = 16;
 
 /// A run ends after ten simulated years even if it is still making progress.
 const TIME_LIMIT: SimTime = SimTime(10 * 365 * 86_400 * 1_000_000_000);
+
+#[derive(Default)]
+pub(crate) struct RunEnd {
+    pub(super) has_come: bool,
+    /// Present once the run has passed its planned end with unfinished work.
+    pub(super) drain: Option<Drain>,
+    /// The latest time given to [`World::await_until`].
+    progress_at: SimTime,
+    /// Whether the run ended with work in progress, which is then not a violation.
+    pub(super) is_abandoned: bool,
+    /// Why the run was aborted, such as the message of a panic in the simulator.
+    pub failure: Option<String>,
+}
 
 /// The state of a run that has passed its planned end.
 pub(super) struct Drain {
@@ -56,6 +69,29 @@ fn timeout_ns(plan: &Plan) -> u64 {
 }
 
 impl World {
+    /// Ends the run without an outcome. The first cause is reported.
+    pub(crate) fn abort(&mut self, cause: String) {
+        self.end.failure.get_or_insert(cause);
+        self.end.has_come = true;
+    }
+
+    #[cfg(feature = "external")]
+    pub(crate) const fn is_aborted(&self) -> bool {
+        self.end.failure.is_some()
+    }
+
+    /// Ends the run if it has a violation and its faults have ended. In a minimal case, only the invariant
+    /// that it shows counts.
+    #[cfg(feature = "external")]
+    pub(crate) fn end_if_failed(&mut self) {
+        let counts = |invariant: &str| self.plan.shows.as_ref().is_none_or(|shown| shown == invariant);
+        let has_failed = self.ledger.violations().iter().any(|violation| counts(violation.invariant));
+        if has_failed && self.now().as_us() >= self.plan.quiesce_us {
+            self.end.is_abandoned = true;
+            self.end.has_come = true;
+        }
+    }
+
     /// The number of messages that are neither decided nor lost.
     pub(crate) fn backlog(&self) -> u64 {
         self.ledger.backlog()
@@ -63,17 +99,17 @@ impl World {
 
     /// Records progress at `at`, which is now or the end of a wait that the protection has scheduled.
     pub(crate) fn await_until(&mut self, at: SimTime) {
-        self.progress_at = self.progress_at.max(at);
+        self.end.progress_at = self.end.progress_at.max(at);
     }
 
     /// Accounts for the time from the previous queue entry to the one that is about to be processed.
     #[inline]
     pub(super) fn count_idle_time(&mut self, previous: SimTime) {
-        let Some(drain) = &mut self.drain else { return };
-        if self.progress_at >= previous {
+        let Some(drain) = &mut self.end.drain else { return };
+        if self.end.progress_at >= previous {
             drain.idle_ns = 0;
         }
-        let waited_ns = self.timeline.now().0.saturating_sub(previous.max(self.progress_at).0);
+        let waited_ns = self.timeline.now().0.saturating_sub(previous.max(self.end.progress_at).0);
         drain.idle_ns += if self.timeline.is_hardware_busy() {
             waited_ns.min(drain.timeout_ns / WAITS_PER_TIMEOUT)
         } else {
@@ -91,7 +127,7 @@ impl World {
             return self.end_work();
         }
         let now = self.now();
-        let drain = self.drain.get_or_insert_with(|| Drain {
+        let drain = self.end.drain.get_or_insert_with(|| Drain {
             began_at: now,
             initial_backlog: backlog,
             lowest_unfinished: unfinished,
@@ -102,13 +138,13 @@ impl World {
             drain.lowest_unfinished = unfinished;
             drain.idle_ns = 0;
         }
-        let is_stuck = now > self.progress_at && drain.idle_ns >= drain.timeout_ns;
-        self.is_abandoned = !is_stuck && now >= TIME_LIMIT;
+        let is_stuck = now > self.end.progress_at && drain.idle_ns >= drain.timeout_ns;
+        self.end.is_abandoned = !is_stuck && now >= TIME_LIMIT;
         if is_stuck {
             return self.end_work();
         }
-        if self.is_abandoned {
-            self.ended = true;
+        if self.end.is_abandoned {
+            self.end.has_come = true;
             return;
         }
         let interval_ns = ((now.0 - drain.began_at.0) / INTERVAL_DIVISOR).max(MIN_INTERVAL_NS);
