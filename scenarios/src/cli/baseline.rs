@@ -17,7 +17,7 @@ use crate::support::file_names::{hashed_stem, stem_among};
 use crate::support::print::text::{self, wrapped};
 use crate::support::registration::repository_folder;
 use crate::support::simulate::RunSettings;
-use crate::support::target::Target;
+use crate::support::targets::Target;
 use crate::support::{Result, external};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};

@@ -8,7 +8,7 @@ use crate::runner::exit::{claim_folder, exit_on_interrupt, is_within, print_fail
 use crate::support::invocation::current_command_line;
 use crate::support::print::text;
 use crate::support::simulate::RunSettings;
-use crate::support::{Result, target};
+use crate::support::{Result, targets};
 use clap::Args;
 use groundhog_reports::{
     Comparison, Exit, Failure, Measured, Side, compare, counted, exit, labelled, measured, one_line,
@@ -156,7 +156,7 @@ fn find_divergence(comparison: &Comparison<'_>, after: &[Measured], program: &Pa
         after.iter().find(|result| result.scenario == scenario).and_then(|result| result.plan.as_ref());
     let plan = match saved_plan {
         Some(plan) => Plan::from_json(plan)?,
-        None => target::find(scenario, &[])?.remove(0).plan(seed, &[]),
+        None => targets::find(scenario, &[])?.remove(0).plan(seed, &[]),
     };
     let compared = exit_on_interrupt(&current_command_line(), || {
         check::event_by_event(program, &plan, &RunSettings::default())

@@ -5,12 +5,14 @@ use crate::runner::corpus::{self, Corpus, RegressionCase};
 use crate::runner::exit::{exit_on_interrupt, print_answer, print_failures, print_with_statistics};
 use crate::runner::options::Jobs;
 use crate::support::Result;
+use crate::support::arguments::parse_invariant;
+use crate::support::arguments::unknown_name_error_in;
 use crate::support::external::{self, with_program};
 use crate::support::invocation::{command, current_command_line};
 use crate::support::print::text;
 use crate::support::registration::REGISTERED;
 use crate::support::simulate::{self, RunSettings};
-use crate::support::target::{self, unknown_name_error_in};
+use crate::support::targets;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use groundhog_reports::{Exit, count, counted, file_stem, labelled};
@@ -128,7 +130,7 @@ pub struct Add {
     #[arg(long, value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
     reason: String,
     /// The invariant to check [default: the one that the plan was shrunk for, or the only one that it violates]
-    #[arg(long, value_name = "ID", value_parser = target::parse_invariant)]
+    #[arg(long, value_name = "ID", value_parser = parse_invariant)]
     invariant: Option<String>,
     /// The name of the case. Characters other than letters, digits, - and _ are replaced with -.
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
@@ -145,7 +147,7 @@ fn add(arguments: &Add) -> Result<Exit> {
     let repository_folder = corpus::repository_folder();
     let folder = arguments.corpus.clone().or_else(|| repository_folder.clone());
     let folder = folder.ok_or("specify a folder for regression cases, such as --corpus corpus")?;
-    let plan = target::read_plan(&arguments.plan)?;
+    let plan = targets::read_plan(&arguments.plan)?;
     if plan.actions.is_empty() {
         return Err(format!("{} has no action, so it would check nothing", arguments.plan).into());
     }

@@ -6,12 +6,12 @@
 use crate::runner::exit::print_answer;
 use crate::runner::incidents::{self, Comparison, Incident};
 use crate::support::Result;
+use crate::support::arguments::unknown_name_error;
 use crate::support::behaviours;
 use crate::support::catalogue::{CATALOGUE, other_exec_scenarios, plans, questions};
 use crate::support::names::{self, Term};
 use crate::support::print::text::{self, wrapped};
 use crate::support::registration::REGISTERED;
-use crate::support::target::unknown_name_error;
 use clap::Args;
 use groundhog_reports::{Exit, table};
 use groundhog_sim::metrics::{EFFECT_PREFIX, RANGE_PREFIX, REMOVAL_PREFIX};

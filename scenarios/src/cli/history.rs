@@ -88,7 +88,7 @@ fn describe_failures(runs: &[NightlyRun], known: &[KnownPeriod<'_>], name: &str)
         return Ok(descriptions.join("\n"));
     }
     // Nothing failed under this name. That is an answer for a known invariant, and an error otherwise.
-    if crate::support::target::parse_invariant(name).is_err() {
+    if crate::support::arguments::parse_invariant(name).is_err() {
         return Err(format!("the history has no scenario or failure named `{name}`").into());
     }
     let run_count = counted(runs.len() as u64, "nightly run");

@@ -2,13 +2,13 @@
 
 use crate::runner::exit::print_answer;
 use crate::support::Result;
+use crate::support::arguments::unknown_name_error_in;
 use crate::support::behaviours;
 use crate::support::catalogue::{STARTER, lacks_program};
 use crate::support::invocation::command;
 use crate::support::keys;
 use crate::support::names::{self, Kind, Term};
 use crate::support::print::text::{self, wrapped};
-use crate::support::target::unknown_name_error_in;
 use clap::Args;
 use groundhog_reports::Exit;
 use groundhog_sim::protection;

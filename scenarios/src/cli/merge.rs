@@ -11,10 +11,11 @@ use crate::runner::results::history::{self, HistoryTarget};
 use crate::runner::results::run_identity::ShardSet;
 use crate::runner::results::saved::{self, Saved};
 use crate::runner::results::{Results, SummaryOptions};
+use crate::support::Result;
+use crate::support::arguments::parse_bug;
 use crate::support::external::is_program_of;
 use crate::support::print::text;
 use crate::support::simulate::RunSettings;
-use crate::support::{Result, target};
 use clap::Args;
 use groundhog_reports::Exit;
 use std::path::{Path, PathBuf};
@@ -76,7 +77,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let first_number = first_set.shards.first().copied().unwrap_or_default();
 
     let targets = shard_set.spec.targets()?;
-    let bugs = shard_set.spec.bugs.iter().map(|id| target::parse_bug(id)).collect::<Result<Vec<_>, _>>()?;
+    let bugs = shard_set.spec.bugs.iter().map(|id| parse_bug(id)).collect::<Result<Vec<_>, _>>()?;
     let monitor = Monitor::listen(arguments.limits)?;
     let repeat_command = |target: usize, seed: u64| nightly::repeat_command(&targets[target], seed, &bugs);
     let shard_count = shard_set.shard_count;

@@ -8,12 +8,13 @@ use crate::runner::results::Results;
 use crate::runner::seed_list::Shard;
 use crate::runner::triage::Phase;
 use crate::support::Result;
+use crate::support::arguments::parse_bug;
 use crate::support::durations::YEAR;
 use crate::support::external::with_program;
 use crate::support::invocation::command;
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
-use crate::support::target::{self, Target};
+use crate::support::targets::{self, Target};
 use clap::Args;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure, counted, exit};
@@ -42,7 +43,7 @@ pub struct Arguments {
     #[arg(long)]
     scripts: bool,
     /// Enable an injected bug.
-    #[arg(long, value_name = "ID", value_parser = target::parse_bug)]
+    #[arg(long, value_name = "ID", value_parser = parse_bug)]
     bug: Vec<Bug>,
     /// Print the result, the repeat command and any random script of every run.
     #[arg(long, short, conflicts_with = "json")]
@@ -102,10 +103,10 @@ fn select_targets(arguments: &Arguments) -> Result<Vec<Target>> {
     let mut targets = Vec::new();
     for name in &arguments.scenarios {
         if protection::all().iter().any(|protection| protection.id() == name) {
-            let all = target::find("all", &[])?;
+            let all = targets::find("all", &[])?;
             targets.extend(all.into_iter().filter(|target| target.protection().id() == name));
         } else {
-            targets.extend(target::find(name, &[])?);
+            targets.extend(targets::find(name, &[])?);
         }
     }
     if targets.is_empty() {

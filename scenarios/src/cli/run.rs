@@ -17,6 +17,7 @@ use crate::runner::options::{Jobs, PlanOptions, Polls, check_seed_range};
 use crate::runner::results::{Results, SummaryOptions, causes, failures};
 use crate::runner::shrinking::Budget;
 use crate::support::Result;
+use crate::support::arguments::parse_nondeterminism;
 use crate::support::catalogue::{self, scenario_of};
 use crate::support::durations::{YEAR, parse_real_time};
 use crate::support::external::with_program;
@@ -25,7 +26,7 @@ use crate::support::print::progress::Progress;
 use crate::support::print::text;
 use crate::support::simulate::{Invariants, RunSettings};
 use crate::support::sizing::requirement::Requirement;
-use crate::support::target::{self, Source, Target};
+use crate::support::targets::{Source, Target};
 use clap::Args;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure};
@@ -85,7 +86,7 @@ pub struct Arguments {
     #[command(flatten)]
     pub limits: Limits,
     /// Inject nondeterminism or a hang, to test Groundhog's own checks (see `groundhog list nondeterminism`).
-    #[arg(long, value_name = "ID", value_parser = target::parse_nondeterminism, hide = true)]
+    #[arg(long, value_name = "ID", value_parser = parse_nondeterminism, hide = true)]
     pub plant: Option<Nondeterminism>,
 }
 

@@ -8,11 +8,12 @@ use crate::runner::campaign::{pool, signals};
 use crate::runner::exit::{claim_folder, interrupted, print_failures};
 use crate::runner::options::{Jobs, check_seed_range};
 use crate::runner::self_test::{Case, Controls, SEARCH_SPACING, SelfTestConfig, test_bug};
+use crate::support::Result;
+use crate::support::arguments::parse_bug;
 use crate::support::catalogue::{SEEDS, scenario_of};
 use crate::support::invocation::{command, passed_options};
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
-use crate::support::{Result, target};
 use clap::Args;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure, counted, exit};
@@ -27,7 +28,7 @@ use std::time::{Duration, Instant};
 #[command(arg = crate::runner::options::shrink_for())]
 pub struct Arguments {
     /// Injected bugs to test [default: all]
-    #[arg(value_parser = target::parse_bug)]
+    #[arg(value_parser = parse_bug)]
     bugs: Vec<Bug>,
     /// Number of seeds within which each search must detect the bug.
     #[arg(long, value_name = "N", default_value_t = SEEDS, value_parser = clap::value_parser!(u64).range(1..=SEARCH_SPACING))]

@@ -12,12 +12,13 @@ use crate::runner::options::{Jobs, Polls};
 use crate::runner::recording::simulate_or_record;
 use crate::runner::results::failures::violation_failure;
 use crate::runner::shrinking::{self, Budget, FirstRun, ShrunkPlan, folder_of};
+use crate::support::arguments::parse_invariant;
 use crate::support::durations::parse_real_time;
 use crate::support::external::with_program;
 use crate::support::invocation::command;
 use crate::support::print::text;
 use crate::support::simulate::RunSettings;
-use crate::support::{Result, target};
+use crate::support::{Result, targets};
 use clap::Args;
 use groundhog_reports::input::without_gz;
 use groundhog_reports::{Exit, Failure, count, hex};
@@ -38,7 +39,7 @@ pub struct Arguments {
     /// The failing plan file (.json).
     plan: String,
     /// The invariant that must stay violated [default: the one recorded in the plan, or the one that `run` reports]
-    #[arg(long, value_name = "ID", value_parser = target::parse_invariant)]
+    #[arg(long, value_name = "ID", value_parser = parse_invariant)]
     invariant: Option<String>,
     /// Real-time limit, after which the best result so far is written [default: GROUNDHOG_SHRINK_TIME, or 60s]
     #[arg(long = "for", value_name = "TIME", value_parser = parse_real_time)]
@@ -57,7 +58,7 @@ pub struct Arguments {
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let Arguments { plan: path, json, polls: Polls { max_polls }, .. } = arguments;
-    let plan = target::read_plan(path)?;
+    let plan = targets::read_plan(path)?;
     let out_file = output_file(arguments)?;
     // Check the output path before spending time on shrinking.
     check_writable(&out_file)?;

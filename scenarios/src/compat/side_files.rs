@@ -1,7 +1,8 @@
 //! Reads plans of format 1, which kept their invariant in a side file: `NAME.toml` for a regression case, and
 //! the first line of `NAME.txt` for a minimal case.
 
-use crate::support::target::{self, error_with_path};
+use crate::support::arguments::parse_invariant;
+use crate::support::error_with_path;
 use groundhog_reports::input::{locate, read_text, without_gz};
 use groundhog_sim::plan::{Plan, Regression};
 use serde::Deserialize;
@@ -36,7 +37,7 @@ pub fn parse_plan(path: &Path, text: &str) -> Result<Plan, String> {
     let sibling = |extension| locate(&without_gz(path).with_extension(extension));
     if let Ok(description) = read_text(&sibling("txt")) {
         let first_line = description.lines().next().unwrap_or_default();
-        plan.shows = plan.shows.or_else(|| target::parse_invariant(first_line).ok());
+        plan.shows = plan.shows.or_else(|| parse_invariant(first_line).ok());
     }
     let side_file = sibling("toml");
     if side_file.exists() {
@@ -58,7 +59,7 @@ fn apply_corpus_side_file(side_file: &str, plan: &mut Plan) -> Result<(), Box<dy
     if format != 1 {
         return Err(format!("expected format 1, found {format}").into());
     }
-    plan.shows = Some(target::parse_invariant(&law)?);
+    plan.shows = Some(parse_invariant(&law)?);
     plan.regression = Some(Regression { added: kept, reason });
     Ok(())
 }

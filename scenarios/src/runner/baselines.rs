@@ -2,7 +2,7 @@
 
 use crate::support::Result;
 use crate::support::registration::REGISTERED;
-use crate::support::target::Target;
+use crate::support::targets::Target;
 use groundhog_reports::{Measured, measured};
 use std::path::Path;
 

@@ -4,8 +4,9 @@
 //! measurements of the incident, and a run without it must match those that were published for correct code.
 
 use crate::support::Result;
+use crate::support::arguments::parse_bug;
 use crate::support::invocation::command;
-use crate::support::target::{self, Target};
+use crate::support::targets::{self, Target};
 use groundhog_reports::{count, duration};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::run::{RunOptions, run};
@@ -98,7 +99,7 @@ impl Incident {
 
     fn target(&self) -> Result<Target> {
         // The name of a scenario or plan matches exactly one target.
-        Ok(target::find(&self.target, &[])?.remove(0))
+        Ok(targets::find(&self.target, &[])?.remove(0))
     }
 
     /// Simulates the incident. Returns each metric's description, and its values with and without the bug.
@@ -107,7 +108,7 @@ impl Incident {
     /// If it cannot be run.
     pub fn compare(&self) -> Result<Vec<(&str, [Comparison; 2])>> {
         let target = self.target()?;
-        let bug = target::parse_bug(&self.bug)?;
+        let bug = parse_bug(&self.bug)?;
         let run = |bugs: &[_]| run(&target.plan(self.seed, bugs), RunOptions::default());
         let with_bug = run(&[bug])?;
         let without_bug = run(&[])?;

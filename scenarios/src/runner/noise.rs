@@ -2,7 +2,7 @@
 
 use crate::runner::slowdowns::{FixedSeeds, Measurements};
 use crate::support::print::text;
-use crate::support::target::Target;
+use crate::support::targets::Target;
 use groundhog_reports::Measured;
 
 const MAX_REPETITIONS: u64 = 8;

@@ -4,10 +4,11 @@
 
 use crate::runner::shrinking::{self, Budget};
 use crate::support::Result;
+use crate::support::arguments::{parse_bug, parse_setting};
 use crate::support::catalogue::scenario_of;
 use crate::support::durations::parse_real_time;
 use crate::support::scenario_file::{Setting, profile};
-use crate::support::target::{self, Target};
+use crate::support::targets::{self, Target};
 use clap::{Arg, ArgMatches, Args};
 use groundhog_engine::bugs::Bug;
 use groundhog_sim::plan::Plan;
@@ -75,13 +76,13 @@ pub struct Polls {
 #[derive(Args, Clone)]
 pub struct PlanOptions {
     /// Override a scenario key, such as nodes=1000 (see `groundhog list keys`); repeatable
-    #[arg(long, value_name = "KEY=VALUE", value_parser = target::parse_setting)]
+    #[arg(long, value_name = "KEY=VALUE", value_parser = parse_setting)]
     pub set: Vec<Setting>,
     /// Simulate this machine: nfs, laptop-ssd, or a file written by `groundhog calibrate`. --set overrides its keys.
     #[arg(long, value_name = "NAME|FILE")]
     pub profile: Option<String>,
     /// Enable an injected bug (see `groundhog list bugs`); repeatable
-    #[arg(long, value_name = "ID", value_parser = target::parse_bug)]
+    #[arg(long, value_name = "ID", value_parser = parse_bug)]
     pub bug: Vec<Bug>,
     /// Swarm testing: each seed sets each fault kind to off, light or heavy (see `groundhog list faults`).
     #[arg(long)]
@@ -97,7 +98,7 @@ impl PlanOptions {
     /// Resolves `name` and applies the settings. Keeps only scenarios whose protection has the requested
     /// bugs.
     pub fn targets(&self, name: &str) -> Result<Vec<Target>> {
-        let mut targets = target::with_swarm(target::find(name, &self.settings())?, self.swarm)?;
+        let mut targets = targets::with_swarm(targets::find(name, &self.settings())?, self.swarm)?;
         let unsupported_bug = |target: &Target| {
             self.bug.iter().find(|bug| !target.protection().vocabulary().bugs.contains(bug)).copied()
         };
@@ -156,7 +157,7 @@ impl PlanOptions {
         let settings = self.settings();
         let is_valid_without = |index: &usize| {
             let others = [&settings[..*index], &settings[index + 1..]].concat();
-            let Ok(mut targets) = target::find(&target.argument, &others) else { return false };
+            let Ok(mut targets) = targets::find(&target.argument, &others) else { return false };
             let Some(reduced) = targets.pop() else { return false };
             let reduced = Target { swarm: target.swarm, ..reduced };
             reduced.checked_plan(seed, &[]).is_ok()
@@ -199,8 +200,7 @@ mod tests {
 
     /// The error for seed 0 of `scenario` with these `--set` values, or `None` if its plan is valid.
     fn rejection(scenario: &str, settings: &[&str]) -> Option<String> {
-        let set =
-            settings.iter().map(|setting| target::parse_setting(setting).expect("it is a setting")).collect();
+        let set = settings.iter().map(|setting| parse_setting(setting).expect("it is a setting")).collect();
         let plan_options = PlanOptions { set, profile: None, bug: Vec::new(), swarm: false };
         plan_options.target(scenario, 0).err().map(|error| error.to_string())
     }

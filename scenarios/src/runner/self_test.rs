@@ -11,7 +11,7 @@ use crate::support::Result;
 use crate::support::catalogue::scenario_of;
 use crate::support::external::with_program;
 use crate::support::invocation::command;
-use crate::support::target::{self, Target};
+use crate::support::targets::{self, Target};
 use groundhog_engine::bugs::Bug;
 use groundhog_sim::explore::shrink::{ShrinkError, Size};
 use groundhog_sim::ledger::LedgerOptions;
@@ -205,7 +205,7 @@ impl Controls {
 pub fn test_bug(bug: Bug, config: &SelfTestConfig<'_>, controls: &Controls) -> Result<Option<Case>> {
     let started = Instant::now();
     let scenario = scenario_of(bug)?;
-    let target = target::with_swarm(target::find(scenario, &[])?, config.swarm)?.remove(0);
+    let target = targets::with_swarm(targets::find(scenario, &[])?, config.swarm)?.remove(0);
     let trial = |invariant| Trial { invariant, seeds: Vec::new() };
     let (outcome_invariant, mechanism_invariant) = detected_by(bug);
     let case = Case {

@@ -14,7 +14,7 @@ use crate::support::invocation::{command, passed_options, quote};
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
 use crate::support::simulate::RunSettings;
-use crate::support::target::Target;
+use crate::support::targets::Target;
 use groundhog_reports::{Exit, Failure, Measured, Totals, compare, counted, first_of};
 use std::collections::BTreeMap;
 use std::sync::Mutex;

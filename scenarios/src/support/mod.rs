@@ -1,5 +1,6 @@
 //! The lowest layer: input files, the catalogue, terminal output and single runs. It imports no other layer.
 
+pub mod arguments;
 pub mod behaviours;
 pub mod catalogue;
 pub mod durations;
@@ -22,10 +23,15 @@ pub mod secrets;
 pub mod simulate;
 pub mod sizing;
 pub mod small_limits;
-pub mod target;
+pub mod targets;
 pub mod traffic_log;
 
 /// An invalid argument or input file. The command prints it and exits with code 2.
 pub type CallError = Box<dyn std::error::Error + Send + Sync>;
 
 pub type Result<T, E = CallError> = std::result::Result<T, E>;
+
+/// Returns a function for `map_err` that prefixes an I/O error with `path`.
+pub fn error_with_path(path: &std::path::Path) -> impl Fn(std::io::Error) -> String {
+    move |error| format!("{}: {error}", path.display())
+}

@@ -184,16 +184,17 @@ fn gather_from<R, T: Send + 'static>(
 #[cfg(all(test, feature = "builtin"))]
 mod tests {
     use super::*;
-    use crate::support::target;
+    use crate::support::arguments::{parse_bug, parse_setting};
+    use crate::support::targets;
     use groundhog_sim::metrics::ENDED_EARLY;
 
     /// The plan of 4,000 messages to a registry. It needs 200 entries if `registry.valid_for_s` is 0.
     fn plan(settings: &str, bugs: &[&str]) -> Plan {
         let load = "traffic.rate_per_s=200 traffic.warmup_ms=0 traffic.duration_ms=20s time.settle_ms=100";
         let settings = load.split(' ').chain(settings.split(' '));
-        let settings = Vec::from_iter(settings.map(|setting| target::parse_setting(setting).unwrap()));
-        let bugs = Vec::from_iter(bugs.iter().map(|bug| target::parse_bug(bug).unwrap()));
-        target::find("steady-registry", &settings).unwrap()[0].plan(0, &bugs)
+        let settings = Vec::from_iter(settings.map(|setting| parse_setting(setting).unwrap()));
+        let bugs = Vec::from_iter(bugs.iter().map(|bug| parse_bug(bug).unwrap()));
+        targets::find("steady-registry", &settings).unwrap()[0].plan(0, &bugs)
     }
 
     fn run_tolerating(plan: &Plan, messages: u64) -> Outcome {

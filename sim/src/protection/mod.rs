@@ -49,6 +49,17 @@ pub struct Setup {
     pub readers: Readers,
 }
 
+impl Setup {
+    pub(crate) fn new(
+        protection_state: impl Any + Send,
+        store_root: DiskPath,
+        exposing_events: EventMask,
+        readers: Readers,
+    ) -> Self {
+        Self { kept: Box::new(protection_state), store_root, gives_out: exposing_events, readers }
+    }
+}
+
 /// Generates and validates a protection's plans, runs its nodes, and receives the world's callbacks.
 #[doc(hidden)]
 pub trait Protection: Send + Sync + 'static {

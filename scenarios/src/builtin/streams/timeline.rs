@@ -99,8 +99,9 @@ fn observed_caption(line: &Line<'_>, event: &Observed) -> Option<Caption> {
 #[cfg(test)]
 mod tests {
     use crate::runner::timeline::diagram;
+    use crate::support::arguments::{parse_bug, parse_setting};
     use crate::support::simulate::{RunSettings, gather_with_logs};
-    use crate::support::target;
+    use crate::support::targets;
     use groundhog_reports::timeline::{Until, picture};
     use groundhog_sim::plan::Plan;
     use groundhog_sim::run::RunError;
@@ -123,10 +124,9 @@ mod tests {
     /// A plan with few nodes and messages, and with these injected bugs.
     fn plan(bugs: &[&str]) -> Plan {
         let settings = ["nodes=3", "load.bursts=3", "crypto=keyed-hash"];
-        let settings = settings.map(|setting| target::parse_setting(setting).expect("it is a setting"));
-        let bugs: Vec<_> =
-            bugs.iter().map(|bug| target::parse_bug(bug).expect("it is an injected bug")).collect();
-        target::find("crash-mid-batch", &settings).expect("it is in the catalogue")[0].plan(0, &bugs)
+        let settings = settings.map(|setting| parse_setting(setting).expect("it is a setting"));
+        let bugs: Vec<_> = bugs.iter().map(|bug| parse_bug(bug).expect("it is an injected bug")).collect();
+        targets::find("crash-mid-batch", &settings).expect("it is in the catalogue")[0].plan(0, &bugs)
     }
 
     #[test]

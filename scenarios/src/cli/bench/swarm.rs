@@ -7,10 +7,11 @@ use crate::runner::campaign::pool;
 use crate::runner::exit::{exit_on_interrupt, print_answer};
 use crate::runner::options::{Jobs, check_seed_range};
 use crate::support::Result;
+use crate::support::arguments::parse_bug;
 use crate::support::catalogue::scenario_of;
 use crate::support::invocation::current_command_line;
 use crate::support::print::text;
-use crate::support::target::{self, Target};
+use crate::support::targets::{self, Target};
 use clap::Args;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, count, table};
@@ -24,7 +25,7 @@ use std::time::{Duration, Instant};
 #[derive(Args)]
 pub struct Arguments {
     /// Injected bugs to measure [default: all]
-    #[arg(value_parser = target::parse_bug)]
+    #[arg(value_parser = parse_bug)]
     bugs: Vec<Bug>,
     /// Number of seeds for each bug.
     #[arg(long, value_name = "N", default_value_t = 300, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
@@ -107,7 +108,7 @@ fn json_total(name: &str, results: &[BothModes], seeds_per_bug: u64) -> Value {
 
 impl Arguments {
     fn count_detections(&self, bug: Bug, swarm: bool) -> Result<Detections> {
-        let target = Target { swarm, ..target::find(scenario_of(bug)?, &[])?.remove(0) };
+        let target = Target { swarm, ..targets::find(scenario_of(bug)?, &[])?.remove(0) };
         let (invariant, _) = detected_by(bug);
         let run_seed = |_worker, index: &u64| {
             let began = Instant::now();

@@ -34,12 +34,14 @@ use crate::runner::results::saved::{self, Saved};
 use crate::runner::results::{Results, SummaryOptions};
 use crate::runner::seed_list::{self, SEEDS_PER_DAY, Shard};
 use crate::support::Result;
+use crate::support::arguments::parse_bug;
 use crate::support::catalogue::{CATALOGUE, plans, scenario_of};
 use crate::support::durations::parse_real_time;
+use crate::support::error_with_path;
 use crate::support::external::with_program;
 use crate::support::invocation::{command, current_command_line, passed_options};
 use crate::support::print::text;
-use crate::support::target::{self, Target, error_with_path};
+use crate::support::targets::Target;
 use case_sweeps::SweptCase;
 use clap::Args;
 use groundhog_engine::bugs::Bug;
@@ -76,7 +78,7 @@ pub struct Arguments {
     #[arg(long, value_name = "N")]
     from: Option<u64>,
     /// Enable an injected bug in all new seeds, to test failure reporting; repeatable
-    #[arg(long, value_name = "ID", value_parser = target::parse_bug)]
+    #[arg(long, value_name = "ID", value_parser = parse_bug)]
     bug: Vec<Bug>,
     /// Append the results to this history file and write a trend report. Recent failures and costs in the history
     /// determine each scenario's share of the seeds.
@@ -148,7 +150,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 
     let spec = shard_set.spec.clone();
     let targets = spec.targets()?;
-    let bugs = spec.bugs.iter().map(|id| target::parse_bug(id)).collect::<Result<Vec<_>, _>>()?;
+    let bugs = spec.bugs.iter().map(|id| parse_bug(id)).collect::<Result<Vec<_>, _>>()?;
     check_bugs_apply(&bugs, &targets)?;
     let baselines = Baselines::load(arguments.baselines.as_deref())?;
     // Skipped work is recorded in two places: the history, from which the seed list has copied it, and the

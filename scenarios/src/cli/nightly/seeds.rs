@@ -14,7 +14,7 @@ use crate::runner::shrinking::Budget;
 use crate::runner::triage::Phase;
 use crate::support::print::progress::Progress;
 use crate::support::simulate::RunSettings;
-use crate::support::target::Target;
+use crate::support::targets::Target;
 use std::time::{Duration, Instant};
 
 /// The name of the first-seeds phase in the backlog.

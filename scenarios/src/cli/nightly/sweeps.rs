@@ -5,7 +5,7 @@ use super::phases::Worker;
 use crate::runner::campaign::pool;
 use crate::runner::triage::{Judgement, Phase};
 use crate::support::invocation::command;
-use crate::support::target::read_plan;
+use crate::support::targets::read_plan;
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::explore::sweep::errors::{ErrorJob, ErrorSweep};
 use groundhog_sim::explore::sweep::history::Findings;

@@ -23,12 +23,13 @@ use crate::runner::recording::{Explanations, gather_and_explain};
 use crate::runner::results::causes::Cause;
 use crate::runner::results::failures::add_other_violations;
 use crate::runner::timeline;
+use crate::support::arguments::parse_invariant;
 use crate::support::durations::parse_simulated_us;
 use crate::support::external::with_program;
 use crate::support::invocation::{command, passed_options};
 use crate::support::print::text::{self, wrapped};
 use crate::support::simulate::{self, RunSettings};
-use crate::support::{Result, target};
+use crate::support::{Result, targets};
 use clap::Args;
 use filter::{Filter, Traffic};
 use groundhog_reports::timeline::{Diagram, MessageNames, Until, picture};
@@ -71,7 +72,7 @@ pub struct Arguments {
     #[arg(long, conflicts_with = "around")]
     pub all: bool,
     /// Stop at the first violation of this invariant [default: the one in the verdict]
-    #[arg(long, value_name = "ID", conflicts_with_all = ["all", "around"], value_parser = target::parse_invariant)]
+    #[arg(long, value_name = "ID", conflicts_with_all = ["all", "around"], value_parser = parse_invariant)]
     pub invariant: Option<String>,
     /// Draw a sequence diagram with a column for each relevant node [default for a minimal case]
     #[arg(long, conflicts_with = "json")]
@@ -170,7 +171,7 @@ fn invariant_in_verdict(plan: &Plan, outcome: &Outcome) -> Option<String> {
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    let plan = target::read_plan(&arguments.plan)?;
+    let plan = targets::read_plan(&arguments.plan)?;
     let run_settings = RunSettings { max_polls: arguments.polls.max_polls, ..RunSettings::default() };
     if let Some(flag) = arguments.look_options.flag() {
         return moment::main(arguments, &plan, &run_settings, flag);

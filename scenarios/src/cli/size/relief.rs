@@ -9,7 +9,7 @@ use crate::support::sizing::confidence::Assessment;
 use crate::support::sizing::metrics::{Metric, Metrics};
 use crate::support::sizing::requirement::{Check, Side};
 use crate::support::sizing::search::{Boundary, Finding};
-use crate::support::target::{Source, Target};
+use crate::support::targets::{Source, Target};
 use groundhog_sim::metrics::{PEAK_BACKLOG, UTILISATION};
 use groundhog_sim::plan::{Draw, Scenario};
 

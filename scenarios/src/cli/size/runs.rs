@@ -16,7 +16,7 @@ use crate::support::sizing::batches::{self, BATCHES, Batch};
 use crate::support::sizing::levels::{Levels, Series};
 use crate::support::sizing::metrics::Metrics;
 use crate::support::sizing::steady_state::Lengths;
-use crate::support::target::Target;
+use crate::support::targets::Target;
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::metrics::Tolerance;
 use groundhog_sim::plan::Scenario;

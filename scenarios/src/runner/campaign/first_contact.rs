@@ -5,7 +5,7 @@ use super::monitor::Monitor;
 use super::tally::Tally;
 use crate::support::print::text;
 use crate::support::simulate::run_options;
-use crate::support::target::Source;
+use crate::support::targets::Source;
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::external::{RefusedContact, try_first_contact};
 use std::sync::Mutex;

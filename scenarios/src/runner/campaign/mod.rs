@@ -22,7 +22,7 @@ use crate::runner::triage::{Judgement, Novelty, Triage};
 use crate::support::external;
 use crate::support::registration::REGISTERED;
 use crate::support::simulate::{RunSettings, simulate_unchecked};
-use crate::support::target::Target;
+use crate::support::targets::Target;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::executor;
@@ -296,7 +296,8 @@ impl Campaign {
 mod tests {
     use super::*;
     use crate::runner::campaign::monitor::Limits;
-    use crate::support::target;
+    use crate::support::arguments::parse_setting;
+    use crate::support::targets;
 
     enum StopRequest {
         BeforeFirstRun,
@@ -306,11 +307,11 @@ mod tests {
     /// Runs two small seeds. Returns whether the campaign was cut short, and the number of finished runs.
     fn run_two_seeds(stop: StopRequest) -> (bool, u64) {
         let settings = ["nodes=2", "load.bursts=2", "crypto=keyed-hash"];
-        let settings = settings.map(|setting| target::parse_setting(setting).expect("it is a setting"));
+        let settings = settings.map(|setting| parse_setting(setting).expect("it is a setting"));
         let monitor = Monitor::new(Limits::NONE);
         monitor.stop.store(matches!(stop, StopRequest::BeforeFirstRun), Ordering::Relaxed);
         let campaign = Campaign {
-            targets: target::find("lane-interleaving", &settings).expect("it is in the catalogue"),
+            targets: targets::find("lane-interleaving", &settings).expect("it is in the catalogue"),
             bugs: Vec::new(),
             jobs: 1,
             run_settings: RunSettings::stopped_by(&monitor.stop),

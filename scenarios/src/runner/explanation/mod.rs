@@ -407,7 +407,7 @@ mod tests {
 
     #[test]
     fn a_shortened_plan_keeps_its_largest_burst() {
-        let mut plan = crate::support::target::find("registry-full", &[]).unwrap()[0].plan(0, &[]);
+        let mut plan = crate::support::targets::find("registry-full", &[]).unwrap()[0].plan(0, &[]);
         let first = plan.actions[0].clone();
         let burst = |at_us| {
             let count = if at_us == 15 { 9_000 } else { 2 };

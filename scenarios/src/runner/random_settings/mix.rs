@@ -43,7 +43,7 @@ pub fn mix(base: &Scenario, other: &Scenario, seed: u64, settings: &mut Vec<Sett
 #[cfg(all(test, feature = "builtin"))]
 mod tests {
     use super::*;
-    use crate::support::target::find;
+    use crate::support::targets::find;
 
     #[test]
     fn a_mix_has_the_keys_of_both_scenarios() {

@@ -23,7 +23,7 @@ use crate::runner::triage::{Judgement, Novelty};
 use crate::support::registration::REGISTERED;
 use crate::support::scenario_file::Setting;
 use crate::support::simulate::{RunSettings, run_options};
-use crate::support::target::{self, Source, Target};
+use crate::support::targets::{self, Source, Target};
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure, Totals};
 use groundhog_sim::outcome::Cut;
@@ -293,7 +293,7 @@ impl RandomInput {
                     None => sample::sample(base, seed, settings),
                 }
                 // Read the settings as `run --set` does, so that the repeat command gives the same plan.
-                target::find(&base_target.argument, settings)?.remove(0)
+                targets::find(&base_target.argument, settings)?.remove(0)
             }
             Self::Script(file) => {
                 let source = Source::Scenario(Box::new(file.sample(base, bugs, seed)?));

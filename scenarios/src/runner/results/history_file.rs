@@ -7,8 +7,8 @@
 //! and readers ignore an incomplete one that a later attempt has continued.
 
 use crate::runner::backlog::Backlog;
+use crate::support::error_with_path;
 use crate::support::print::text;
-use crate::support::target::error_with_path;
 use groundhog_reports::Exit;
 use groundhog_reports::history::{KnownPeriod, NightlyRun, RecordedFailure};
 use groundhog_reports::input::{self, TextFormat};

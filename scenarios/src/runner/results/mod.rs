@@ -45,7 +45,7 @@ use crate::runner::recording::Recording;
 use crate::runner::triage::{FailingRuns, Phase, Triage};
 use crate::support::invocation::{current_command_line, elapsed};
 use crate::support::simulate::Invariants;
-use crate::support::target::{Source, Target};
+use crate::support::targets::{Source, Target};
 use causes::Cause;
 use failures::ShrinkResult;
 use groundhog_engine::bugs::Bug;

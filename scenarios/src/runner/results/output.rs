@@ -12,7 +12,7 @@ use crate::runner::exit::{folder_timestamp, print_with_featured_diagram};
 use crate::support::Result;
 use crate::support::file_names::stem_among;
 use crate::support::print::github;
-use crate::support::target::Target;
+use crate::support::targets::Target;
 use groundhog_reports::{Additions, Exit, PLAN, Report, RunFolder, exit, write_files, write_with};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;

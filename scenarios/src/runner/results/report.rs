@@ -12,7 +12,7 @@ use crate::runner::seed_list::Shard;
 use crate::runner::triage::FailingRuns;
 use crate::support::names;
 use crate::support::simulate::Invariants;
-use crate::support::target::Target;
+use crate::support::targets::Target;
 use groundhog_reports::{Exit, Failure, Part, Report, ScenarioFacts, Totals, count, counted, exit, first_of};
 
 /// With fewer seeds, a coverage point may miss its required count by chance.

@@ -8,7 +8,7 @@ use crate::support::sizing::column::{Column, Unit};
 use crate::support::sizing::metrics::{Metric, Metrics};
 use crate::support::sizing::requirement::{Check, Requirement, Side};
 use crate::support::sizing::steady_state;
-use crate::support::target::Target;
+use crate::support::targets::Target;
 use groundhog_reports::requirement::{Charted, RequirementResult};
 use groundhog_reports::{Exit, Failure, LADDER, Part, exit, one_line};
 use groundhog_sim::metrics::{EFFECT_PREFIX, RECOVERY};

@@ -17,7 +17,7 @@ use crate::support::external::with_program;
 use crate::support::invocation::{self, passed_options};
 use crate::support::print::text;
 use crate::support::simulate::RunSettings;
-use crate::support::target;
+use crate::support::targets;
 use groundhog_reports::{
     Additions, Exit, Failure, PLAN, Report, Run, ScenarioFacts, Totals, Trace, write_files, write_with,
 };
@@ -154,7 +154,7 @@ impl Results<'_> {
         let folder = if self.writes_failures() { self.folder(&plan).ok() } else { None };
         let minimal_plan = match self.other_results().minimal(cause) {
             Some(ShrinkResult::Case { path: Some(path), .. }) => {
-                target::read_plan(&path.to_string_lossy()).ok()
+                targets::read_plan(&path.to_string_lossy()).ok()
             }
             _ => None,
         };

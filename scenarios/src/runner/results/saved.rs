@@ -12,7 +12,7 @@ use crate::runner::campaign::tally::TargetResults;
 use crate::runner::random_settings::RandomTally;
 use crate::runner::triage::{Bucket, Example, FailingRuns, Phase};
 use crate::support::Result;
-use crate::support::target::error_with_path;
+use crate::support::error_with_path;
 use groundhog_reports::input;
 use groundhog_reports::{Failure, Part, write_files};
 use serde::{Deserialize, Serialize};

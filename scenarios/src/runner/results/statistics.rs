@@ -4,7 +4,7 @@ use super::Results;
 use crate::support::print::text;
 use crate::support::simulate::Invariants;
 use crate::support::sizing::steady_state::has_script;
-use crate::support::target::Target;
+use crate::support::targets::Target;
 use groundhog_reports::{
     Exit, Failure, Report, TerminalOptions, hex, not_tested, one_line, summary_with_known, terminal_about,
     terminal_nightly_with_known,

@@ -15,7 +15,7 @@ use crate::runner::backlog::Backlog;
 use crate::runner::campaign::series;
 use crate::support::registration::REGISTERED;
 use crate::support::small_limits;
-use crate::support::target::{self, Target};
+use crate::support::targets::{self, Target};
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroU64;
 
@@ -77,7 +77,7 @@ impl NightlySpec {
     /// # Errors
     /// If this command does not know one of them.
     pub fn targets(&self) -> Result<Vec<Target>, String> {
-        let found = self.shares.iter().map(|(name, _)| target::find(name, &[]));
+        let found = self.shares.iter().map(|(name, _)| targets::find(name, &[]));
         let mut targets = found.collect::<Result<Vec<_>, _>>()?.concat();
         targets.iter_mut().for_each(|target| target.rest_one_in = self.rest_one_in);
         // Only unmodified built-in scenarios are changed. A user's scenario or program runs with the signatures
@@ -91,7 +91,7 @@ impl NightlySpec {
                     .map(|one_in| small_limits::Seeds { one_in, first: self.first_seed });
             }
         }
-        target::with_swarm(targets, true)
+        targets::with_swarm(targets, true)
     }
 
     /// The runs of one shard, each as a seed and the index of a scenario in `shares`.
@@ -112,6 +112,7 @@ impl NightlySpec {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::support::arguments::parse_setting;
 
     const ONLY_SHARD: Shard = Shard { number: 1, count: 1 };
 
@@ -144,8 +145,8 @@ mod tests {
             let nightly = target_of(name, NightlySpec { small_limits_one_in, ..spec(None) });
             for seed in 0..8 {
                 let settings = nightly.settings_of_seed(seed);
-                let parsed = Vec::from_iter(settings.iter().map(|text| target::parse_setting(text).unwrap()));
-                let repeated = target::with_swarm(target::find(name, &parsed).unwrap(), true).unwrap();
+                let parsed = Vec::from_iter(settings.iter().map(|text| parse_setting(text).unwrap()));
+                let repeated = targets::with_swarm(targets::find(name, &parsed).unwrap(), true).unwrap();
                 assert!(nightly.plan(seed, &[]) == repeated[0].plan(seed, &[]), "{name} {seed} {settings:?}");
             }
         }

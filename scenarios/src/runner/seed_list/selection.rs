@@ -1,19 +1,20 @@
 //! Resolves the scenario arguments of a command to a list of scenarios in a fixed order.
 
 use crate::support::catalogue::CATALOGUE;
+use crate::support::error_with_path;
 use crate::support::invocation::command;
-use crate::support::target::{self, Target, error_with_path};
+use crate::support::targets::{self, Target};
 use groundhog_reports::input::has_extension;
 use std::path::Path;
 
 /// Resolves catalogue names, scenario files and folders of them. No name selects the whole catalogue.
 pub fn select(names: &[String]) -> Result<Vec<Target>, String> {
     if names.is_empty() {
-        return target::find("all", &[]);
+        return targets::find("all", &[]);
     }
     let mut targets: Vec<Target> = Vec::new();
     for name in names.iter().map(|name| expand_folder(name)).collect::<Result<Vec<_>, _>>()?.concat() {
-        for target in target::find(&name, &[])? {
+        for target in targets::find(&name, &[])? {
             if target.as_scenario().is_none() {
                 let run = command(["run", &name]);
                 return Err(format!("{name} is a fixed plan, but this command needs scenarios; use `{run}`"));

@@ -1,8 +1,9 @@
 //! Fuzz targets for the files that users supply.
 
 use super::{check, check_text};
+use crate::support::arguments::parse_setting;
 use crate::support::catalogue::{CATALOGUE, plans, questions};
-use crate::support::{scenario_file, target};
+use crate::support::scenario_file;
 use groundhog_reports::{input, measured};
 use groundhog_sim::plan::{Plan, Scenario};
 use std::fs;
@@ -62,7 +63,7 @@ fn fuzz_settings() {
         "question.require=p99<1.5s",
     ];
     check_text(&samples, |text| {
-        let Ok(setting) = target::parse_setting(text) else { return false };
+        let Ok(setting) = parse_setting(text) else { return false };
         scenario_file::read("fuzz.toml", SCENARIO, &[setting]).inspect(assert_in_range).is_ok()
     });
 }

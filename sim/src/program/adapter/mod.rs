@@ -1,16 +1,18 @@
 //! Adapts a [`Program`] to the [`Protection`] trait, through which the simulator calls it.
 //!
-//! [`protected`] collects the program's keys, invariants and bugs in a `Vocabulary`. The callbacks then
-//! generate and validate plans, set up each run, and forward what happens in the run to the `transport`
-//! module.
+//! [`protected`] collects the program's keys, invariants and bugs in a `Vocabulary`. The trait's methods have
+//! released names, so each only forwards to a function that is named for its job: `plans` handles what precedes a
+//! run, and `transport` what happens in it.
 
+mod invariants;
 mod own_keys;
+mod plans;
 mod sections;
 
 use super::WITHHELD;
-use super::attacks::{self, Attack};
+use super::attacks;
 use super::checkers::ProgramMonitor;
-use super::checks::{Accepted, AcceptedAsGuaranteed, ActedOnce, Authentic, Delivers, RefusalBound};
+use super::checks::ActedOnce;
 use super::event::MessageRoutes;
 use super::guarantee::Guarantee;
 use super::metrics::ProgramInstrument;
@@ -18,21 +20,16 @@ use super::peer::NUMBERS_USED_UP;
 use super::plan_fields::PlanFields;
 use super::tested_topics::TestedTopics;
 use super::transport::{self, Transport};
-use super::{Abilities, Act, Judge, Peer, Program, drills, judged, record_damage, settle_time, workload};
+use super::{Abilities, Judge, Peer, Program, drills, record_damage, settle_time, workload};
 use crate::accounts::account;
-use crate::invariants::of_world::{READY, RESOURCES, REST, RESTART};
-use crate::invariants::{About, Invariant, InvariantSelection, NoPanic, NoThread, PerBoot};
+use crate::invariants::InvariantSelection;
 use crate::ledger::names::{AccountOf, Names};
 use crate::ledger::{Readers, mask::EventMask};
 use crate::metrics::Instrument;
-use crate::plan::check::{MAX_RUN_US, ensure, ensure_in_range};
 use crate::plan::cycles::{Cycle, Load};
-use crate::plan::fault::check_fault_kind;
-use crate::plan::scenario::TIME_MS;
 use crate::plan::scenario::{Scenario, merge_sections};
 use crate::plan::script::EntryKind;
-use crate::plan::traffic::Traffic;
-use crate::plan::{Draft, Entry, Fault, FaultDescription, FaultKind, Plan, PlanError, Section};
+use crate::plan::{Draft, Entry, Fault, FaultDescription, Plan, PlanError, Section};
 use crate::protection::{Detectors, Protected, Protection, Setup, Vocabulary};
 use crate::units::{MessageId, NodeId};
 use crate::world::liveness::{FailedRetry, Reason, Symptom};
@@ -42,14 +39,14 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use groundhog_engine::bugs::Bug;
 use groundhog_engine::host::disk::DiskPath;
-use own_keys::{build_config, check_config, named_keys};
+use own_keys::{build_config, named_keys};
 use sections::{ScenarioSections, remove_keys_without_effect};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Wraps a [`Program`] as a [`Protection`].
 pub fn protected<P: Program>(program: P) -> Protected {
-    let invariants = describe_invariants(&program);
+    let invariants = invariants::describe_all(&program);
     let ScenarioSections { all: sections, guarantee_keys, has_attacks } =
         ScenarioSections::new(&program, &invariants);
     let counts_topics = has_attacks && invariants.iter().any(|about| about.id == ActedOnce::ID);
@@ -70,44 +67,6 @@ pub fn protected<P: Program>(program: P) -> Protected {
     };
     ProgramProtection { program: Arc::new(program), vocabulary, guarantee_keys, has_attacks, counts_topics }
         .into()
-}
-
-/// The program's invariants, followed by those that every program has.
-fn all_invariants<P: Program>(program: &P, guarantee: Guarantee) -> Vec<Box<dyn Invariant>> {
-    let mut all = program.invariants();
-    let abilities = program.abilities();
-    // If packets can be forged, accepting a forgery is the most severe violation.
-    if abilities.forge.is_some() {
-        all.insert(0, judged(Authentic));
-    }
-    if let Some(accepted) = all.iter_mut().find(|invariant| invariant.about().id == Accepted::ID) {
-        // A guarantee or an ability can permit refusals that `Accepted` would report, so replace it with
-        // the variant that allows them.
-        if guarantee != Guarantee::default() || abilities.declares_anything() {
-            *accepted = judged(AcceptedAsGuaranteed::default());
-        }
-        all.push(judged(RefusalBound::default()));
-    }
-    all.push(Box::<PerBoot<NoPanic>>::default());
-    all.push(Box::<PerBoot<NoThread>>::default());
-    all.push(judged(Delivers::default()));
-    all
-}
-
-/// Describes every invariant that applies to the program, including those that the world itself checks.
-fn describe_invariants<P: Program>(program: &P) -> Vec<About> {
-    let mut checked_by_world = if P::RELEASES_RESOURCES { vec![RESOURCES, READY] } else { vec![READY] };
-    if P::CHECKS_REST {
-        checked_by_world.push(REST);
-    }
-    if P::CHECKS_RESTART {
-        checked_by_world.push(RESTART);
-    }
-    all_invariants(program, Guarantee::default())
-        .iter()
-        .map(|invariant| *invariant.about())
-        .chain(checked_by_world)
-        .collect()
 }
 
 /// Returns a function that maps an account's identifier (its DID) to its node.
@@ -154,32 +113,7 @@ impl<P: Program> Protection for ProgramProtection<P> {
     }
 
     fn draw(&self, draft: &mut Draft) {
-        let traffic = Traffic::sample(draft);
-        draft.draw_links();
-        let senders = traffic.map(|traffic| traffic.add_senders(draft)).unwrap_or_default();
-        // Link each sender of the steady traffic to its receiver.
-        senders.iter().for_each(|sender| draft.add_spoke(sender.node, sender.to));
-        let scripted_sends = draft.begin_script();
-        // A program uses only one channel of a connection.
-        draft.links.iter_mut().for_each(|link| link.channels = 1);
-        // Sample each of the program's own keys from its own random stream.
-        draft.config = build_config::<P>(|key| draft.roll(key, &mut draft.dice(key.path, 0)));
-        for (key, remedy) in self.program.unused_keys(&draft.scenario) {
-            draft.report_unused(&[key], remedy);
-        }
-        let guarantee = Guarantee::generate(draft, &self.guarantee_keys);
-        let abilities = self.program.abilities();
-        if self.has_attacks {
-            attacks::generate::add_long_bursts(draft, &abilities);
-        }
-        let routes = workload::generate_sends(draft, &senders, scripted_sends);
-        workload::generate_replays(draft, &routes);
-        attacks::guarantee::generate(draft, guarantee, &routes);
-        if self.has_attacks {
-            attacks::generate::add_attacks(draft, &abilities, &routes);
-        }
-        draft.draw_faults();
-        workload::generate_store_faults(draft);
+        self.generate_plan(draft);
     }
 
     fn at_rest_us(&self, plan: &Plan) -> u64 {
@@ -191,34 +125,11 @@ impl<P: Program> Protection for ProgramProtection<P> {
     }
 
     fn check(&self, plan: &Plan) -> Result<(), PlanError> {
-        Guarantee::check(plan, &self.guarantee_keys)?;
-        let PlanFields { server, call_latency_us, recovery_ms, settle_ms, overtime_ms, .. } =
-            PlanFields::of(plan);
-        let has_server = server.is_some() && plan.protection.is_external();
-        ensure(has_server || server.is_none(), "server", "only an external program can have one")?;
-        ensure(has_server || call_latency_us == 0, "call_latency_us", "the plan has no server")?;
-        ensure(has_server || settle_ms > 0 || recovery_ms == 0, "recovery_ms", "the plan has no server")?;
-        ensure_in_range("settle_ms", settle_ms, 0, MAX_RUN_US / 1_000)?;
-        ensure_in_range("recovery_ms", recovery_ms, 0, TIME_MS.end().unsigned_abs())?;
-        ensure_in_range("overtime_ms", overtime_ms, 0, TIME_MS.end().unsigned_abs())?;
-        for fault in &plan.faults {
-            let FaultKind::Own(own) = &fault.kind else { continue };
-            if P::PEER_KEY.is_some() {
-                record_damage::check(plan, fault.id, own).map_err(|error| error.in_fault(fault.id))?;
-            } else {
-                // Other programs have no faults of their own, so the list of valid kinds is empty.
-                check_fault_kind(fault.id, own, &[])?;
-            }
-        }
-        check_config::<P>(plan)?;
-        workload::parse_actions(plan).map(drop)
+        self.validate_plan(plan)
     }
 
     fn told(&self, node: NodeId, act: &Entry) -> String {
-        if let Ok(attack) = act.read::<Attack>() {
-            return attack.describe(node);
-        }
-        act.read().map_or_else(|error| error.to_string(), |act: Act| act.words(node))
+        plans::describe_action(node, act)
     }
 
     fn fault_kind_of(&self, act: &Entry) -> Option<&'static str> {
@@ -236,7 +147,7 @@ impl<P: Program> Protection for ProgramProtection<P> {
     }
 
     fn set_up(&self, plan: &Arc<Plan>, selection: &InvariantSelection) -> Result<Setup, PlanError> {
-        let invariants = all_invariants(&*self.program, Guarantee::of(plan))
+        let invariants = invariants::all(&*self.program, Guarantee::of(plan))
             .into_iter()
             .filter(|invariant| selection.takes(invariant.about().id, invariant.about().kind));
         // An external program starts with no abilities, and declares them at each boot.
@@ -244,28 +155,18 @@ impl<P: Program> Protection for ProgramProtection<P> {
             if plan.protection.is_external() { Abilities::new() } else { self.program.abilities() };
         let program = Arc::clone(&self.program);
         let alter = Box::new(move |packet: &Bytes| program.altered(packet));
-        Ok(Setup {
-            kept: Box::new(Transport::new(
-                plan,
-                workload::parse_actions(plan)?,
-                &abilities,
-                alter,
-                self.counts_topics,
-            )),
-            store_root: DiskPath::new(DATA_DIRECTORY),
-            // Crash sweeps treat every event as a result that the node must still honour after a crash.
-            gives_out: EventMask::ALL,
-            readers: Readers {
-                monitor: Box::new(ProgramMonitor::new(
-                    plan,
-                    invariants.collect(),
-                    self.counts_topics.then(|| TestedTopics::new(plan)),
-                )),
-                // A program has one lane, which reports call "packet".
-                names: Names::new(account_of(plan), &["packet"], plan),
-                subjects: Box::new(MessageRoutes::default()),
-            },
-        })
+        let actions = workload::parse_actions(plan)?;
+        let transport = Transport::new(plan, actions, &abilities, alter, self.counts_topics);
+        let topics = self.counts_topics.then(|| TestedTopics::new(plan));
+        let readers = Readers {
+            monitor: Box::new(ProgramMonitor::new(plan, invariants.collect(), topics)),
+            // A program has one lane, which reports call "packet".
+            names: Names::new(account_of(plan), &["packet"], plan),
+            subjects: Box::new(MessageRoutes::default()),
+        };
+        // Crash sweeps treat every event as a result that the node must still honour after a crash.
+        let exposing_events = EventMask::ALL;
+        Ok(Setup::new(transport, DiskPath::new(DATA_DIRECTORY), exposing_events, readers))
     }
 
     fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {

@@ -6,7 +6,8 @@
 //! `--slots`.
 
 use super::ramp::{RampOptions, load_failure};
-use crate::support::{Result, target};
+use crate::support::arguments::parse_setting;
+use crate::support::{Result, targets};
 use groundhog_engine::streams::slots::{DEFAULT_SUCCESSORS, SlotLimits};
 use groundhog_reports::{Exit, Failure, Sizing, count};
 use groundhog_sim::plan::Plan;
@@ -183,8 +184,8 @@ fn flood_plan(seed: u64, limits: &SlotLimits, flooder_slots: u64, rotations: u64
          adversaries.party_slots={flooder_slots} adversaries.flood_keys={attempts_per_slot} adversaries.rotations={rotations} \
          adversaries.flood_waves={waves} adversaries.flood_wave_ms={wave_ms}"
     );
-    let settings = settings.split(' ').map(target::parse_setting).collect::<Result<Vec<_>, _>>()?;
-    Ok(target::find("origin-flood", &settings)?[0].plan(seed, &[]))
+    let settings = settings.split(' ').map(parse_setting).collect::<Result<Vec<_>, _>>()?;
+    Ok(targets::find("origin-flood", &settings)?[0].plan(seed, &[]))
 }
 
 /// Simulates a flooder that holds `flooder_slots` of the node's slots at a time.

@@ -18,7 +18,7 @@ use crate::support::sizing::metrics::{Metric, Metrics};
 use crate::support::sizing::requirement::{Check, Requirement};
 use crate::support::sizing::sequential::LARGE_RUN_MESSAGES;
 use crate::support::sizing::steady_state::{self, cannot_be_diluted, has_script};
-use crate::support::target::{self, Source, Target};
+use crate::support::targets::{self, Source, Target};
 use crate::support::{CallError, Result};
 use groundhog_reports::{Exit, Failure, measurement};
 use groundhog_sim::plan::cycles::Load;
@@ -127,7 +127,7 @@ impl<'a> Study<'a> {
         let no_log = [Setting { key: TRAFFIC.log.path.to_owned(), value: String::new() }];
         let sets_senders = |target: &Target| scenario_of(target).draws.contains_key(TRAFFIC.senders.path);
         self.is_set(TRAFFIC.log.path)
-            || !target::find(self.name, &no_log).is_ok_and(|targets| targets.iter().all(sets_senders))
+            || !targets::find(self.name, &no_log).is_ok_and(|targets| targets.iter().all(sets_senders))
     }
 
     fn mark_invented(&mut self, invented: Driver, key: &'static str) {

@@ -22,7 +22,7 @@ use crate::support::sizing::axis::Axis;
 use crate::support::sizing::column::Selector;
 use crate::support::sizing::requirement::Requirement;
 use crate::support::sizing::search::{Options, PRECISION_PERCENT, Phase};
-use crate::support::target::Target;
+use crate::support::targets::Target;
 use groundhog_sim::plan::keys::program::GUARANTEE;
 use groundhog_sim::plan::{Adjustment, Draw, Scenario};
 use groundhog_sim::program::REFUSED_NEW;

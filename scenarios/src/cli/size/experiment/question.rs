@@ -5,7 +5,7 @@ use crate::support::Result;
 use crate::support::catalogue::{CATALOGUE, questions};
 use crate::support::scenario_file::nearest;
 use crate::support::scenario_file::question::Question;
-use crate::support::target;
+use crate::support::targets;
 use clap::Args;
 use groundhog_reports::input::has_extension;
 use std::path::Path;
@@ -39,7 +39,7 @@ fn scenario_text(name: &str) -> Result<String> {
         return Ok(entry.text.to_owned());
     }
     if has_extension(Path::new(name), "toml") {
-        let text = target::read_current_or_archived(Path::new(name))?;
+        let text = targets::read_current_or_archived(Path::new(name))?;
         return Ok(text);
     }
     if name == "all" || name.contains('.') {

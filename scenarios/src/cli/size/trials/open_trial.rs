@@ -23,7 +23,7 @@ use crate::support::sizing::sequential::{
 };
 use crate::support::sizing::steady_state;
 use crate::support::sizing::steady_state::has_script;
-use crate::support::target::Target;
+use crate::support::targets::Target;
 use groundhog_sim::plan::cycles::Load;
 use groundhog_sim::plan::keys::TRAFFIC;
 use groundhog_sim::plan::keys::streams::MAIL;

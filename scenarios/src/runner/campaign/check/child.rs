@@ -8,10 +8,11 @@
 //! checkpoints. In lockstep it writes every event.
 
 use crate::runner::campaign::monitor::POLL_INTERVAL;
+use crate::support::Result;
+use crate::support::arguments::parse_nondeterminism;
 use crate::support::external;
 use crate::support::print::text::id;
 use crate::support::simulate::{self, Invariants, RunSettings};
-use crate::support::{Result, target};
 use clap::Args;
 use groundhog_reports::{Exit, hex};
 use groundhog_sim::ledger::compare::RecordedEvent;
@@ -37,7 +38,7 @@ pub struct Arguments {
     max_polls: u64,
     #[arg(long, value_enum)]
     invariants: Invariants,
-    #[arg(long, value_parser = target::parse_nondeterminism)]
+    #[arg(long, value_parser = parse_nondeterminism)]
     plant: Option<Nondeterminism>,
 }
 

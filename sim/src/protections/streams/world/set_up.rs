@@ -64,13 +64,7 @@ pub(super) fn set_up_run(
         names: TimelineNames::new(Box::new(move |did| nodes_by_account.node(did)), LANES, &plan),
         subjects: Box::new(Subjects::new(&plan)),
     };
-    Ok(Setup {
-        // The world stores this, and `protection_state` returns it.
-        kept: Box::new(state),
-        store_root: node::store_root(),
-        gives_out: EXPOSING_EVENTS,
-        readers,
-    })
+    Ok(Setup::new(state, node::store_root(), EXPOSING_EVENTS, readers))
 }
 
 /// Maps each account to the node after which reports name it. This leaves out any second runtime.

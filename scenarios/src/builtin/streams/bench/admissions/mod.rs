@@ -16,9 +16,10 @@ pub use predict::time_admission;
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::exit::{interrupted, print_failures};
 use crate::runner::scratch_directory;
+use crate::support::arguments::parse_bug;
 use crate::support::durations::parse_simulated_us;
 use crate::support::invocation::current_command_line;
-use crate::support::{CallError, Result, target};
+use crate::support::{CallError, Result};
 use clap::Args;
 use groundhog_engine::bugs::Bug;
 use groundhog_engine::streams::AdmitError;
@@ -88,7 +89,7 @@ pub struct Arguments {
     #[arg(long, value_name = "N", default_value_t = 1, requires = "kill", conflicts_with_all = MEASUREMENT_OPTIONS)]
     seed: u64,
     /// Enable an injected bug (see `groundhog list bugs`); repeatable
-    #[arg(long, value_name = "ID", requires = "kill", conflicts_with_all = MEASUREMENT_OPTIONS, value_parser = target::parse_bug)]
+    #[arg(long, value_name = "ID", requires = "kill", conflicts_with_all = MEASUREMENT_OPTIONS, value_parser = parse_bug)]
     bug: Vec<Bug>,
     /// Print JSON.
     #[arg(long)]

@@ -5,7 +5,8 @@
 
 use super::checker::{Digest, Line};
 use crate::builtin::streams::bench::admissions::node::{CRYPTO, NODE, Node, sign_payload, signer, verify};
-use crate::support::{Result, target};
+use crate::support::Result;
+use crate::support::arguments::parse_bug;
 use clap::Args;
 use groundhog_engine::bugs::{Bug, Bugs};
 use groundhog_engine::host::observe::CommitEvent;
@@ -32,7 +33,7 @@ pub struct Arguments {
     #[arg(long)]
     new: u64,
     /// Enable an injected bug (see `groundhog list bugs`); repeatable
-    #[arg(long, value_parser = target::parse_bug)]
+    #[arg(long, value_parser = parse_bug)]
     bug: Vec<Bug>,
 }
 
