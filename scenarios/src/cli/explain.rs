@@ -84,6 +84,7 @@ impl<'t> Index<'t> {
         let name = name.strip_prefix(EFFECT_PREFIX).unwrap_or(name);
         let name = if name.starts_with(REMOVAL_PREFIX) { "experiment" } else { name };
         let name = if name.starts_with(RANGE_PREFIX) { "recovery" } else { name };
+        let name = if name.starts_with("remembers.") { "remembers" } else { name };
         // The fields of a script are described with its kinds.
         let is_field = name.split('.').next() == Some(script::SECTION) && self.look_up(name).is_none();
         let name = if is_field { script::SECTION } else { name };

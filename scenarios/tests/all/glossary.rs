@@ -131,6 +131,11 @@ fn every_term_in_the_manuals_glossary_is_explained() {
 }
 
 #[test]
+fn a_metric_of_the_survey_is_explained() {
+    assert!(stdout(&groundhog(&["explain", "remembers.time"])).contains("survey"));
+}
+
+#[test]
 fn the_deviations_of_exec_are_explained_without_a_program() {
     assert!(stdout(&groundhog(&["explain", "refuses-after-disk-error"])).contains("tolerated deviation"));
 }
