@@ -36,12 +36,22 @@ const ENTRIES_INTRODUCTION: &str = "\
 # Entries of scripts and plans
 
 Each `[[script]]` of a scenario has `do`, which names its kind, and the fields of that kind. [The rules of a script](faults.md#scripts) cover
-nodes and times. `groundhog explain KIND` prints one kind. In a script, every kind with `at_us` also has `repeat` (default 1) and
-`repeat_every_us` (default 1 s).
+nodes and times. `groundhog explain KIND` prints one kind.
 
 The actions and faults of a [plan](formats.md#plans) have the same fields and defaults, as plain numbers and single nodes. `{...}` holds the
 fields that are specific to a kind. A plan gives the time and the step of a fault in its own way.
+
+The tables of a kind only name these common fields. In a script, every kind with `at_us` also has `repeat` (default 1) and `repeat_every_us`
+(default 1 s).
 ";
+
+/// The name, default and meaning of the fields that many kinds of entry have.
+const COMMON_FIELDS: [[&str; 3]; 4] = [
+    ["`at_us`", "random", "When it begins, counted from the start of the run."],
+    ["`until_us`", "the end of all faults", "When it ends."],
+    ["`lasts_us`", "none", "How long it lasts, instead of `until_us`."],
+    ["`node`", "required", "The node that acts or is affected."],
+];
 
 /// One row of a Markdown table.
 fn row(cells: &[&str]) -> String {
@@ -144,7 +154,8 @@ fn invariants_page() -> String {
 }
 
 fn entries_page() -> String {
-    let mut page = ENTRIES_INTRODUCTION.to_owned();
+    let mut page = ENTRIES_INTRODUCTION.to_owned() + &header(&["Field", "Default", "Meaning"]);
+    page.extend(COMMON_FIELDS.map(|cells| row(&cells)));
     let mut kinds = entries::all();
     kinds.sort_by_key(|shared| std::cmp::Reverse(shared.protections.len()));
     for of_protections in kinds.chunk_by(|shared, next| shared.protections == next.protections) {
@@ -181,7 +192,16 @@ fn family_tables(family: &[&EntryKind]) -> String {
             }
         }
     }
-    tables += &header(&["Field", "Default", "Meaning"]);
+    let common = fields.extract_if(.., |(cells, owners)| {
+        owners.len() == family.len() && COMMON_FIELDS.iter().any(|common| cells == common)
+    });
+    let common_names = Vec::from_iter(common.map(|([name, ..], _)| name));
+    if !common_names.is_empty() {
+        tables += &format!("\nCommon fields: {}.\n", common_names.join(", "));
+    }
+    if !fields.is_empty() {
+        tables += &header(&["Field", "Default", "Meaning"]);
+    }
     for ([name, default, meaning], owners) in fields {
         let others = Vec::from_iter(
             family.iter().map(|kind| kind.name.as_str()).filter(|name| !owners.contains(name)),

@@ -38,7 +38,7 @@ declare! {
         inherited_peers = 0, 0..=16;
         /// If 1, each node first boots with too short a max_peer_age_ms, which its guard must reject.
         misconfigured_boot = 0, 0..=1;
-        /// Calls with edge-case input that node 1 makes to its guard after each boot.
+        /// Edge calls, which have unusual input, that node 1 makes to its guard after each boot.
         probes = 0, 0..=10_000;
         /// If 1, node 1 overfills a guard's filter of accepted sequences, its peer table and its reputation table after each boot. All three have their default sizes.
         probe_floods = 0, 0..=1;
