@@ -113,6 +113,7 @@ pub const DATA_DIRECTORY: &str = "data";
 pub struct World {
     pub(crate) plan: Arc<Plan>,
     protection_state: Box<dyn Any + Send>,
+    /// The real processes of an external program.
     #[cfg(feature = "external")]
     parts: std::sync::Weak<run_state::Parts>,
 
@@ -134,7 +135,7 @@ pub struct World {
     audits: Audits,
     pub(crate) liveness: Box<Liveness>,
     pub(crate) meters: Meters,
-    /// Present in a run of a sweep.
+    /// Lists the crash points, in a run of a sweep.
     lister: Option<Box<CrashPointLister>>,
     node_copier: Option<Box<NodeCopier>>,
 }

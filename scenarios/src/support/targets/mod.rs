@@ -27,12 +27,13 @@ pub struct Target {
     /// If set, one seed in this many keeps the scenario's Ed25519 signatures. The others sign with a keyed
     /// hash, which is a faster stand-in.
     pub ed25519_one_in: Option<NonZeroU64>,
+    /// The seeds that run with small limits of the engine.
     pub small_limit_seeds: Option<small_limits::Seeds>,
     /// If set, one seed in this many checks `recovery/rest`, if the protection allows that.
     pub rest_one_in: Option<NonZeroU64>,
-    /// Whether runs probe their recoveries. If this is not set, those of a script do.
+    /// Whether runs probe their recoveries. By default, only runs with a script do.
     pub probes_recovery: Option<bool>,
-    /// The kinds of fault without which a campaign runs each plan again.
+    /// The kinds of fault that get the experiment, which is a second run without that kind.
     pub confirmed_kinds: ConfirmedKinds,
     /// The metrics that a campaign measures from the record of each message.
     pub scoped_metrics: Vec<ScopedMetric>,

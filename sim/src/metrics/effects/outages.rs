@@ -53,7 +53,7 @@ pub(crate) struct Outage {
     /// `None` until the sender is served again.
     ended_by: Option<SimTime>,
     pub newest_failed: Offer,
-    /// Whether the sender went on to fail for another kind of cause, which may have hidden that this one lasted.
+    /// Whether a later fault of another kind also made the sender fail, so that the end of this outage is unknown.
     pub(super) is_end_hidden: bool,
 }
 
@@ -93,7 +93,7 @@ struct FlowState {
 #[derive(Clone, Copy, Default)]
 pub(super) struct Served {
     pub after_ns: u64,
-    /// Of the senders whose probes had failed until then.
+    /// The same maximum, over the outages whose last failure was a probe.
     pub after_probes_ns: u64,
 }
 
@@ -157,7 +157,7 @@ impl Outages {
         *newest_served = Some(trail.offered_at).max(*newest_served);
         let latest_failure_at = open.last().map(|outage| outage.last_failed_at);
         for mut outage in open.extract_if(.., |outage| outage.newest_failed.at <= trail.offered_at) {
-            // Mail can be offered long before a pass accepts it.
+            // Mail can be offered long before its receiver fetches it.
             let ended_by = if trail.is_mail {
                 causes.now
             } else {

@@ -1,7 +1,7 @@
 //! Adapts a [`Program`] to the [`Protection`] trait, through which the simulator calls it.
 //!
 //! [`protected`] collects the program's keys, invariants and bugs in a `Vocabulary`. The trait's methods have
-//! released names, so each only forwards to a function that is named for its job: `plans` handles what precedes a
+//! released names, so most forward to a function that is named for its job: `plans` handles what precedes a
 //! run, and `transport` what happens in it.
 
 mod invariants;
@@ -194,7 +194,7 @@ impl<P: Program> Protection for ProgramProtection<P> {
         } else if is_expected {
             Some(Reason::Declared)
         } else {
-            // A probe times the recovery of a replica.
+            // With a server, a drill checks how soon a replica recovers.
             PlanFields::of(&world.plan).server.map(|_| Reason::Temporary)
         }
     }
