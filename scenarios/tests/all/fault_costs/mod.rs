@@ -43,7 +43,10 @@ impl ObservedRun {
         let mut awaited = BTreeSet::new();
         let mut options = RunOptions::default();
         options.ledger.sink = Some(Box::new(move |line: &Line<'_>| {
-            if let Event::Intended { message, .. } = *line.event {
+            // The retries of `recovery/delivers` are no part of the workload.
+            if let Event::Intended { message, .. } = *line.event
+                && !message.is_retry()
+            {
                 let due_at = paces.get(&message.action.0.into()).map_or(line.at, |(at_us, every_us)| {
                     SimTime::from_us(at_us + every_us.saturating_mul(message.ordinal.into()))
                 });
