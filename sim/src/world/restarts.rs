@@ -259,9 +259,17 @@ impl World {
             return None;
         }
         let machine = if is_power_failure {
-            let mut disk = disk.clone();
-            disk.power_failure(&mut |_| false);
-            copy_files(&disk, &self.storage.store_root)?
+            let mut durable = disk.clone();
+            durable.power_failure(&mut |_| false);
+            // An open cannot write a damaged file again. If a failed flush has left its name volatile, the intact
+            // version that it replaced returns, and the node has not seen that.
+            let is_undone = |effect: &Effect| durable.readable(&effect.path) != disk.readable(&effect.path);
+            if audit.failed_flushes.contains(&node)
+                && self.view().damage_read(node, store.life).iter().any(is_undone)
+            {
+                return None;
+            }
+            copy_files(&durable, &self.storage.store_root)?
         } else {
             copy_files(disk, &self.storage.store_root)?
         };
