@@ -41,7 +41,7 @@ nodes and times. `groundhog explain KIND` prints one kind.
 The actions and faults of a [plan](formats.md#plans) have the same fields and defaults, as plain numbers and single nodes. `{...}` holds the
 fields that are specific to a kind. A plan gives the time and the step of a fault in its own way.
 
-The tables of a kind only name these common fields. In a script, every kind with `at_us` also has `repeat` (default 1) and `repeat_every_us`
+The description of a kind only names these common fields. In a script, every kind with `at_us` also has `repeat` (default 1) and `repeat_every_us`
 (default 1 s).
 ";
 
@@ -173,16 +173,32 @@ fn entries_page() -> String {
     page
 }
 
-/// A table of related kinds, and one of their fields.
+/// A sentence on a single kind, or a table of related kinds.
+fn describe_kinds(family: &[&EntryKind], common_names: &[String]) -> String {
+    let common_fields = match common_names {
+        [] => String::new(),
+        names => format!("Common fields: {}.", names.join(", ")),
+    };
+    if let [kind] = family {
+        let plan_form = entries::describe_plan_form(kind);
+        let text = format!("{} In a plan: {plan_form}. {common_fields}", kind.about);
+        return format!("\n{}\n", text.trim_end());
+    }
+    let mut table = header(&["`do`", "Meaning", "In a plan"]);
+    for kind in family {
+        table += &row(&[&format!("**`{}`**", kind.name), &kind.about, &entries::describe_plan_form(kind)]);
+    }
+    if common_fields.is_empty() { table } else { format!("{table}\n{common_fields}\n") }
+}
+
+/// The description of related kinds, and a table of their fields.
 fn family_tables(family: &[&EntryKind]) -> String {
-    let mut tables = header(&["`do`", "Meaning", "In a plan"]);
     // Each distinct field, with the kinds that have it.
     let mut fields: Vec<([String; 3], Vec<&str>)> = Vec::new();
     let cells = |field: &Field| {
         [format!("`{}`", field.name), entries::describe_default(field), entries::describe_meaning(field)]
     };
     for kind in family {
-        tables += &row(&[&format!("**`{}`**", kind.name), &kind.about, &entries::describe_plan_form(kind)]);
         // The introduction covers these two.
         let own = kind.fields.iter().filter(|field| ![REPEAT, REPEAT_EVERY].contains(&field.name.as_str()));
         for field in own.map(cells) {
@@ -196,9 +212,7 @@ fn family_tables(family: &[&EntryKind]) -> String {
         owners.len() == family.len() && COMMON_FIELDS.iter().any(|common| cells == common)
     });
     let common_names = Vec::from_iter(common.map(|([name, ..], _)| name));
-    if !common_names.is_empty() {
-        tables += &format!("\nCommon fields: {}.\n", common_names.join(", "));
-    }
+    let mut tables = describe_kinds(family, &common_names);
     if !fields.is_empty() {
         tables += &header(&["Field", "Default", "Meaning"]);
     }
