@@ -57,13 +57,18 @@ fn store_opens() -> Vec<Report<'static>> {
     ]
 }
 
+fn verdict(verdict: VerdictKind, sequence: u64, digest_byte: u8) -> Decision {
+    Decision::Verdict { verdict, sequence: Sequence(sequence), digest: [digest_byte; 32] }
+}
+
 /// Admissions, refusals and reservations of sequence numbers.
 fn decisions() -> Vec<Report<'static>> {
-    let advance =
-        Decision::Verdict { verdict: VerdictKind::Advance, sequence: Sequence(41), digest: [9; 32] };
+    let advance = verdict(VerdictKind::Advance, 41, 9);
     let transition = |transition, stream, table, record, decision, staged| {
         Report::Own(EngineEvent::Transition { transition, stream, table, record, decision, staged })
     };
+    let received =
+        |decision, staged| transition(TRANSITION, STREAM, Table::Receiver, RECORD, decision, staged);
     let reserved = |first, last, lease| {
         let decision =
             Decision::Reserved { first: Sequence(first), last: Sequence(last), lease: Sequence(lease) };
@@ -78,46 +83,11 @@ fn decisions() -> Vec<Report<'static>> {
         transition(TRANSITION, STREAM, Table::Receiver, OTHER_RECORD, advance, Some(BATCH)),
         transition(TRANSITION, STREAM, Table::Receiver, RECORD, advance, None),
         transition(TRANSITION, STREAM, Table::Receiver, RECORD, advance, Some(BatchNumber(0))),
-        transition(
-            TRANSITION,
-            STREAM,
-            Table::Receiver,
-            RECORD,
-            Decision::Refused { reason: "stream-capacity-exceeded" },
-            None,
-        ),
-        transition(
-            TRANSITION,
-            STREAM,
-            Table::Receiver,
-            RECORD,
-            Decision::Refused { reason: "relay-custody-full" },
-            None,
-        ),
-        transition(
-            TRANSITION,
-            STREAM,
-            Table::Receiver,
-            RECORD,
-            Decision::Verdict { verdict: VerdictKind::Late, sequence: Sequence(41), digest: [9; 32] },
-            Some(BATCH),
-        ),
-        transition(
-            TRANSITION,
-            STREAM,
-            Table::Receiver,
-            RECORD,
-            Decision::Verdict { verdict: VerdictKind::Advance, sequence: Sequence(40), digest: [9; 32] },
-            Some(BATCH),
-        ),
-        transition(
-            TRANSITION,
-            STREAM,
-            Table::Receiver,
-            RECORD,
-            Decision::Verdict { verdict: VerdictKind::Advance, sequence: Sequence(41), digest: [8; 32] },
-            Some(BATCH),
-        ),
+        received(Decision::Refused { reason: "stream-capacity-exceeded" }, None),
+        received(Decision::Refused { reason: "relay-custody-full" }, None),
+        received(verdict(VerdictKind::Late, 41, 9), Some(BATCH)),
+        received(verdict(VerdictKind::Advance, 40, 9), Some(BATCH)),
+        received(verdict(VerdictKind::Advance, 41, 8), Some(BATCH)),
         reserved(1, 2, 64),
         reserved(0, 2, 64),
         reserved(1, 1, 64),
@@ -132,48 +102,30 @@ fn decisions() -> Vec<Report<'static>> {
 /// - `records` lists what a batch writes, each with its length in bytes, or `None` for a removal.
 /// - `Roles` counts the sender records (`leases`) and the receiver records (`windows`) that a step touches.
 fn group_commit() -> Vec<Report<'static>> {
+    let released = |transition, depends| Report::Commit(CommitEvent::Released { transition, depends });
+    let closed = |batch, records, transitions| {
+        Report::Commit(CommitEvent::BatchClosed { batch, records, transitions })
+    };
+    let step = |step, batch, roles| Report::Commit(CommitEvent::Step { step, batch, roles });
     vec![
-        Report::Commit(CommitEvent::Released { transition: TRANSITION, depends: &[] }),
-        Report::Commit(CommitEvent::Released { transition: OTHER_TRANSITION, depends: &[] }),
-        Report::Commit(CommitEvent::Released { transition: TRANSITION, depends: &[(RECORD, BATCH)] }),
-        Report::Commit(CommitEvent::Released { transition: TRANSITION, depends: &[(OTHER_RECORD, BATCH)] }),
-        Report::Commit(CommitEvent::Released { transition: TRANSITION, depends: &[(RECORD, OTHER_BATCH)] }),
-        Report::Commit(CommitEvent::Released {
-            transition: TRANSITION,
-            depends: &[(RECORD, BATCH), (OTHER_RECORD, BATCH), (RECORD, OTHER_BATCH)],
-        }),
-        Report::Commit(CommitEvent::BatchClosed { batch: BATCH, records: &[], transitions: 1 }),
-        Report::Commit(CommitEvent::BatchClosed { batch: OTHER_BATCH, records: &[], transitions: 1 }),
-        Report::Commit(CommitEvent::BatchClosed { batch: BATCH, records: &[], transitions: 2 }),
-        Report::Commit(CommitEvent::BatchClosed { batch: BATCH, records: &[(RECORD, None)], transitions: 1 }),
-        Report::Commit(CommitEvent::BatchClosed {
-            batch: BATCH,
-            records: &[(RECORD, Some(0))],
-            transitions: 1,
-        }),
-        Report::Commit(CommitEvent::BatchClosed {
-            batch: BATCH,
-            records: &[(OTHER_RECORD, None)],
-            transitions: 1,
-        }),
-        Report::Commit(CommitEvent::BatchClosed {
-            batch: OTHER_BATCH,
-            records: &[(RECORD, Some(u32::MAX)), (OTHER_RECORD, None)],
-            transitions: u32::MAX,
-        }),
-        Report::Commit(CommitEvent::Step { step: Step::Renamed, batch: BATCH, roles: ONE_LEASE }),
-        Report::Commit(CommitEvent::Step { step: Step::Marked, batch: BATCH, roles: ONE_LEASE }),
-        Report::Commit(CommitEvent::Step { step: Step::Renamed, batch: OTHER_BATCH, roles: ONE_LEASE }),
-        Report::Commit(CommitEvent::Step {
-            step: Step::Renamed,
-            batch: BATCH,
-            roles: Roles { leases: 0, windows: 1 },
-        }),
-        Report::Commit(CommitEvent::Step {
-            step: Step::OpenDirectoryFlushed,
-            batch: OTHER_BATCH,
-            roles: MAX_ROLES,
-        }),
+        released(TRANSITION, &[]),
+        released(OTHER_TRANSITION, &[]),
+        released(TRANSITION, &[(RECORD, BATCH)]),
+        released(TRANSITION, &[(OTHER_RECORD, BATCH)]),
+        released(TRANSITION, &[(RECORD, OTHER_BATCH)]),
+        released(TRANSITION, &[(RECORD, BATCH), (OTHER_RECORD, BATCH), (RECORD, OTHER_BATCH)]),
+        closed(BATCH, &[], 1),
+        closed(OTHER_BATCH, &[], 1),
+        closed(BATCH, &[], 2),
+        closed(BATCH, &[(RECORD, None)], 1),
+        closed(BATCH, &[(RECORD, Some(0))], 1),
+        closed(BATCH, &[(OTHER_RECORD, None)], 1),
+        closed(OTHER_BATCH, &[(RECORD, Some(u32::MAX)), (OTHER_RECORD, None)], u32::MAX),
+        step(Step::Renamed, BATCH, ONE_LEASE),
+        step(Step::Marked, BATCH, ONE_LEASE),
+        step(Step::Renamed, OTHER_BATCH, ONE_LEASE),
+        step(Step::Renamed, BATCH, Roles { leases: 0, windows: 1 }),
+        step(Step::OpenDirectoryFlushed, OTHER_BATCH, MAX_ROLES),
         Report::Commit(CommitEvent::BatchDurable { batch: BATCH }),
         Report::Commit(CommitEvent::BatchDurable { batch: OTHER_BATCH }),
         Report::Commit(CommitEvent::BatchFailed { batch: BATCH, undone: 1, state_digest: [0; 32] }),
@@ -234,8 +186,7 @@ fn capacity_limits() -> Vec<Report<'static>> {
 
 /// The decisions of a connection's in-memory window.
 fn link_local_decisions() -> Vec<Report<'static>> {
-    let advance =
-        Decision::Verdict { verdict: VerdictKind::Advance, sequence: Sequence(41), digest: [9; 32] };
+    let advance = verdict(VerdictKind::Advance, 41, 9);
     let link_local =
         |transition, stream, decision| Report::Own(EngineEvent::LinkLocal { transition, stream, decision });
     vec![
@@ -243,11 +194,7 @@ fn link_local_decisions() -> Vec<Report<'static>> {
         link_local(OTHER_TRANSITION, STREAM, advance),
         link_local(TRANSITION, OTHER_TRANSACTIONS[0].stream, advance),
         link_local(TRANSITION, STREAM, Decision::Refused { reason: "byte-rate-exhausted" }),
-        link_local(
-            TRANSITION,
-            STREAM,
-            Decision::Verdict { verdict: VerdictKind::Replay, sequence: Sequence(41), digest: [9; 32] },
-        ),
+        link_local(TRANSITION, STREAM, verdict(VerdictKind::Replay, 41, 9)),
     ]
 }
 

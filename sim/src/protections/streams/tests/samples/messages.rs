@@ -13,51 +13,25 @@ pub(super) fn sending_events() -> Vec<Event<'static>> {
     all.extend(frames());
     all.extend(relays_and_connections());
     // A signed transaction leaves its sender for the first time.
-    all.extend(transactions().map(|transaction| {
-        Event::Seen(Observed::Exposed {
-            message: message(0),
-            node: NODE,
-            life: BOOT,
-            transaction: *transaction,
-        })
-    }));
-    all.push(Event::Seen(Observed::Exposed {
-        message: message(1),
-        node: NODE,
-        life: BOOT,
-        transaction: TRANSACTION,
-    }));
+    let exposed = |message, transaction| {
+        Event::Seen(Observed::Exposed { message, node: NODE, life: BOOT, transaction })
+    };
+    all.extend(transactions().map(|transaction| exposed(message(0), *transaction)));
+    all.push(exposed(message(1), TRANSACTION));
     all
 }
 
 /// The workload asks for a message, or the message is dropped before it is sent.
 fn intended_sends() -> Vec<Event<'static>> {
+    let intended = |message, node, to, class: Class| {
+        Event::World(World::Intended { message, node, to, lane: class.into() })
+    };
     vec![
-        Event::World(World::Intended {
-            message: message(0),
-            node: NODE,
-            to: OTHER_NODE,
-            lane: Class::E2e.into(),
-        }),
-        Event::World(World::Intended {
-            message: message(1),
-            node: NODE,
-            to: OTHER_NODE,
-            lane: Class::E2e.into(),
-        }),
-        Event::World(World::Intended {
-            message: message(0),
-            node: OTHER_NODE,
-            to: OTHER_NODE,
-            lane: Class::E2e.into(),
-        }),
-        Event::World(World::Intended { message: message(0), node: NODE, to: NODE, lane: Class::E2e.into() }),
-        Event::World(World::Intended {
-            message: message(0),
-            node: NODE,
-            to: OTHER_NODE,
-            lane: Class::Storage.into(),
-        }),
+        intended(message(0), NODE, OTHER_NODE, Class::E2e),
+        intended(message(1), NODE, OTHER_NODE, Class::E2e),
+        intended(message(0), OTHER_NODE, OTHER_NODE, Class::E2e),
+        intended(message(0), NODE, NODE, Class::E2e),
+        intended(message(0), NODE, OTHER_NODE, Class::Storage),
         Event::World(World::NotSent { message: message(0), node: NODE, cause: LossCause::CALLER_GONE }),
         Event::World(World::NotSent { message: message(1), node: NODE, cause: LossCause::CALLER_GONE }),
         Event::World(World::NotSent { message: message(0), node: OTHER_NODE, cause: LossCause::CALLER_GONE }),
@@ -137,52 +111,24 @@ fn frames() -> Vec<Event<'static>> {
 /// A node relays a message, and connections take and free their slots. `under_way` counts the frames and
 /// messages that were lost with a connection.
 fn relays_and_connections() -> Vec<Event<'static>> {
+    let admitted = |node, life, peer, slot| {
+        Event::Seen(Observed::ConnectionAdmitted { node, life, peer, slot: slot_index(slot) })
+    };
+    let retired = |slot, under_way| {
+        let freed = Freed { slot: slot_index(slot), under_way };
+        Event::Seen(Observed::ConnectionRetired { node: NODE, life: BOOT, peer: OTHER_NODE, freed })
+    };
     vec![
         Event::Seen(Observed::Relayed { message: MESSAGE, node: NODE, life: BOOT }),
         Event::Seen(Observed::Relayed { message: None, node: NODE, life: BOOT }),
-        Event::Seen(Observed::ConnectionAdmitted {
-            node: NODE,
-            life: BOOT,
-            peer: OTHER_NODE,
-            slot: slot_index(0),
-        }),
-        Event::Seen(Observed::ConnectionAdmitted {
-            node: OTHER_NODE,
-            life: BOOT,
-            peer: OTHER_NODE,
-            slot: slot_index(0),
-        }),
-        Event::Seen(Observed::ConnectionAdmitted {
-            node: NODE,
-            life: OTHER_BOOT,
-            peer: OTHER_NODE,
-            slot: slot_index(0),
-        }),
-        Event::Seen(Observed::ConnectionAdmitted { node: NODE, life: BOOT, peer: NODE, slot: slot_index(0) }),
-        Event::Seen(Observed::ConnectionAdmitted {
-            node: NODE,
-            life: BOOT,
-            peer: OTHER_NODE,
-            slot: slot_index(1),
-        }),
-        Event::Seen(Observed::ConnectionRetired {
-            node: NODE,
-            life: BOOT,
-            peer: OTHER_NODE,
-            freed: Freed { slot: slot_index(0), under_way: 0 },
-        }),
-        Event::Seen(Observed::ConnectionRetired {
-            node: NODE,
-            life: BOOT,
-            peer: OTHER_NODE,
-            freed: Freed { slot: slot_index(1), under_way: 0 },
-        }),
-        Event::Seen(Observed::ConnectionRetired {
-            node: NODE,
-            life: BOOT,
-            peer: OTHER_NODE,
-            freed: Freed { slot: slot_index(0), under_way: 2 },
-        }),
+        admitted(NODE, BOOT, OTHER_NODE, 0),
+        admitted(OTHER_NODE, BOOT, OTHER_NODE, 0),
+        admitted(NODE, OTHER_BOOT, OTHER_NODE, 0),
+        admitted(NODE, BOOT, NODE, 0),
+        admitted(NODE, BOOT, OTHER_NODE, 1),
+        retired(0, 0),
+        retired(1, 0),
+        retired(0, 2),
         Event::Seen(Observed::Relayed { message: MESSAGE, node: OTHER_NODE, life: BOOT }),
         Event::Seen(Observed::Relayed { message: MESSAGE, node: NODE, life: OTHER_BOOT }),
     ]
@@ -244,37 +190,14 @@ pub(super) fn admission_events() -> Vec<Event<'static>> {
 
 /// A message fails verification.
 fn failed_verifications() -> Vec<Event<'static>> {
+    let unverified =
+        |message, node, life, reason| Event::Seen(Observed::Unverified { message, node, life, reason });
     vec![
-        Event::Seen(Observed::Unverified {
-            message: MESSAGE,
-            node: NODE,
-            life: BOOT,
-            reason: "delegation-expired",
-        }),
-        Event::Seen(Observed::Unverified {
-            message: None,
-            node: NODE,
-            life: BOOT,
-            reason: "delegation-expired",
-        }),
-        Event::Seen(Observed::Unverified {
-            message: MESSAGE,
-            node: OTHER_NODE,
-            life: BOOT,
-            reason: "delegation-expired",
-        }),
-        Event::Seen(Observed::Unverified {
-            message: MESSAGE,
-            node: NODE,
-            life: OTHER_BOOT,
-            reason: "delegation-expired",
-        }),
-        Event::Seen(Observed::Unverified {
-            message: MESSAGE,
-            node: NODE,
-            life: BOOT,
-            reason: "bad-signature",
-        }),
+        unverified(MESSAGE, NODE, BOOT, "delegation-expired"),
+        unverified(None, NODE, BOOT, "delegation-expired"),
+        unverified(MESSAGE, OTHER_NODE, BOOT, "delegation-expired"),
+        unverified(MESSAGE, NODE, OTHER_BOOT, "delegation-expired"),
+        unverified(MESSAGE, NODE, BOOT, "bad-signature"),
     ]
 }
 
