@@ -14,6 +14,8 @@ pub mod alias;
 pub(crate) mod causes;
 #[doc(hidden)]
 pub mod compare;
+#[cfg(all(test, any(feature = "guard", feature = "receipts")))]
+pub(crate) mod diskless_view;
 pub(crate) mod effects;
 pub mod event;
 #[doc(hidden)]

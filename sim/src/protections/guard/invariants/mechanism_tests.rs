@@ -7,7 +7,7 @@
 use super::tests::plan;
 use super::{CommitCost, Standings, Verdicts};
 use crate::accounts::account;
-use crate::invariants::{RecordImage, StoreUse, View};
+use crate::ledger::diskless_view::DisklessView;
 use crate::outcome::Violation;
 use crate::plan::DiskOperation;
 use crate::program::prelude::*;
@@ -18,11 +18,10 @@ use groundhog_engine::guard::events::{Decision, GuardEvent};
 use groundhog_engine::guard::record::peer_key;
 use groundhog_engine::guard::window::Place;
 use groundhog_engine::host::disk::DiskErrorKind;
-use groundhog_engine::host::observe::{BatchNumber, CommitEvent, RecordName, TransitionNumber};
+use groundhog_engine::host::observe::{BatchNumber, CommitEvent, TransitionNumber};
 use groundhog_engine::identity::Did;
 use groundhog_engine::store::name::record_name;
-use groundhog_engine::units::{MonotonicNs, Sequence, WallMs};
-use std::any::Any;
+use groundhog_engine::units::{Sequence, WallMs};
 
 const RECEIVER: NodeId = NodeId(1);
 const HOUR_NS: u64 = 3_600_000_000_000;
@@ -33,37 +32,6 @@ const LATE: Decision = Decision::Accepted(Place::Late);
 const REPLAY: Decision = Decision::Refused { reason: "replay" };
 /// A failed batch. Its digest is arbitrary, but the same each time.
 const FAIL: Step = Fail { digest: 1 };
-
-/// A node with an empty disk.
-struct FakeNode {
-    /// The call that the guard is judging.
-    current_call: Option<Call>,
-}
-
-impl View for FakeNode {
-    fn surviving_generations(&self, _: NodeId, _: RecordName, _: &mut Vec<Option<u64>>) {}
-    fn surviving_images(&self, _: NodeId, _: RecordName) -> Vec<RecordImage> {
-        Vec::new()
-    }
-    fn visible_image(&self, _: NodeId, _: RecordName) -> RecordImage {
-        RecordImage::Absent
-    }
-    fn visible_records(&self, _: NodeId) -> Vec<(RecordName, bool)> {
-        Vec::new()
-    }
-    fn visible_orphan_markers(&self, _: NodeId) -> Vec<RecordName> {
-        Vec::new()
-    }
-    fn store_use(&self, _: NodeId) -> StoreUse {
-        StoreUse::default()
-    }
-    fn asked(&self, _: NodeId) -> Option<Box<dyn Any>> {
-        Some(Box::new(self.current_call))
-    }
-    fn monotonic_clock(&self, _: NodeId, now: SimTime) -> Option<MonotonicNs> {
-        Some(MonotonicNs(now.0))
-    }
-}
 
 #[derive(Clone, Copy)]
 enum Step {
@@ -94,7 +62,8 @@ use Step::{CloseBatch, Durable, Fail, Flush, NotDurable, Penalty, Release, Verdi
 /// Turns steps into events for one invariant, and collects its violations.
 struct Harness {
     invariant: Box<dyn Invariant>,
-    node: FakeNode,
+    /// Publishes the call that the guard is judging.
+    node: DisklessView<Option<Call>>,
     peer: Did,
     now: SimTime,
     violations: Vec<Violation>,
@@ -121,7 +90,7 @@ impl Harness {
         match step {
             Verdict(sequence, decision) => {
                 let sequence = Sequence(sequence);
-                self.node.current_call = Some(Call {
+                self.node.state = Some(Call {
                     provenance: Provenance { message: None, signer: peer, is_forged: false },
                     sequence,
                     stamped: WallMs(0),
@@ -179,7 +148,7 @@ fn violations(judge: impl Judge, steps: &[Step]) -> String {
     let plan = plan();
     let mut harness = Harness {
         invariant: judged(judge),
-        node: FakeNode { current_call: None },
+        node: DisklessView { state: None },
         peer: account(plan.seed, NodeId(0)),
         now: SimTime(0),
         violations: Vec::new(),

@@ -1,47 +1,22 @@
 //! Turns a history of timed events between one sender and one receiver into the simulator's events, and
 //! passes them to one invariant.
 
-use crate::invariants::{RecordImage, StoreUse, View};
+use crate::invariants::View;
+use crate::ledger::diskless_view::DisklessView;
 use crate::outcome::Violation;
 use crate::plan::Death;
 use crate::program::prelude::*;
 use crate::protections::receipts::calls::SendBegan;
 use crate::units::{ActionId, FrameNumber, Lane};
-use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::receipts::Counters;
-use std::any::Any;
 
 const SENDER: NodeId = NodeId(0);
 const RECEIVER: NodeId = NodeId(1);
 const BOOT: Life = Life(0);
 
-/// A view with no disk, in which every node's counters report the same number of abandoned messages.
-pub(super) struct StubView {
-    pub given_up: u64,
-}
-
-pub(super) const NONE_GIVEN_UP: StubView = StubView { given_up: 0 };
-
-impl View for StubView {
-    fn surviving_generations(&self, _: NodeId, _: RecordName, _: &mut Vec<Option<u64>>) {}
-    fn surviving_images(&self, _: NodeId, _: RecordName) -> Vec<RecordImage> {
-        Vec::new()
-    }
-    fn visible_image(&self, _: NodeId, _: RecordName) -> RecordImage {
-        RecordImage::Absent
-    }
-    fn visible_records(&self, _: NodeId) -> Vec<(RecordName, bool)> {
-        Vec::new()
-    }
-    fn visible_orphan_markers(&self, _: NodeId) -> Vec<RecordName> {
-        Vec::new()
-    }
-    fn store_use(&self, _: NodeId) -> StoreUse {
-        StoreUse::default()
-    }
-    fn asked(&self, _: NodeId) -> Option<Box<dyn Any>> {
-        Some(Box::new(Counters { given_up: self.given_up, ..Counters::default() }))
-    }
+/// A view in which every node's counters report this number of abandoned messages.
+pub(super) fn given_up(given_up: u64) -> DisklessView<Counters> {
+    DisklessView { state: Counters { given_up, ..Counters::default() } }
 }
 
 /// A time in milliseconds, and the event at that time.
@@ -94,7 +69,7 @@ impl TestEvent {
         self,
         invariant: &mut dyn Invariant,
         at: SimTime,
-        view: &StubView,
+        view: &dyn View,
         violations: &mut Vec<Violation>,
     ) {
         let mut emit = |event: &Event<'_>| invariant.event(at, event, view, violations);
@@ -159,7 +134,7 @@ impl TestEvent {
 /// Returns the number of violations in a run that has these events and ends a minute after the last.
 pub(super) fn count_violations(
     invariant: &mut dyn Invariant,
-    view: &StubView,
+    view: &dyn View,
     events: &[TimedEvent],
 ) -> usize {
     let mut violations = Vec::new();
@@ -174,10 +149,10 @@ pub(super) fn count_violations(
 
 #[track_caller]
 pub(super) fn assert_violates(judge: impl Judge, events: &[TimedEvent]) {
-    assert_ne!(count_violations(&mut *judged(judge), &NONE_GIVEN_UP, events), 0, "the violation is missed");
+    assert_ne!(count_violations(&mut *judged(judge), &given_up(0), events), 0, "the violation is missed");
 }
 
 #[track_caller]
 pub(super) fn assert_satisfies(judge: impl Judge, events: &[TimedEvent]) {
-    assert_eq!(count_violations(&mut *judged(judge), &NONE_GIVEN_UP, events), 0, "false alarm");
+    assert_eq!(count_violations(&mut *judged(judge), &given_up(0), events), 0, "false alarm");
 }

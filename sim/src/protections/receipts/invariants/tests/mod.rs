@@ -18,8 +18,8 @@ use harness::TestEvent::{
     FaultsEnd, ReceiverCrashes, ReceiverNotes, Refuses, SendEnds, StartsHandler, StartsSend, Writes,
 };
 use harness::{
-    FIRST, FOURTH, NONE_GIVEN_UP, SECOND, StubView, THIRD, TestAttempt, TestEvent, TimedEvent,
-    assert_satisfies, assert_violates, count_violations, first_attempt_of,
+    FIRST, FOURTH, SECOND, THIRD, TestAttempt, TestEvent, TimedEvent, assert_satisfies, assert_violates,
+    count_violations, first_attempt_of, given_up,
 };
 
 /// The reason for dropping a message that did not arrive on a connection of its claimed sender.
@@ -67,7 +67,7 @@ fn a_dropped_copy_gets_no_receipt() {
 fn a_crash_between_the_receipt_and_the_end_of_the_handler_is_tolerated() {
     let mut invariant = judged(AnsweredFirst::default());
     let crash_in_handler = [(0, ACCEPTED), (1, ANSWERED), (1, HANDLED), (2, ReceiverCrashes)];
-    count_violations(&mut *invariant, &NONE_GIVEN_UP, &crash_in_handler);
+    count_violations(&mut *invariant, &given_up(0), &crash_in_handler);
     let mut deviations = std::collections::BTreeMap::new();
     invariant.deviations(&mut deviations);
     assert_eq!(deviations.get("answered-and-lost"), Some(&1), "the handler had not finished");
@@ -206,9 +206,8 @@ fn the_last_retry_follows_five_seconds_after_the_window() {
 #[test]
 fn abandoned_messages_are_counted() {
     let abandonment = [(0, Refuses(DEFERRAL_EXPIRED, FIRST))];
-    let violations_if_counter_is = |given_up| {
-        count_violations(&mut *judged(AbandonedCounted::default()), &StubView { given_up }, &abandonment)
-    };
+    let violations_if_counter_is =
+        |count| count_violations(&mut *judged(AbandonedCounted::default()), &given_up(count), &abandonment);
     assert_eq!(violations_if_counter_is(0), 1);
     assert_eq!(violations_if_counter_is(1), 0);
 }

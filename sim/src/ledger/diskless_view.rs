@@ -1,0 +1,37 @@
+//! A view for the tests of invariants that read no disk.
+
+use super::view::{RecordImage, StoreUse, View};
+use crate::units::{NodeId, SimTime};
+use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::units::MonotonicNs;
+use std::any::Any;
+
+/// Every node publishes `state`, and has an empty disk and an exact monotonic clock.
+pub(crate) struct DisklessView<State> {
+    pub state: State,
+}
+
+impl<State: Clone + 'static> View for DisklessView<State> {
+    fn surviving_generations(&self, _: NodeId, _: RecordName, _: &mut Vec<Option<u64>>) {}
+    fn surviving_images(&self, _: NodeId, _: RecordName) -> Vec<RecordImage> {
+        Vec::new()
+    }
+    fn visible_image(&self, _: NodeId, _: RecordName) -> RecordImage {
+        RecordImage::Absent
+    }
+    fn visible_records(&self, _: NodeId) -> Vec<(RecordName, bool)> {
+        Vec::new()
+    }
+    fn visible_orphan_markers(&self, _: NodeId) -> Vec<RecordName> {
+        Vec::new()
+    }
+    fn store_use(&self, _: NodeId) -> StoreUse {
+        StoreUse::default()
+    }
+    fn asked(&self, _: NodeId) -> Option<Box<dyn Any>> {
+        Some(Box::new(self.state.clone()))
+    }
+    fn monotonic_clock(&self, _: NodeId, now: SimTime) -> Option<MonotonicNs> {
+        Some(MonotonicNs(now.0))
+    }
+}
