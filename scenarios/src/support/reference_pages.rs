@@ -39,7 +39,7 @@ Each `[[script]]` of a scenario has `do`, which names its kind, and the fields o
 nodes and times. `groundhog explain KIND` prints one kind.
 
 The actions and faults of a [plan](formats.md#plans) have the same fields and defaults, as plain numbers and single nodes. `{...}` holds the
-fields that are specific to a kind. A plan gives the time and the step of a fault in its own way.
+fields that are specific to a kind. A plan gives a fault's time or step in the object `at`.
 
 The description of a kind only names these common fields. In a script, every kind with `at_us` also has `repeat` (default 1) and `repeat_every_us`
 (default 1 s).

@@ -28,7 +28,7 @@ pub struct ClockPlan {
     pub offset_ms: i64,
     /// The rate error of both the wall clock and the monotonic clock, in parts per million.
     pub drift_ppm: i32,
-    /// The wall clock's error after each boot, until it is corrected.
+    /// The wall clock's error after each boot of the machine, until it is corrected.
     pub wrong_at_boot_ms: i64,
     /// The time from a boot until the correction; 0 if the clock is correct at boot.
     #[schemars(range(min = 1), extend("default" = 1_000_000))]

@@ -29,8 +29,8 @@ enum RecordFault {
     Record {
         /// The node that holds the record.
         node: NodeId,
-        /// The sender whose record it is. The node itself stands for its lease. A journal is the file of all
-        /// records, so its damage affects every peer.
+        /// The sender whose record it is. Name `node` itself to damage its lease. A journal is the file of
+        /// all records, so its damage affects every peer.
         peer: NodeId,
         damage: Damage,
         /// How long the node is stopped for the change. A node that is already down boots at its planned time.

@@ -23,7 +23,7 @@ pub enum ClockFault {
     /// The machine is paused while this lasts: the wall clock moves on, the monotonic clock and the node's
     /// tasks do not.
     Pause,
-    /// After the node's next power failure, the wall clock is behind by this much (a restored snapshot).
+    /// After the node's next power failure, the wall clock is behind by `by_ms` (a restored snapshot).
     BehindAtBoot {
         /// The lag, in milliseconds.
         by_ms: u64,

@@ -104,7 +104,7 @@ pub enum DiskFault {
     },
     /// Operations hang until the fault ends, and then succeed or fail.
     Stuck {
-        /// Whether they then fail.
+        /// Whether the operations fail when the fault ends.
         #[schemars(extend("default" = false))]
         fails: bool,
     },

@@ -71,7 +71,7 @@ pub struct Burst {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DiskRollback {
-    /// When the snapshot is taken, in microseconds.
+    /// When the snapshot is taken, counted from the start of the run. It must not be after `at_us`.
     pub taken_us: u64,
     /// How long the node is down.
     #[schemars(extend("default" = 50_000))]

@@ -63,7 +63,7 @@ pub enum Act {
     /// sequence numbers that were used since the backup.
     #[schemars(title = "restored-backup")]
     PutBack {
-        /// When the backup is taken.
+        /// When the backup is taken, counted from the start of the run. It must not be after `at_us`.
         taken_us: u64,
         /// How long the node is down meanwhile.
         #[schemars(extend("default" = 50_000))]
