@@ -143,6 +143,11 @@ impl OldOrNew {
             if highest_clock > *stream_spent {
                 // Everything acknowledged so far is spent, so the stream may have started again.
                 **window = ReferenceWindow::default();
+            } else if highest_clock > spent(transaction)
+                && Some(highest_clock) > now.lifespans.spent_at_arrival(now.transaction())
+            {
+                // A slow handler has delayed this answer, which may come from before the stream started again.
+                return;
             }
             window.observe(transaction.sequence.0, DigestKey::word(&transaction.digest));
             *stream_spent = spent(transaction).max(*stream_spent);

@@ -120,6 +120,23 @@ fn a_stream_may_start_again_only_after_it_is_spent() {
 }
 
 #[test]
+fn a_late_answer_binds_the_record_unless_the_stream_may_have_started_again() {
+    for (clock_ms, violations) in [(JUST_SPENT_MS, 0), (NOT_YET_SPENT_MS, 1)] {
+        let mut ledger = Ledger::checking(OldOrNew::ID, Ledger::plan());
+        let late = short_lived(SENDER, RECEIVER, 1);
+        ledger.arrived(RECEIVER, &late, HONEST);
+        ledger.receiver_reads_clock_ms(clock_ms);
+        ledger.arrived_and_judged(RECEIVER, &long_lived(9), HONEST, VerdictKind::First);
+        ledger.answered(RECEIVER, &late, HONEST, Answer::Verdict(VerdictKind::Replay));
+        let without_late =
+            Image::ShortLived { generation: 5, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(9, 9)] };
+        ledger.view.set_durable(RECEIVER, record_of(&late), without_late);
+        ledger.crashed(RECEIVER, Death::Power);
+        assert_eq!(ledger.finish().len(), violations, "{clock_ms}");
+    }
+}
+
+#[test]
 fn the_record_of_a_restarted_stream_must_survive() {
     // Sequence 1 is spent, but sequence 9 has restarted the stream and is still valid.
     let violations = violations_of_short_lived_stream(JUST_SPENT_MS, &[9], Image::Absent);
