@@ -220,11 +220,15 @@ impl Campaign {
     ) -> Option<(RunResult, Option<Recording>)> {
         let mut run_settings = self.run_settings.clone();
         run_settings.keeps_messages |= !self.targets[target].scoped_metrics.is_empty();
-        let run = || match simulate_or_record(plan, &run_settings) {
-            Ok((outcome, recording)) => (self.check_determinism(target, plan, outcome), recording),
+        let run = || simulate_or_record(plan, &run_settings);
+        let (mut result, recording) = match monitor.track_run(worker, target, plan.seed, run) {
+            Ok((outcome, recording)) => {
+                // The check repeats the run, so it has a real-time limit of its own.
+                let check = || self.check_determinism(target, plan, outcome);
+                (monitor.track_run(worker, target, plan.seed, check), recording)
+            }
             Err(error) => (Err(Box::new(self.run_failure(target, plan, &error))), None),
         };
-        let (mut result, recording) = monitor.track_run(worker, target, plan.seed, run);
         if let Ok((outcome, _)) = &mut result {
             let kinds = &self.targets[target].confirmed_kinds;
             let run = |variant: &Plan| {
