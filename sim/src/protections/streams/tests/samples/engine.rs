@@ -61,14 +61,17 @@ fn verdict(verdict: VerdictKind, sequence: u64, digest_byte: u8) -> Decision {
     Decision::Verdict { verdict, sequence: Sequence(sequence), digest: [digest_byte; 32] }
 }
 
+fn received(decision: Decision, staged: Option<BatchNumber>) -> Report<'static> {
+    let (transition, stream, table, record) = (TRANSITION, STREAM, Table::Receiver, RECORD);
+    Report::Own(EngineEvent::Transition { transition, stream, table, record, decision, staged })
+}
+
 /// Admissions, refusals and reservations of sequence numbers.
 fn decisions() -> Vec<Report<'static>> {
     let advance = verdict(VerdictKind::Advance, 41, 9);
     let transition = |transition, stream, table, record, decision, staged| {
         Report::Own(EngineEvent::Transition { transition, stream, table, record, decision, staged })
     };
-    let received =
-        |decision, staged| transition(TRANSITION, STREAM, Table::Receiver, RECORD, decision, staged);
     let reserved = |first, last, lease| {
         let decision =
             Decision::Reserved { first: Sequence(first), last: Sequence(last), lease: Sequence(lease) };
@@ -140,14 +143,8 @@ fn group_commit() -> Vec<Report<'static>> {
 /// A spent stream is removed.
 fn retirements() -> Vec<Report<'static>> {
     let retired = |transition, stream, record, introducer, spent_ms, staged| {
-        Report::Own(EngineEvent::Retired {
-            transition,
-            stream,
-            record,
-            introducer,
-            spent: WallMs(spent_ms),
-            staged,
-        })
+        let spent = WallMs(spent_ms);
+        Report::Own(EngineEvent::Retired { transition, stream, record, introducer, spent, staged })
     };
     vec![
         retired(TRANSITION, STREAM, RECORD, Introducer::Inbox, 7, BATCH),
@@ -243,24 +240,12 @@ fn damaged_stores() -> Vec<Report<'static>> {
 /// Mail enters or leaves custody, and custody stalls.
 fn custody_changes() -> Vec<Report<'static>> {
     let taken = |sequence, digest_byte| {
-        Report::Own(EngineEvent::Transition {
-            transition: TRANSITION,
-            stream: STREAM,
-            table: Table::Receiver,
-            record: RECORD,
-            decision: Decision::Taken { sequence: Sequence(sequence), digest: [digest_byte; 32] },
-            staged: Some(BATCH),
-        })
+        received(Decision::Taken { sequence: Sequence(sequence), digest: [digest_byte; 32] }, Some(BATCH))
     };
     let custody = |transition, stream, sequence, digest_byte, change, held| {
-        Report::Own(EngineEvent::Custody {
-            transition,
-            stream,
-            sequence: Sequence(sequence),
-            digest: [digest_byte; 32],
-            change,
-            held,
-        })
+        let sequence = Sequence(sequence);
+        let digest = [digest_byte; 32];
+        Report::Own(EngineEvent::Custody { transition, stream, sequence, digest, change, held })
     };
     let stall = |transition, stall, held| Report::Own(EngineEvent::CustodyStall { transition, stall, held });
     vec![

@@ -169,12 +169,7 @@ pub(super) fn admission_events() -> Vec<Event<'static>> {
             passage: HONEST,
             answer: first,
         }));
-        all.push(Event::Seen(Observed::AdmissionAbandoned {
-            message: MESSAGE,
-            node: NODE,
-            life: BOOT,
-            transaction: *transaction,
-        }));
+        all.push(abandoned(MESSAGE, *transaction));
         all.push(Event::Seen(Observed::Dispatched {
             message: MESSAGE,
             node: NODE,
@@ -255,6 +250,10 @@ fn answers() -> Vec<Event<'static>> {
     ]
 }
 
+fn abandoned(message: Option<MessageId>, transaction: Transaction) -> Event<'static> {
+    Event::Seen(Observed::AdmissionAbandoned { message, node: NODE, life: BOOT, transaction })
+}
+
 /// A message is dispatched and handled, or its admission is abandoned.
 fn dispatches() -> Vec<Event<'static>> {
     let dispatched = |message, node, life, verdict, intended_ns, sent_ns| {
@@ -277,12 +276,7 @@ fn dispatches() -> Vec<Event<'static>> {
         dispatched(MESSAGE, NODE, BOOT, VerdictKind::First, 1, 2),
         dispatched(MESSAGE, NODE, BOOT, late, 2, 2),
         dispatched(MESSAGE, NODE, BOOT, late, 1, 1),
-        Event::Seen(Observed::AdmissionAbandoned {
-            message: None,
-            node: NODE,
-            life: BOOT,
-            transaction: TRANSACTION,
-        }),
+        abandoned(None, TRANSACTION),
         Event::Seen(Observed::Handled { message: MESSAGE, node: NODE, life: BOOT, class: Class::E2e }),
         Event::Seen(Observed::Handled { message: None, node: NODE, life: BOOT, class: Class::E2e }),
         Event::Seen(Observed::Handled { message: MESSAGE, node: OTHER_NODE, life: BOOT, class: Class::E2e }),
