@@ -4,27 +4,19 @@
 #[path = "../../released/6074d20a/client/main.rs"]
 mod client;
 
-use super::{ELEVENTH_RELEASE, Fixtures, TENTH_RELEASE};
-
-/// The cases that 0.1.10 changed by mistake. In all others, the latest release wins.
-const RESTORED: [&str; 5] = [
-    "streams, 60 exempt mails to hold",
-    "streams, a message across a reconnection at full tombstones",
-    "receipts, 200 sends to a slow handler",
-    "receipts, 300 sends to a slow handler",
-    "store, an owner under flock -s",
-];
+use super::{Fixtures, TWELFTH_RELEASE};
+use groundhog_engine::receipts::MessageId;
+use groundhog_engine::receipts::frame::Frame;
 
 #[test]
-fn the_client_of_the_engine_prints_the_recorded_results() {
-    let [earlier, latest] =
-        [TENTH_RELEASE, ELEVENTH_RELEASE].map(|release| Fixtures::copy_of(release).text("client.txt"));
-    let mut expected = String::new();
-    for (earlier, latest) in earlier.lines().zip(latest.lines()) {
-        let (case, _result) = latest.split_once(": ").expect("a case and its result");
-        expected += if RESTORED.contains(&case) { earlier } else { latest };
-        expected += "\n";
-    }
+fn the_client_of_the_engine_prints_the_results_of_the_latest_release() {
+    let expected = Fixtures::copy_of(TWELFTH_RELEASE).text("client.txt");
     let output = client::output();
     assert!(output == expected, "the client prints\n{output}\ninstead of\n{expected}");
+}
+
+#[test]
+fn the_receipt_of_a_reply_still_decodes() {
+    let frame = std::fs::read(Fixtures::copy_of(TWELFTH_RELEASE).path("reply-receipt.bin")).unwrap();
+    assert_eq!(Frame::decode(&frame.into()), Ok(Frame::Receipt { id: MessageId([7; 16]), attempt: 1 }));
 }

@@ -5,7 +5,8 @@
 //! nightly run, `merged/` is their merge, and `baselines/` was made from that.
 
 use super::{
-    ELEVENTH_RELEASE, FOURTH_RELEASE, Fixtures, LATER_RELEASES, NINTH_RELEASE, TENTH_RELEASE, assert_keeps,
+    ELEVENTH_RELEASE, FOURTH_RELEASE, Fixtures, LATER_RELEASES, NINTH_RELEASE, TENTH_RELEASE,
+    TWELFTH_RELEASE, assert_keeps,
 };
 use crate::common::{exit, stdout, stdout_json};
 use groundhog_reports::measured;
@@ -118,6 +119,16 @@ fn a_failed_shard_keeps_its_failure_and_minimal_case() {
         let case = format!("{run_folder}/handled-once.json");
         assert_eq!(fixtures.text(&format!("today/{case}")), fixtures.text(&format!("failed-shard/{case}")));
     }
+}
+
+#[test]
+fn a_known_failure_stays_known_in_a_shard_and_in_a_history() {
+    let fixtures = Fixtures::copy_of(TWELFTH_RELEASE);
+    let merge = "merge known-shard --history history.jsonl --out today --json";
+    let known = &stdout_json(&fixtures.run(merge, exit::SUCCESS))["known_failures"][0];
+    assert_eq!(known["details"]["same_cause"], "2 new seeds, 1 random run");
+    assert_eq!(known["details"]["known_since"], "2027-01-04, a103f096");
+    fixtures.run("replay today/known-handler-rejects-0/handled-once.json", exit::FAILED);
 }
 
 #[test]
