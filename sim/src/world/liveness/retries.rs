@@ -343,10 +343,21 @@ impl World {
                 None if self.liveness.recovery.node(route.to).lacks_space_to_start() => {
                     self.liveness.excuse_route(route.to, Reason::NoSpace);
                 }
+                _ if let Some(node) = self.end_that_damage_keeps_down(route) => {
+                    self.liveness.excuse_route(node, Reason::Damaged);
+                }
                 _ => self.report_unserved(route, &series, began_at),
             }
         }
         self.begin_rest();
+    }
+
+    /// A node that lacked space when the retries began may get far enough to read damaged data only later.
+    fn end_that_damage_keeps_down(&self, Route { from, to, .. }: Route) -> Option<NodeId> {
+        let is_kept_down = |node: &NodeId| {
+            !self.is_ready(*node) && self.reason_to_be_unready(*node) == Some(Reason::Damaged)
+        };
+        [from, to].into_iter().find(is_kept_down)
     }
 
     fn report_unserved(&mut self, Route { from, to, .. }: Route, series: &Series, began_at: SimTime) {
