@@ -1,8 +1,9 @@
 //! Samples one entry of a script from the types of its fields, so a new kind or field needs no code here.
 //!
-//! Most entries strike one node within the same half second, so that they overlap. Numbers favour the ends of their
-//! ranges, except that those which multiply the work of a run stay small.
+//! An entry with an [`Aim`] takes its nodes, times and amounts from that, and has moderate numbers. In any other,
+//! numbers favour the ends of their ranges, except that those which multiply the work of a run stay small.
 
+use super::aim::{Aim, Flow};
 use groundhog_sim::plan::Dice;
 use groundhog_sim::plan::script::{EntryKind, Field, FieldType, Omitted, REPEAT, REPEAT_EVERY};
 use groundhog_sim::quantity::Unit;
@@ -16,7 +17,16 @@ pub const VICTIM: u64 = 1;
 /// A node that sends to the victim and receives from it.
 pub const PEER: u64 = 0;
 
-/// The period in which most entries begin.
+/// A second sender to the victim.
+pub const SECOND_PEER: u64 = 2;
+
+/// A node without traffic of its own.
+const BYSTANDER: u64 = 3;
+
+/// The highest of the other numbers in an aimed entry.
+const MAX_MODERATE: u64 = 100_000;
+
+/// The period in which most entries without an aim begin.
 const BUSY_US: u64 = 500_000;
 
 /// Longer than any lifetime, and short enough for a script to hold several.
@@ -32,14 +42,15 @@ const MAX_MESSAGE_BYTES: i64 = 61_440;
 
 pub struct EntrySampler<'a> {
     kind: &'a EntryKind,
+    aim: Option<Aim>,
     dice: &'a mut Dice,
     /// The factor by which further counts may multiply the work.
     remaining_work: i64,
 }
 
 impl<'a> EntrySampler<'a> {
-    pub const fn new(kind: &'a EntryKind, dice: &'a mut Dice) -> Self {
-        Self { kind, dice, remaining_work: MAX_WORK }
+    pub const fn new(kind: &'a EntryKind, aim: Option<Aim>, dice: &'a mut Dice) -> Self {
+        Self { kind, aim, dice, remaining_work: MAX_WORK }
     }
 
     /// The fields of an entry in TOML. They are sampled independently, so they can contradict each other.
@@ -49,6 +60,7 @@ impl<'a> EntrySampler<'a> {
         for field in &self.kind.fields {
             let is_given = match field.name.as_str() {
                 REPEAT | REPEAT_EVERY => repeats,
+                _ if let Some(per_mille) = self.aimed_chance(field) => self.dice.per_mille(per_mille),
                 "at_us" => self.dice.per_mille(950),
                 _ if field.omitted == Omitted::Required => true,
                 // A nested field selects a record or a frame, which is most likely to exist with the defaults.
@@ -62,8 +74,88 @@ impl<'a> EntrySampler<'a> {
         fields.join(", ")
     }
 
+    /// How often an aimed entry has a field that decides whether it strikes.
+    fn aimed_chance(&self, field: &Field) -> Option<u64> {
+        self.aim?;
+        match field.name.as_str() {
+            _ if field.omitted == Omitted::Required => None,
+            "at_us" | "down_us" | "number" | "frame.origin" | "frame.sequence" => Some(1_000),
+            // A fault of the disk mostly waits for its operations, which come in bursts.
+            "lasts_us" | "skip" if self.kind.field("skip").is_some() => Some(250),
+            // These are valid only for a crash that waits for a step, so they would make most crashes wait.
+            "count" | "table" if self.kind.field("step").is_some() => Some(120),
+            "lasts_us" | "count" | "to" => Some(850),
+            // These select something that the traffic may not have.
+            "operations" | "class" | "channel" | "step" | "phase" | "via" => Some(120),
+            "read_only" | "one_way" => Some(400),
+            "until_us" => Some(0),
+            name if name.contains('.') => Some(0),
+            _ => None,
+        }
+    }
+
+    fn aimed_node(&mut self, name: &str, aim: Aim) -> u64 {
+        let Flow { from: sender, to: receiver, .. } = aim.flow;
+        let has = |name| self.kind.field(name).is_some();
+        match name {
+            "to" => receiver,
+            "from" | "peer" | "of" | "of.origin" | "frame.origin" => sender,
+            "to.origin" | "with.origin" => {
+                if sender == SECOND_PEER {
+                    PEER
+                } else {
+                    SECOND_PEER
+                }
+            }
+            "node" if has("of") => BYSTANDER,
+            "node" if has("to") => {
+                if self.dice.per_mille(700) {
+                    sender
+                } else {
+                    BYSTANDER
+                }
+            }
+            // Only the receiver has a record of its peer, mail, and a busy disk.
+            "node"
+                if has("of.origin") || has("peer") || has("skip") || self.kind.template()["do"] == "mail" =>
+            {
+                receiver
+            }
+            "node" => aim.node,
+            _ => BYSTANDER,
+        }
+    }
+
+    fn aimed_integer(&mut self, name: &str, range: &RangeInclusive<i64>, aim: Aim) -> i64 {
+        let value = match name {
+            "at_us" => aim.at_us,
+            "taken_us" => self.dice.below(aim.at_us),
+            "lasts_us" | "down_us" | "for_us" => aim.lasts_us,
+            REPEAT => self.dice.between(2, 3),
+            REPEAT_EVERY => aim.lasts_us + self.dice.between(1, 8) * aim.flow.every_us,
+            "number" | "frame.sequence" => self.dice.below(aim.sent_messages()),
+            "count" | "keys" | "mails" if self.kind.multiplies_work(name) => aim.amount,
+            "skip" => self.dice.below(4),
+            "count" | "copies" | "envelopes" | "channel" | "cancel_reserve_every" | "cancel_admit_every" => {
+                self.dice.between(1, 3)
+            }
+            "factor" => self.any_magnitude(64),
+            "every_us" => self.any_magnitude(aim.flow.every_us),
+            _ if Unit::of(name) == Unit::of("us") => {
+                self.any_magnitude(aim.flow.length_us()).max(aim.flow.every_us)
+            }
+            _ => self.any_magnitude(if name == "bytes" { 4_096 } else { MAX_MODERATE }),
+        };
+        let sign = if *range.start() < 0 && self.dice.per_mille(500) { -1 } else { 1 };
+        (sign * value.cast_signed()).clamp(*range.start(), *range.end())
+    }
+
     fn value(&mut self, field: &Field) -> String {
         match &field.values {
+            FieldType::Node if let Some(aim) = self.aim => self.aimed_node(&field.name, aim).to_string(),
+            FieldType::Integer(range) if let Some(aim) = self.aim => {
+                self.aimed_integer(&field.name, range, aim).to_string()
+            }
             FieldType::Node => self.nodes(field),
             FieldType::Flag => self.dice.per_mille(500).to_string(),
             FieldType::Word(words) => self.word(words),
@@ -150,7 +242,8 @@ mod tests {
     fn every_field_is_given_and_every_number_reaches_its_minimum() {
         let dice = &mut Dice::new(0, "test", 0);
         for kind in entries::all().iter().map(|shared| shared.kind) {
-            let text: String = (0..1_000).map(|_| EntrySampler::new(kind, dice).sample(500) + ",").collect();
+            let text: String =
+                (0..1_000).map(|_| EntrySampler::new(kind, None, dice).sample(500) + ",").collect();
             for Field { name, values, .. } in &kind.fields {
                 let expected = match values {
                     FieldType::Integer(range) => format!(" {name} = {},", range.start()),

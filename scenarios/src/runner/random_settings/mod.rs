@@ -6,7 +6,9 @@
 //! `sample` chooses the settings, or `mix` takes those of a second scenario. For half of the seeds, `script` writes a scenario with a random script instead.
 //! [`RandomRuns`] runs the plan and classifies the result as a [`Verdict`], and [`RandomTally`] counts the verdicts.
 
+mod aim;
 mod entry;
+mod limits;
 mod mix;
 mod sample;
 mod script;
@@ -44,7 +46,7 @@ const MISSED_SABOTEUR: &str = "saboteur";
 const MAX_POLLS: u64 = 300_000;
 
 /// The same for a random script, which has few messages. One that needs more mostly waits for timers.
-const MAX_SCRIPT_POLLS: u64 = 30_000;
+const MAX_SCRIPT_POLLS: u64 = 60_000;
 
 /// The share of random scripts whose recoveries are probed, which takes a second run.
 const PROBED_PER_MILLE: u64 = 100;

@@ -86,9 +86,14 @@ pub fn small_network(base: &Scenario, nodes: u32, settings: &mut Vec<Setting>) -
     scenario
 }
 
+/// Whether the protection is one of the built-in ones that use their disk.
+pub fn has_store(scenario: &Scenario) -> bool {
+    ["streams", "guard"].contains(&scenario.protection.id())
+}
+
 /// For some runs of a built-in store, the settings of a disk that about this many records would fill.
 pub fn tight_disk(base: &Scenario, records: u64, dice: &mut Dice) -> Option<[Setting; 2]> {
-    if !["streams", "guard"].contains(&base.protection.id()) || !dice.per_mille(TIGHT_DISK_PER_MILLE) {
+    if !has_store(base) || !dice.per_mille(TIGHT_DISK_PER_MILLE) {
         return None;
     }
     let block_bytes = if dice.per_mille(500) { 512 } else { 4_096 };

@@ -3,8 +3,10 @@
 //! Only the protection and its configuration come from an existing scenario. Each part is added to the file, and
 //! taken out again if the reader of scenario files rejects the result. So no rule of a valid script is repeated here.
 
-use super::entry::{EntrySampler, NODES, PEER, VICTIM};
-use super::sample::{change_keys, setting, tight_disk};
+use super::aim::{Aim, Flow, Work};
+use super::entry::{EntrySampler, NODES, PEER, SECOND_PEER, VICTIM};
+use super::limits::{self, Filler, around};
+use super::sample::{change_keys, has_store, setting, tight_disk};
 use crate::support::scenario_file::{self, Setting};
 use crate::support::small_limits;
 use groundhog_engine::bugs::Bug;
@@ -17,17 +19,47 @@ use std::fmt;
 
 const NAME: &str = "random-script";
 
-/// The most entries besides the sends that every script has.
+/// The most entries besides the traffic and the first crash.
 const MAX_ENTRIES: u64 = 7;
 
 /// How often an entry of one kind is sampled until it is valid. Some kinds never are, as `join` without a ring.
 const MAX_ATTEMPTS: u64 = 5;
+
+/// The share of the scripts with few entries and no random settings. Many faults together stop most traffic, which
+/// hides what each of them costs.
+const CALM_PER_MILLE: u64 = 550;
+
+/// The share of the entries that have extreme values instead of an aim.
+const EXTREME_PER_MILLE: u64 = 100;
+
+/// The share of the scripts whose first entry is a crash. Most faults show only after a restart.
+const CRASH_FIRST_PER_MILLE: u64 = 800;
+
+/// The share of the scripts whose senders come back after the receiver has forgotten them.
+const PAUSE_PER_MILLE: u64 = 120;
+
+/// From a burst to a trickle that any quota allows, each with its weight. A burst is over before most faults begin.
+const INTERVALS_US: [(u64, u32); 6] =
+    [(100, 1), (2_000, 1), (20_000, 2), (50_000, 2), (150_000, 2), (400_000, 2)];
+
+/// More frequent passes would use up the work of a run.
+const MIN_DRAIN_MS: u64 = 20;
+
+const MIN_TRICKLE_US: u64 = 500_000;
+
+/// The nodes have booted by then.
+const START_US: u64 = 50_000;
 
 /// The work that random settings may add, in small messages.
 const MAX_ADDED_WORK: u64 = 150;
 
 /// The most further nodes that fill a tight disk.
 const MAX_CROWD: u64 = 24;
+
+/// An engine must handle these itself, in code that rarely runs.
+const FAILING_CALLS: [&str; 4] = ["disk-error", "no-space", "failed-flush", "failed-directory-flush"];
+
+const NEED_WAITING_MAIL: [&str; 3] = ["lost-mail", "mail-lose-one", "mail-unreachable"];
 
 /// A scenario file. It can be printed at any stage, so it shows the cause if planning panics.
 #[derive(Default)]
@@ -39,6 +71,7 @@ pub struct RandomScript {
     settings: Vec<Setting>,
     /// The fields of each entry, in TOML.
     entries: Vec<String>,
+    added_nodes: u64,
 }
 
 impl RandomScript {
@@ -48,28 +81,35 @@ impl RandomScript {
         self.seed = seed;
         self.bugs.extend(bugs.iter().filter(|bug| base.protection.vocabulary().bugs.contains(bug)));
         self.add_configuration(base, dice);
-        self.entries = vec![
-            format!(
-                "do = 'send', at_us = '50ms', node = [{PEER}, 2], to = {VICTIM}, count = 12, every_us = '40ms'"
-            ),
-            format!(
-                "do = 'send', at_us = '100ms', node = {VICTIM}, to = {PEER}, count = 6, every_us = '200ms'"
-            ),
-        ];
-        self.add_crowd(base, &mut Dice::new(seed, "crowd of a random script", 0));
+        self.entries.push(format!(
+            "do = 'send', at_us = '100ms', node = {VICTIM}, to = {PEER}, count = 6, every_us = '200ms'"
+        ));
         let mut scenario = self.read()?;
-        if dice.per_mille(400) {
+        let is_calm = dice.per_mille(CALM_PER_MILLE);
+        if !is_calm && dice.per_mille(400) {
             let limits = small_limits::sample(&scenario, dice);
             self.settings.extend(limits.iter().map(|(key, value)| setting(key.path, value)));
             scenario = small_limits::applied(&scenario, &limits);
         }
-        let kinds =
-            Vec::from_iter(script::kinds(base.protection).into_iter().map(|kind| (kind, weight(kind))));
-        for _ in 0..dice.between(2, MAX_ENTRIES) {
-            scenario = self.add_entry(dice.weighted(&kinds), dice).unwrap_or(scenario);
+        let mut work = self.add_traffic(&scenario, dice)?;
+        if !is_calm {
+            self.add_crowd(base, &mut Dice::new(seed, "crowd of a random script", 0));
+        }
+        scenario = self.read()?;
+
+        let kinds = script::kinds(base.protection);
+        let crashes = Vec::from_iter(kinds.iter().copied().filter(|kind| matches!(kind.role, Role::Crash)));
+        if dice.per_mille(CRASH_FIRST_PER_MILLE) {
+            let crash = dice.pick(&crashes).expect("every protection can crash");
+            scenario = self.add_entry(crash, &mut work, dice).unwrap_or(scenario);
+        }
+        let kinds = Vec::from_iter(kinds.into_iter().map(|kind| (kind, weight(kind, base))));
+        let entries = if is_calm { dice.between(1, 3) } else { dice.between(3, MAX_ENTRIES) };
+        for _ in 0..entries {
+            scenario = self.add_entry(dice.weighted(&kinds), &mut work, dice).unwrap_or(scenario);
         }
         // Settings come last, because the work of a rate of faults depends on the length of the script.
-        if dice.per_mille(500) {
+        if !is_calm && dice.per_mille(700) {
             scenario = self.add_random_settings(&scenario, dice).unwrap_or(scenario);
         }
         Ok(scenario)
@@ -90,7 +130,7 @@ impl RandomScript {
                 // These bursts test the recovery.
                 "load.after_quiesce_bursts" | "load.messages" => 2,
                 // Production has this quota, which scenarios lack by default.
-                "config.quota_messages_per_s" if dice.per_mille(300) => 8,
+                "config.quota_messages_per_s" if dice.per_mille(150) => 8,
                 // Some kinds and fields are valid only with these.
                 "ring.successors" | "peers.namespace_bursts" if dice.per_mille(150) => 2,
                 "links.ordered_per_mille" if dice.per_mille(300) => 0,
@@ -101,21 +141,93 @@ impl RandomScript {
         }
     }
 
-    /// Gives some runs a tight disk, and further nodes that all send at once, which makes large batches.
+    /// Makes one limit reachable, and adds traffic that stays below it, meets it or exceeds it. The main flow is
+    /// long enough to go on during a fault and after it.
+    fn add_traffic(&mut self, scenario: &Scenario, dice: &mut Dice) -> Result<Work, String> {
+        let every_us = dice.weighted(&INTERVALS_US);
+        let (limit, size) = limits::choose(scenario, dice).ok_or("the protection has no known limit")?;
+        let earlier = self.settings.len();
+        self.settings.push(setting(limit.key, size));
+        self.settings.extend(limit.needs.iter().map(|(key, value)| setting(key, value)));
+        let scenario = self.read().or_else(|_| {
+            self.settings.truncate(earlier);
+            self.read()
+        })?;
+        let sizes = limits::message_limits(&scenario);
+        let amount = |dice: &mut Dice| around(*dice.pick(&sizes).expect("there is one"), dice);
+
+        let mut catch_up_us = vec![0];
+        if limits::value_of(&scenario, "mail.lifetime_ms").is_some() && dice.per_mille(800) {
+            let drain_every_ms =
+                (amount(dice) * every_us / dice.between(1, 5)).div_ceil(1_000).max(MIN_DRAIN_MS);
+            let lifetime_ms =
+                if dice.per_mille(800) { 86_400_000 } else { drain_every_ms * dice.between(1, 4) };
+            self.settings.push(setting("mail.drain_every_ms", drain_every_ms));
+            self.settings.push(setting("mail.lifetime_ms", lifetime_ms));
+            catch_up_us.push(drain_every_ms * 1_000);
+        }
+
+        let filling = around(size, dice);
+        let mut main =
+            Flow { from: PEER, to: VICTIM, at_us: START_US, count: amount(dice) + amount(dice), every_us };
+        let mut fields = String::new();
+        match limit.filler {
+            Filler::Messages => main.count += filling,
+            Filler::LongMessages => {
+                main.count = filling;
+                fields += ", bytes = 2500";
+            }
+            Filler::Senders => self.add_senders(filling, "150ms"),
+            Filler::Entry { kind, field } => {
+                let nodes = if kind == "flood" {
+                    format!("{SECOND_PEER}, to = {VICTIM}")
+                } else {
+                    VICTIM.to_string()
+                };
+                let at_us = START_US + dice.below(main.length_us() / 2 + 1);
+                self.entries
+                    .push(format!("do = '{kind}', at_us = {at_us}, node = {nodes}, {field} = {filling}"));
+            }
+        }
+        // A trickle that outlasts the main flow, so that late faults meet some work too.
+        let count = dice.between(6, 14);
+        let every_us = (main.length_us() * 5 / 4).max(MIN_TRICKLE_US) / count;
+        let mut flows = vec![main, Flow { from: SECOND_PEER, count, every_us, ..main }];
+        let mut repetitions = Vec::new();
+        if dice.per_mille(PAUSE_PER_MILLE) {
+            let period_us = main.length_us() + limits::memory_us(&scenario, dice) * dice.between(9, 20) / 10;
+            fields += &format!(", repeat = 2, repeat_every_us = {period_us}");
+            repetitions.push(Flow { at_us: main.at_us + period_us, ..main });
+        }
+        for Flow { from, to, at_us, count, every_us } in &flows {
+            self.entries.push(format!(
+                "do = 'send', at_us = {at_us}, node = {from}, to = {to}, count = {count}, every_us = {every_us}{fields}"
+            ));
+        }
+        flows.extend(repetitions);
+        Ok(Work::new(flows, sizes, catch_up_us))
+    }
+
+    /// Adds further nodes that all send at once.
+    fn add_senders(&mut self, count: u64, every: &str) {
+        let nodes = Vec::from_iter(NODES + self.added_nodes..NODES + self.added_nodes + count);
+        self.added_nodes += count;
+        self.settings.push(setting("nodes", NODES + self.added_nodes));
+        self.entries.push(format!(
+            "do = 'send', at_us = '200ms', node = {nodes:?}, to = {VICTIM}, count = 3, every_us = '{every}'"
+        ));
+    }
+
+    /// Gives some runs a tight disk, and a crowd of senders, which makes large batches.
     fn add_crowd(&mut self, base: &Scenario, dice: &mut Dice) {
         let crowd = dice.between(1, MAX_CROWD);
         let Some(disk) = tight_disk(base, crowd, dice) else { return };
         self.settings.extend(disk);
-        self.settings.push(setting("nodes", NODES + crowd));
         self.settings.push(setting("machines.flush_us", dice.between(300, 20_000)));
         if base.protection.id() == "guard" {
             self.settings.push(setting("guard.journal_spare_bytes", dice.below(8_192)));
         }
-        let nodes = Vec::from_iter(NODES..NODES + crowd);
-        let every = if dice.per_mille(300) { "2h" } else { "150ms" };
-        self.entries.push(format!(
-            "do = 'send', at_us = '200ms', node = {nodes:?}, to = {VICTIM}, count = 3, every_us = '{every}'"
-        ));
+        self.add_senders(crowd, if dice.per_mille(300) { "2h" } else { "150ms" });
     }
 
     /// Returns the scenario with the new settings, unless they contradict each other.
@@ -132,12 +244,39 @@ impl RandomScript {
     }
 
     /// Returns the scenario with the new entry, unless no attempt was valid.
-    fn add_entry(&mut self, kind: &EntryKind, dice: &mut Dice) -> Option<Scenario> {
+    fn add_entry(&mut self, kind: &EntryKind, work: &mut Work, dice: &mut Dice) -> Option<Scenario> {
+        let aim = if dice.per_mille(EXTREME_PER_MILLE) {
+            None
+        } else if NEED_WAITING_MAIL.contains(&kind.name.as_str()) {
+            Some(work.aim_at_outage(dice)?)
+        } else {
+            Some(work.aim_at_running_node(dice))
+        };
+        let scenario = self.add_aimed_entry(kind, aim, work, dice)?;
+        // This fault waits for the next boot of its machine.
+        if kind.is_named("clock-behind-at-boot") {
+            let power_failure =
+                script::kinds(scenario.protection).into_iter().find(|kind| kind.is_named("power-failure"))?;
+            return self.add_aimed_entry(power_failure, aim, work, dice).or(Some(scenario));
+        }
+        Some(scenario)
+    }
+
+    fn add_aimed_entry(
+        &mut self,
+        kind: &EntryKind,
+        aim: Option<Aim>,
+        work: &mut Work,
+        dice: &mut Dice,
+    ) -> Option<Scenario> {
         for attempt in 1..=MAX_ATTEMPTS {
             // Fewer fields are less likely to contradict each other.
             let optional_per_mille = 700 - 100 * attempt;
-            self.entries.push(EntrySampler::new(kind, dice).sample(optional_per_mille));
+            self.entries.push(EntrySampler::new(kind, aim, dice).sample(optional_per_mille));
             if let Ok(scenario) = self.read() {
+                if let (Role::Crash, Some(aim)) = (kind.role, aim) {
+                    work.add_crash(&aim);
+                }
                 return Some(scenario);
             }
             self.entries.pop();
@@ -159,12 +298,14 @@ fn is_inherited(key: &Key, base: &Scenario) -> bool {
         && base.draws.contains_key(key.path)
 }
 
-fn weight(kind: &EntryKind) -> u32 {
+fn weight(kind: &EntryKind, base: &Scenario) -> u32 {
+    let is_disk_fault = kind.template()["kind"] == "disk";
     match kind.role {
-        // Most faults show only after a restart.
-        Role::Crash => 3,
-        // A send has the most fields, and gives the other entries something to strike.
-        _ if kind.is_named("send") => 6,
+        Role::Crash => 2,
+        // A send has the most fields.
+        _ if kind.is_named("send") => 4,
+        _ if is_disk_fault && !has_store(base) => 0,
+        _ if FAILING_CALLS.contains(&kind.name.as_str()) => 6,
         _ => 1,
     }
 }
