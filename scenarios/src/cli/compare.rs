@@ -2,12 +2,15 @@
 //!
 //! It compares the saved metrics of each scenario and reports those that rose beyond their thresholds. With
 //! `--with`, it also reruns the first differing seed in both versions to find the first differing event.
+//! Given only a plan, it compares the messages that both versions deliver, as a nightly run does.
 
-use crate::runner::campaign::check;
-use crate::runner::exit::{claim_folder, exit_on_interrupt, is_within, print_failures};
+use crate::runner::campaign::check::{self, OlderBuild};
+use crate::runner::campaign::monitor::Limits;
+use crate::runner::deliveries::{self, Finding};
+use crate::runner::exit::{claim_folder, exit_on_interrupt, is_within, print_failures, with_verdict};
 use crate::support::invocation::current_command_line;
 use crate::support::print::text;
-use crate::support::simulate::RunSettings;
+use crate::support::simulate::{RunSettings, simulate};
 use crate::support::{Result, targets};
 use clap::Args;
 use groundhog_reports::{
@@ -23,15 +26,17 @@ const LABEL_WIDTH: usize = 18;
 
 #[derive(Args)]
 pub struct Arguments {
-    /// The old results: a folder written by `run --out`, a baseline, or a folder of baselines.
+    /// The old results: a folder written by `run --out`, a baseline, or a folder of baselines. Without AFTER, a plan
+    /// file, which must deliver no fewer messages than in the version of --with.
     before: PathBuf,
     /// The new results, in any of the same forms.
-    after: PathBuf,
+    #[arg(required_unless_present = "program")]
+    after: Option<PathBuf>,
     /// The old version's executable. Both versions rerun the first differing seed to find the first differing event.
     #[arg(long = "with", value_name = "PROGRAM")]
     program: Option<PathBuf>,
     /// Write an HTML report with charts of both sides to this folder.
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", requires = "after")]
     out: Option<PathBuf>,
     /// Print every difference and every exceeded threshold.
     #[arg(long, short)]
@@ -42,12 +47,55 @@ pub struct Arguments {
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
+    match (&arguments.after, &arguments.program) {
+        (Some(after), _) => compare_results(arguments, after),
+        (None, Some(program)) => compare_plan(arguments, program),
+        (None, None) => unreachable!("one of them is required"),
+    }
+}
+
+fn compare_plan(arguments: &Arguments, program: &Path) -> Result<Exit> {
+    let path = arguments.before.to_string_lossy();
+    let plan = targets::read_plan(&path)?;
+    let older = OlderBuild::new(program, Limits::NONE.max_run_time())?;
+    let repeat = current_command_line();
+    let run_settings = RunSettings::default();
+    let run = || -> Result<_> {
+        let outcome = simulate(&plan, &run_settings)?;
+        if !outcome.has_passed() {
+            return Err(format!("{path} does not pass in this build; `run` shows why").into());
+        }
+        let unchecked = |why: String| Err(Failure::new(Exit::NothingChecked, &*path, why));
+        Ok(match deliveries::compare(&older, &plan, &outcome, &run_settings) {
+            deliveries::Comparison::Same => Ok("about as many messages as"),
+            deliveries::Comparison::Better => Ok("more messages than"),
+            deliveries::Comparison::Worse(shortfall) => {
+                let mut finding = Finding::new(&plan, &shortfall, &older);
+                finding.add_first_difference(&plan, &older);
+                Err(finding.failure)
+            }
+            deliveries::Comparison::Unanswered(why) => unchecked(format!("{} {why}", program.display())),
+            deliveries::Comparison::Unfinished => unchecked("another task order did not finish".to_owned()),
+        })
+    };
+    let result = exit_on_interrupt(&repeat, run)??;
+    let failures = Vec::from_iter(result.clone().err().map(|failure| failure.repeat(repeat)));
+    if arguments.json {
+        text::json(&with_verdict("deliveries", serde_json::json!({}), &failures));
+    } else if let Ok(amount) = result {
+        let verdict = Exit::Passed.coloured(text::colour());
+        text::out(&format!("{verdict}   this build delivers {amount} {}\n", one_line(&older.name())));
+    }
+    Ok(print_failures(&failures, arguments.json))
+}
+
+fn compare_results(arguments: &Arguments, after_path: &Path) -> Result<Exit> {
     let before = measured(&arguments.before)?;
-    let after = measured(&arguments.after)?;
+    let after = measured(after_path)?;
     let (comparison, failures) = compare(&before, &after);
     if comparison.scenarios.is_empty() {
         let before = arguments.before.display();
-        let after = arguments.after.display();
+        let after = after_path.display();
         return Err(format!("{before} and {after} have no scenario in common").into());
     }
     let divergence = match &arguments.program {
@@ -56,7 +104,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     };
     let report = match &arguments.out {
         Some(out) => {
-            let sides = [(arguments.before.as_path(), &before[..]), (&arguments.after, &after)];
+            let sides = [(arguments.before.as_path(), &before[..]), (after_path, &after)];
             Some(write_report(out, &comparison, sides, exit(&failures))?)
         }
         None => None,

@@ -1,11 +1,12 @@
 //! `groundhog random-settings`, and the same runs as a phase of `groundhog nightly`.
 
 use crate::runner::campaign::monitor::{Limits, Monitor};
+use crate::runner::deliveries::Comparer;
 use crate::runner::exit::print_with_statistics;
 use crate::runner::options::{Jobs, check_seed_range};
 use crate::runner::random_settings::{PHASE, RandomRuns, RandomTally, Verdict, allows_scripts};
 use crate::runner::results::Results;
-use crate::runner::seed_list::Shard;
+use crate::runner::seed_list::{SEEDS_PER_DAY, Shard};
 use crate::runner::triage::Phase;
 use crate::support::Result;
 use crate::support::arguments::parse_bug;
@@ -73,6 +74,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         targets: &targets,
         bugs: &arguments.bug,
         older: None,
+        comparer: None,
         only_scripts: arguments.scripts,
         jobs: arguments.jobs.threads(),
         // The command has no time limit.
@@ -84,12 +86,13 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let progress = Progress::new(Some(arguments.runs), "runs");
     let seeds = (0..arguments.runs).map(|index| arguments.from + index);
     monitor.enforce_limits(&finish, || {
-        runs.run(seeds, |seed, repeat, verdict| {
+        runs.run(seeds, |seed, repeat, verdict, reach| {
             if arguments.verbose {
                 let repeat = repeat.replace('\n', "\n    ");
                 progress.suspend(|| text::out(&format!("{verdict}\n  {repeat}\n")));
             }
             lock_tally().record(seed, verdict);
+            lock_tally().reach.merge(reach);
             progress.step(|| lock_tally().failed_runs());
         });
     });
@@ -149,22 +152,27 @@ fn print_results(tally: &RandomTally, monitor: &Monitor, json: bool) -> Exit {
 }
 
 /// One shard's part of the phase in a nightly run.
-pub struct NightlyPhase {
+pub struct NightlyPhase<'a> {
     /// The number of runs over all shards. If it is `None`, the phase may end at the deadline and still pass.
     pub requested: Option<u64>,
     pub first_seed: u64,
     pub shard: Shard,
     pub jobs: usize,
     pub deadline: Instant,
+    pub comparer: Option<Comparer<'a>>,
+    /// Whether all these runs have scripts, and come on top of the default number of runs.
+    pub adds_scripts: bool,
 }
 
-impl NightlyPhase {
+impl NightlyPhase<'_> {
     /// Executes this shard's runs, except those that `results` already has from an earlier round or attempt.
     pub fn run(self, results: &Results<'_>, monitor: &Monitor) {
-        let Self { requested, first_seed, shard, jobs, deadline } = self;
+        let Self { requested, first_seed, shard, jobs, deadline, comparer, adds_scripts } = self;
         let finished_runs = results.with_random(|tally| tally.runs);
-        let indices = (0..requested.unwrap_or(DEFAULT_NIGHTLY_RUNS))
-            .filter(|index| shard.contains_index(*index as usize));
+        let added_runs = results.with_random(|tally| tally.added_scripts) * u64::from(shard.count);
+        let default_runs = if adds_scripts { SEEDS_PER_DAY } else { DEFAULT_NIGHTLY_RUNS + added_runs };
+        let indices =
+            (0..requested.unwrap_or(default_runs)).filter(|index| shard.contains_index(*index as usize));
         let seeds = indices.skip(finished_runs as usize).map(|index| first_seed.wrapping_add(index));
         // Only a requested number of runs can be left incomplete.
         let remaining = requested.map(|_| seeds.clone().count() as u64);
@@ -176,18 +184,23 @@ impl NightlyPhase {
             targets,
             bugs,
             older: results.older.as_ref(),
-            only_scripts: false,
+            comparer,
+            only_scripts: adds_scripts,
             jobs,
             deadline,
             monitor,
             on_forced_exit,
             command: |words| with_program(command(words)),
         };
-        runs.run(seeds, |seed, _repeat_command, verdict| {
+        runs.run(seeds, |seed, _repeat_command, verdict, reach| {
             if let Verdict::Violated(run) = &verdict {
                 results.triage(Phase::RandomSettings).record(&run.judgement, &run.plan, run.failure.clone());
             }
-            results.with_random(|tally| tally.record(seed, verdict));
+            results.with_random(|tally| {
+                tally.record(seed, verdict);
+                tally.reach.merge(reach);
+                tally.added_scripts += u64::from(adds_scripts);
+            });
             progress.step(|| results.with_random(|tally| tally.failed_runs()));
             results.announce_new_failures(&progress);
             results.write_so_far();

@@ -11,7 +11,7 @@ use crate::runner::explanation::{Explanation, severity};
 use crate::runner::options::{Jobs, Polls};
 use crate::runner::recording::simulate_or_record;
 use crate::runner::results::failures::violation_failure;
-use crate::runner::shrinking::{self, Budget, FirstRun, ShrunkPlan, folder_of};
+use crate::runner::shrinking::{self, Budget, Criterion, FirstRun, ShrunkPlan, folder_of};
 use crate::support::arguments::parse_invariant;
 use crate::support::durations::parse_real_time;
 use crate::support::external::with_program;
@@ -86,18 +86,24 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     // nondeterminism.
     let recording = recording.map(Arc::new);
     let first_run = FirstRun { fingerprint: Some(outcome.fingerprint), recording: recording.clone() };
-    let minimal_case =
-        match shrinking::shrink_from(&plan, invariant, first_run, None, &budget, &on_forced_exit) {
-            Ok(minimal_case) => minimal_case,
-            Err(ShrinkError::Cut(cut)) => return report_stopped_run(&cut),
-            Err(ShrinkError::Run(error)) => return Err(error.into()),
-            // The run above violated the invariant, so `NotBroken` also shows nondeterminism.
-            Err(error @ (ShrinkError::Flaky(_) | ShrinkError::NotBroken { .. })) => {
-                let failure =
-                    shrinking::flaky_failure(&error).repeat(with_program(command(["run", path, "--check"])));
-                return Ok(print_failures(&[failure], *json));
-            }
-        };
+    let minimal_case = match shrinking::shrink_from(
+        &plan,
+        invariant,
+        first_run,
+        Criterion::VIOLATION,
+        &budget,
+        &on_forced_exit,
+    ) {
+        Ok(minimal_case) => minimal_case,
+        Err(ShrinkError::Cut(cut)) => return report_stopped_run(&cut),
+        Err(ShrinkError::Run(error)) => return Err(error.into()),
+        // The run above violated the invariant, so `NotBroken` also shows nondeterminism.
+        Err(error @ (ShrinkError::Flaky(_) | ShrinkError::NotBroken { .. })) => {
+            let failure =
+                shrinking::flaky_failure(&error).repeat(with_program(command(["run", path, "--check"])));
+            return Ok(print_failures(&[failure], *json));
+        }
+    };
     let original = recording.as_ref().and_then(|recording| recording.explanations.get(invariant));
     Ok(write_and_report(arguments, &minimal_case, invariant, original, &out_file))
 }

@@ -5,6 +5,7 @@ pub mod baselines;
 pub mod calibration;
 pub mod campaign;
 pub mod corpus;
+pub mod deliveries;
 pub mod diagnosis;
 pub mod exit;
 pub mod explanation;

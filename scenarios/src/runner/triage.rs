@@ -5,6 +5,7 @@
 
 use crate::runner::campaign::check::OlderBuild;
 use crate::runner::campaign::signals;
+use crate::runner::deliveries::Comparer;
 use crate::runner::explanation::{mechanism, severity};
 use crate::runner::results::failures::{ShrinkResult, violation_failure};
 use groundhog_reports::Failure;
@@ -227,6 +228,8 @@ pub struct Triage<'a> {
     pub phase: Phase,
     pub older: Option<&'a OlderBuild>,
     pub failing_runs: &'a Mutex<FailingRuns>,
+    /// Gets the passing runs of a campaign.
+    pub comparer: Option<Comparer<'a>>,
 }
 
 impl Triage<'_> {

@@ -38,6 +38,7 @@ mod judge_wrappers;
 mod key_limits;
 mod manual;
 mod nightly;
+mod nightly_deliveries;
 mod nightly_history;
 mod nightly_known;
 mod nightly_recovery;

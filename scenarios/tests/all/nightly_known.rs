@@ -9,13 +9,13 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Output;
 
-const THIS_BUILD: &str = env!("CARGO_BIN_EXE_groundhog");
+pub const THIS_BUILD: &str = env!("CARGO_BIN_EXE_groundhog");
 
 /// Both bugs violate `registry/handled-once`.
 const OLD_BUG: &str = "evicts-oldest";
 const NEW_BUG: &str = "no-registry";
 
-fn write_older(folder: &Path, script: &str) {
+pub fn write_older(folder: &Path, script: &str) {
     let path = folder.join("older");
     fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
     fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
@@ -26,7 +26,7 @@ fn write_older_without(folder: &Path, bug: &str) {
     write_older(folder, &format!("sed -u '{edit}' | '{THIS_BUILD}' \"$@\""));
 }
 
-fn nightly(folder: &Path, options: &str) -> Output {
+pub fn nightly(folder: &Path, options: &str) -> Output {
     let line = format!("nightly --from 0 --jobs 1 --with ./older {options}");
     groundhog_in(folder, &Vec::from_iter(line.split(' ')))
 }

@@ -10,6 +10,7 @@
 mod case_sweeps;
 mod checks;
 mod costs;
+mod deliveries;
 mod isolation;
 mod list;
 mod named_checks;
@@ -88,7 +89,7 @@ pub struct Arguments {
     #[arg(long, value_name = "DIR")]
     baselines: Option<PathBuf>,
     /// An older groundhog executable, such as that of the last run that passed. A failure that it has too is listed as
-    /// known, and does not change the exit code.
+    /// known, and does not change the exit code. A plan in which it delivers clearly more messages fails the run.
     #[arg(long = "with", value_name = "PROGRAM", conflicts_with = "write_list")]
     older: Option<PathBuf>,
     /// The commit to record [default: git HEAD]
@@ -182,6 +183,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         history: arguments.history.clone().map(|file| HistoryTarget { file, skips_duplicate: false }),
         ..Results::new(&targets, &bugs, &repeat, /* is_single_run */ false)
     };
+    results.delivery_tally().builds.extend(results.older.as_ref().map(OlderBuild::name));
     // An interrupted seed that found nothing is not counted, because a resumed run repeats it.
     results.tally().is_resumable = true;
     if let Some(saved) = run_to_resume {

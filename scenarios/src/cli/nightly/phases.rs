@@ -5,7 +5,7 @@
 //! Unused time passes to the next.
 //!
 //! The phases with a fixed list of work are in `checks.rs`, `isolation.rs`, `sweeps.rs` and `real_costs.rs`, and
-//! those that use new seeds in `seeds.rs`.
+//! those that use new seeds in `seeds.rs` and `deliveries.rs`.
 
 use super::checks::{BaselineChecks, RegressionCases, SELF_TEST, SelfTest};
 use super::costs::{Item, Pace};
@@ -37,7 +37,8 @@ const SELF_TEST_END: u32 = 870;
 const SEEDS_END: u32 = 970;
 const RUN_END: u32 = 1_000;
 
-/// The length of the case sweeps, in thousandths of the time limit.
+/// The lengths of the comparison with an older build and of the case sweeps, in thousandths of the time limit.
+const COMPARISON_SHARE: u32 = 200;
 const CASE_SWEEPS_SHARE: u32 = 100;
 
 /// Some of a phase's items, and the time by which they must end.
@@ -130,7 +131,13 @@ impl Worker<'_> {
         cases.run(self, Turn::of_the_rest(deadline(CORPUS_END)));
         let corpus_time = cases.report(self);
         self.run_short_first_seeds(deadline(FIRST_SEEDS_END), &mut pace);
-        baselines.run(self, Turn::of_the_rest(deadline(BASELINES_END)), pace);
+        let mut baselines_end = deadline(BASELINES_END);
+        if self.has_comparison_phase() {
+            let half_of_the_rest = || checks_end.saturating_duration_since(Instant::now()) / 2;
+            self.compare_deliveries(half_of_the_rest().min(self.time_limit * COMPARISON_SHARE / RUN_END));
+            baselines_end = baselines_end.max(Instant::now() + half_of_the_rest());
+        }
+        baselines.run(self, Turn::of_the_rest(baselines_end), pace);
         let baselines_time = baselines.report(self, pace);
         self_test.run(self, Turn::of_the_rest(checks_end));
         let self_test_time = self_test.report(self);
@@ -156,6 +163,9 @@ impl Worker<'_> {
         // settings, between its batches of seeds.
         self.run_requested_random_settings(self.deadline(RUN_END));
         self.run_new_seeds(self.deadline(SEEDS_END), pace);
+        if self.spec.seeds.is_some() {
+            self.shrink_plans_that_deliver_less(self.deadline(RUN_END));
+        }
         self.results.keep_backlog_order_of(&self.backlog);
         let run_settings = RunSettings::default();
         self.run_until(self.deadline(RUN_END), &run_settings.stop, || {
@@ -202,8 +212,10 @@ impl Worker<'_> {
         // The estimate is shown only if the present limit was too short.
         let mut limit = self.time_limit * 5 / 4;
         for (time, end_per_mille) in phases {
+            let follows_comparison = self.has_comparison_phase() && end_per_mille > FIRST_SEEDS_END;
+            let compared_per_mille = if follows_comparison { COMPARISON_SHARE } else { 0 };
             elapsed += time;
-            limit = limit.max(elapsed * RUN_END / end_per_mille);
+            limit = limit.max(elapsed * RUN_END / (end_per_mille - compared_per_mille));
         }
         Some(limit)
     }

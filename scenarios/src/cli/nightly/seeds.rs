@@ -10,8 +10,9 @@ use super::costs::{self, Item, Pace};
 use super::phases::{Turn, Worker};
 use crate::cli::random_settings::NightlyPhase;
 use crate::runner::campaign::Campaign;
+use crate::runner::deliveries::Comparer;
 use crate::runner::shrinking::Budget;
-use crate::runner::triage::Phase;
+use crate::runner::triage::{Phase, Triage};
 use crate::support::print::progress::Progress;
 use crate::support::simulate::RunSettings;
 use crate::support::targets::Target;
@@ -39,14 +40,19 @@ impl Worker<'_> {
         self.spec.seeds.is_some()
     }
 
-    /// The scenarios whose first seed belongs to this shard, in the order in which they should run.
-    pub fn first_seed_items(&self) -> Vec<Item> {
+    /// One seed of each scenario, by the index of its target.
+    pub fn all_items(&self) -> Vec<Item> {
         let item = |(target, scenario): (usize, &Target)| Item {
             target,
             name: scenario.scenario_name().to_owned(),
             events: self.baselines.events_per_seed(scenario),
         };
-        let mut items: Vec<Item> = self.results.targets.iter().enumerate().map(item).collect();
+        self.results.targets.iter().enumerate().map(item).collect()
+    }
+
+    /// The scenarios whose first seed belongs to this shard, in the order in which they should run.
+    pub fn first_seed_items(&self) -> Vec<Item> {
+        let mut items = self.all_items();
         items.retain(|item| self.arguments.shard.contains_index(item.target));
         // With `--seeds`, every seed is meant to run, so keep the order of the seed list. The output is then
         // independent of earlier runs.
@@ -80,7 +86,7 @@ impl Worker<'_> {
         let first_runs = items.into_iter().map(|item| (self.spec.first_seed, item.target));
         let runs: Vec<_> = first_runs.filter(|run| self.is_pending(run)).collect();
         let progress = Progress::new(Some(runs.len() as u64), "first seeds");
-        self.run_seeds(runs.into_iter(), deadline, &progress);
+        self.run_seeds(runs.into_iter(), deadline, &progress, self.comparer_of_other_phases());
         progress.finish();
         self.record_scenarios_without_seed();
         pace.time += began.elapsed();
@@ -96,16 +102,17 @@ impl Worker<'_> {
     }
 
     /// False for a seed that an earlier phase, or the attempt that this run resumes, has completed.
-    fn is_pending(&self, (seed, target): &(u64, usize)) -> bool {
+    pub fn is_pending(&self, (seed, target): &(u64, usize)) -> bool {
         self.results.tally().by_target[*target].is_pending(*seed)
     }
 
     /// Executes `runs` in parallel until `deadline`, and saves the results as they arrive.
-    fn run_seeds(
+    pub fn run_seeds(
         &self,
         runs: impl Iterator<Item = (u64, usize)> + Send,
         deadline: Instant,
         progress: &Progress,
+        comparer: Option<Comparer<'_>>,
     ) {
         let results = self.results;
         let campaign = Campaign {
@@ -115,7 +122,7 @@ impl Worker<'_> {
             run_settings: RunSettings::default(),
             check_every: Some(CHECKED_EVERY),
         };
-        let triage = Some((results.triage(Phase::NewSeeds), results.repeat));
+        let triage = Some((Triage { comparer, ..results.triage(Phase::NewSeeds) }, results.repeat));
         self.run_until(deadline, &campaign.run_settings.stop, || {
             // The result is not needed, because the monitor reports why runs were skipped or stopped.
             campaign.run_with_triage(runs, &results.tally, self.monitor, triage, || {
@@ -126,14 +133,22 @@ impl Worker<'_> {
         });
     }
 
+    pub fn random_phase(&self, deadline: Instant) -> NightlyPhase<'_> {
+        NightlyPhase {
+            requested: self.requested_random_run_count(),
+            first_seed: self.spec.first_seed,
+            shard: self.arguments.shard,
+            jobs: self.jobs(),
+            deadline,
+            comparer: self.comparer_of_other_phases(),
+            adds_scripts: false,
+        }
+    }
+
     /// Runs random settings until `deadline`, continuing after the runs that are done. Then shrinks their
     /// failures until `shrink_deadline`.
     fn run_random_settings_until(&self, deadline: Instant, shrink_deadline: Instant) {
-        let requested = self.requested_random_run_count();
-        let first_seed = self.spec.first_seed;
-        let phase =
-            NightlyPhase { requested, first_seed, shard: self.arguments.shard, jobs: self.jobs(), deadline };
-        phase.run(self.results, self.monitor);
+        self.random_phase(deadline).run(self.results, self.monitor);
         // With `--seeds`, shrinking waits for all runs.
         if !self.has_seed_count() {
             self.shrink_failures(shrink_deadline, &self.arguments.jobs.budget());
@@ -184,7 +199,7 @@ impl Worker<'_> {
             let batch_end = Instant::now() + batch_time;
             // The batch takes runs until its time is over, and leaves the others in `runs`.
             let batch = std::iter::from_fn(|| runs.next_if(|_| Instant::now() < batch_end));
-            self.run_seeds(batch, deadline, &progress);
+            self.run_seeds(batch, deadline, &progress, self.comparer_of_other_phases());
             self.shrink_failures(deadline, &shrink_budget);
         }
         progress.finish();

@@ -150,6 +150,9 @@ impl Campaign {
                 let (result, recording) = self.run_monitored(worker, target, &plan, monitor, &cut_short)?;
                 let judgement = match (triage, &result) {
                     (Some((triage, _)), Ok((outcome, _))) => {
+                        if let Some(comparer) = triage.comparer {
+                            comparer.offer(&plan, outcome, &self.run_settings);
+                        }
                         Judgement::of(triage.older, &plan, outcome, self.run_settings.max_polls)
                     }
                     _ => None,

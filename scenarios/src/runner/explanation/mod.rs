@@ -11,7 +11,7 @@ mod settings;
 mod sources;
 
 use self::faults::{UnplannedFaults, cause, faults_until, link_fault, unlisted_faults};
-use self::settings::changed_settings;
+pub use self::settings::changed_settings;
 use crate::runner::recording::Recording;
 use crate::runner::{diagnosis, timeline};
 use crate::support::simulate::{Explained, RunSettings, gather_explained, simulate};

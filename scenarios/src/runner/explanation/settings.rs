@@ -3,7 +3,7 @@
 use groundhog_sim::plan::{Notation, Plan};
 use serde_json::{Map, Value};
 
-pub(super) fn changed_settings(plan: &Plan) -> Vec<String> {
+pub fn changed_settings(plan: &Plan) -> Vec<String> {
     let vocabulary = plan.protection.vocabulary();
     let mut fields = plan.config.fields();
     let defaults = vocabulary.config.fields();

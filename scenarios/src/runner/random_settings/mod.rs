@@ -10,15 +10,18 @@ mod aim;
 mod entry;
 mod limits;
 mod mix;
+mod reach;
 mod sample;
 mod script;
 mod tally;
 
+pub use reach::Reach;
 pub use tally::{RandomTally, Verdict, ViolatingRun};
 
 use crate::runner::campaign::check::OlderBuild;
 use crate::runner::campaign::monitor::{Monitor, OnForcedExit};
 use crate::runner::campaign::{pool, signals};
+use crate::runner::deliveries::Comparer;
 use crate::runner::explanation::explained;
 use crate::runner::recording::simulate_or_record;
 use crate::runner::triage::{Judgement, Novelty};
@@ -68,6 +71,8 @@ pub struct RandomRuns<'a> {
     pub bugs: &'a [Bug],
     /// The build that decides which violations are known.
     pub older: Option<&'a OlderBuild>,
+    /// Compares the deliveries of passing runs with that build.
+    pub comparer: Option<Comparer<'a>>,
     /// Whether every run has a random script, instead of half of them.
     pub only_scripts: bool,
     /// Number of parallel runs.
@@ -84,11 +89,11 @@ pub struct RandomRuns<'a> {
 
 impl RandomRuns<'_> {
     /// Runs `seeds` until the deadline. `report` receives each seed in order, with its repeat command, followed
-    /// by any generated scenario file, and its verdict.
+    /// by any generated scenario file, its verdict and what it has reached.
     pub fn run(
         &self,
         seeds: impl Iterator<Item = u64> + Send,
-        mut report: impl FnMut(u64, &str, Verdict) + Send,
+        mut report: impl FnMut(u64, &str, Verdict, Reach) + Send,
     ) {
         let seeds = seeds.take_while(|_| !self.is_stopped());
         // A run that the deadline or a stop request interrupts has no result. Neither it nor any later seed
@@ -96,16 +101,17 @@ impl RandomRuns<'_> {
         // continue.
         let mut is_interrupted = false;
         let work = |_worker, seed: &u64| {
-            let result = self.run_seed(*seed);
-            (result, self.is_stopped())
+            let mut reach = Reach::default();
+            let result = self.run_seed(*seed, &mut reach);
+            (result, reach, self.is_stopped())
         };
-        pool::run(self.jobs, seeds, work, |seed, (result, was_stopped)| {
+        pool::run(self.jobs, seeds, work, |seed, (result, reach, was_stopped)| {
             let (repeat, verdict) = result;
             // `TooLong` means that the run either reached its work limit or was interrupted. `was_stopped`
             // distinguishes the two.
             is_interrupted |= was_stopped && matches!(verdict, Verdict::TooLong);
             if !is_interrupted {
-                report(seed, &repeat, verdict);
+                report(seed, &repeat, verdict, reach);
             }
         });
     }
@@ -115,14 +121,14 @@ impl RandomRuns<'_> {
     }
 
     /// Chooses a scenario and settings for `seed` and runs them. Returns how to repeat that, and the verdict.
-    fn run_seed(&self, seed: u64) -> (String, Verdict) {
+    fn run_seed(&self, seed: u64, reach: &mut Reach) -> (String, Verdict) {
         let base_target = choose_target(self.targets, seed);
         let second = choose_second_scenario(self.targets, base_target, seed);
         // The input is kept outside the closure, so that a failure has it even after a panic.
         let mut input = RandomInput::new(seed, self.only_scripts);
         let plan = catch_unwind(AssertUnwindSafe(|| input.generate(base_target, second, self.bugs, seed)));
         let mut verdict = match plan {
-            Ok(Ok(mut plan)) => match self.run_plan(&mut plan, input.max_polls()) {
+            Ok(Ok(mut plan)) => match self.run_plan(&mut plan, &input, reach) {
                 Verdict::Passed if input.is_sabotaged(seed) => self.repeat_with_saboteur(&plan),
                 verdict => verdict,
             },
@@ -144,7 +150,8 @@ impl RandomRuns<'_> {
     }
 
     /// Runs `plan` within the work limits, and classifies the outcome.
-    fn run_plan(&self, plan: &mut Plan, max_polls: u64) -> Verdict {
+    fn run_plan(&self, plan: &mut Plan, input: &RandomInput, reach: &mut Reach) -> Verdict {
+        let max_polls = input.max_polls();
         // Exceeding a ceiling is normally a violation, but here it only shows that the settings go beyond the
         // protection's guarantee. Ceilings change no event, so they are removed for the run and checked
         // separately below.
@@ -173,6 +180,12 @@ impl RandomRuns<'_> {
             }
             Some(_) => return Verdict::TooLong,
             None => {}
+        }
+        *reach = Reach::of_finished_run(plan, &outcome, matches!(input, RandomInput::Script(_)));
+        if let Some(comparer) = self.comparer {
+            let run_settings = RunSettings { max_polls: 2 * max_polls, ..RunSettings::default() };
+            let compare = || comparer.offer(plan, &outcome, &run_settings);
+            self.monitor.run_until(self.deadline, &run_settings.stop, self.on_forced_exit, compare);
         }
         for (deviation, count) in &outcome.deviations {
             if ceilings.get(*deviation).is_some_and(|ceiling| count > ceiling) {

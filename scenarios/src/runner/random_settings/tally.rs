@@ -3,6 +3,7 @@
 //! Some settings contradict each other or leave nothing to check, so a run has more possible results than
 //! passing and failing.
 
+use super::Reach;
 use crate::runner::triage::Judgement;
 use groundhog_reports::{Exit, Failure, Part, count, counted, exit, labelled_details, table};
 use groundhog_sim::plan::Plan;
@@ -92,6 +93,11 @@ pub struct RandomTally {
     /// Runs whose violations the older build has too.
     #[serde(default)]
     known: u64,
+    /// The runs that a nightly run has added for its comparison with the older build.
+    #[serde(default)]
+    pub added_scripts: u64,
+    #[serde(default)]
+    pub reach: Reach,
 }
 
 impl RandomTally {
@@ -136,6 +142,8 @@ impl RandomTally {
         self.caught_saboteurs += other.caught_saboteurs;
         self.missed_saboteurs.extend(other.missed_saboteurs);
         self.known += other.known;
+        self.reach.merge(other.reach);
+        self.added_scripts += other.added_scripts;
         self.nothing_checked += other.nothing_checked;
         self.contradictory += other.contradictory;
         self.stopped_at_work_limit += other.stopped_at_work_limit;
@@ -244,7 +252,9 @@ impl RandomTally {
         for (cause, failures) in &self.failed {
             rows.push(row(&format!("failed {cause}"), failures.len() as u64));
         }
-        table(&["Random settings", "runs"], &rows, width) + "\n"
+        table(&["Random settings", "runs"], &rows, width)
+            + &labelled_details(&self.reach.details(), width)
+            + "\n"
     }
 }
 

@@ -5,7 +5,7 @@ use super::findings::Finding;
 use super::{Results, State};
 use crate::runner::campaign::monitor::OnForcedExit;
 use crate::runner::campaign::signals;
-use crate::runner::shrinking::{Budget, FirstRun, ShrunkPlan, shrink_from};
+use crate::runner::shrinking::{Budget, Criterion, FirstRun, ShrunkPlan, shrink_from};
 use crate::runner::triage::{Bucket, Example, Judgement, Phase};
 use crate::support::Result;
 use crate::support::simulate::{RunSettings, simulate};
@@ -63,7 +63,14 @@ impl Results<'_> {
         let plan = plan_of(&bucket.example)?;
         let excluded = if bucket.is_known { None } else { self.older.as_ref() };
         let first_run = FirstRun { fingerprint: None, recording: None };
-        let shrunk = shrink_from(&plan, bucket.invariant, first_run, excluded, budget, on_forced_exit)?;
+        let shrunk = shrink_from(
+            &plan,
+            bucket.invariant,
+            first_run,
+            Criterion::Violation { excluded },
+            budget,
+            on_forced_exit,
+        )?;
         if bucket.is_known && self.record_if_new(&shrunk, bucket)? {
             return Ok(ShrinkResult::No("shrinking it led to a new failure".to_owned()));
         }

@@ -46,6 +46,7 @@ impl Results<'_> {
     /// Adds what another process saved in `folder`.
     pub fn add_saved(&self, mut saved: Saved, folder: &Path) {
         self.add_failing_runs(saved.take_failing_runs(), folder);
+        self.delivery_tally().merge(saved.deliveries);
         self.tally()
             .by_target
             .iter_mut()

@@ -5,7 +5,7 @@ use super::failures::ShrinkResult;
 use super::{Results, State};
 use crate::runner::campaign::monitor::OnForcedExit;
 use crate::runner::campaign::signals;
-use crate::runner::shrinking::{Budget, FirstRun, shrink_from};
+use crate::runner::shrinking::{Budget, Criterion, FirstRun, shrink_from};
 use std::time::Instant;
 
 /// The maximum number of causes to shrink if there is no deadline.
@@ -45,7 +45,7 @@ impl Results<'_> {
                         &plan,
                         cause.invariant,
                         first_run,
-                        self.older.as_ref(),
+                        Criterion::Violation { excluded: self.older.as_ref() },
                         &budget,
                         on_forced_exit,
                     );

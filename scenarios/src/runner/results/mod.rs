@@ -9,6 +9,7 @@
 
 mod announcements;
 pub mod causes;
+mod deliveries;
 pub mod failures;
 mod finding_cases;
 mod findings;
@@ -37,6 +38,7 @@ use crate::runner::campaign::monitor::Reason;
 use crate::runner::campaign::signals;
 use crate::runner::campaign::tally::Tally;
 use crate::runner::corpus::{self, CorpusResults};
+use crate::runner::deliveries::DeliveryTally;
 use crate::runner::diagnosis::Details;
 use crate::runner::exit::WriteErrors;
 use crate::runner::explanation::Explanation;
@@ -110,6 +112,8 @@ pub struct Results<'a> {
     pub older: Option<OlderBuild>,
     /// The violations of a nightly run. Lock it after `tally` and `other_results`.
     pub failing_runs: Mutex<FailingRuns>,
+    /// The comparison with the older build. Take no other lock while holding this one.
+    pub deliveries: Mutex<DeliveryTally>,
     /// All other results.
     pub other_results: Mutex<OtherResults>,
     /// Held during each write, so that writes do not overlap. True once the final report has been written.
@@ -228,6 +232,7 @@ impl<'a> Results<'a> {
             tally,
             older: None,
             failing_runs: Mutex::default(),
+            deliveries: Mutex::default(),
             other_results,
             is_final_written,
         }
@@ -247,7 +252,7 @@ impl<'a> Results<'a> {
     }
 
     pub const fn triage(&self, phase: Phase) -> Triage<'_> {
-        Triage { phase, older: self.older.as_ref(), failing_runs: &self.failing_runs }
+        Triage { phase, older: self.older.as_ref(), failing_runs: &self.failing_runs, comparer: None }
     }
 
     /// Whether these are the results of a nightly run, or of some of its shards.

@@ -111,6 +111,7 @@ impl Results<'_> {
         // An interim report must not look like a finished one if the command is killed.
         let exit = if is_running { Exit::Incomplete } else { report.exit };
         self.write_random_settings_tally(folder.path())?;
+        self.write_plans_that_deliver_less(folder.path())?;
         let timelines = self.other_results().timelines();
         let nights = self.nights_for_report(&contents);
         let requirements = self.other_results().requirements.clone();

@@ -180,6 +180,7 @@ impl Results<'_> {
             failures.extend(failures::coverage_failures(scenario, &self.repeat_all_command));
         }
         failures.extend(other_results.failures.iter().cloned());
+        failures.extend(self.delivery_failures());
         failures.extend(other_results.random.failures_other_than_violations());
         if matches!(state, State::Done) {
             failures.extend(self.not_started_failure(&tally));
@@ -264,8 +265,10 @@ impl Results<'_> {
         let scenarios = self.scenarios(state);
         let failures = self.all_failures(&scenarios, state);
         let other_results = self.other_results();
-        let parts = other_results.parts.iter().cloned().chain(other_results.random.part()).collect();
+        let mut parts = other_results.parts.clone();
+        parts.extend(other_results.random.part());
         drop(other_results);
+        parts.extend(self.delivery_tally().part());
         let mut contents = ReportContents { scenarios, parts, failures, known: self.known_failures() };
         self.add_known_since(&mut contents);
         contents

@@ -9,6 +9,7 @@ use super::{Results, State};
 use crate::runner::backlog::Backlog;
 use crate::runner::campaign::monitor::Reason;
 use crate::runner::campaign::tally::TargetResults;
+use crate::runner::deliveries::DeliveryTally;
 use crate::runner::random_settings::RandomTally;
 use crate::runner::triage::{Bucket, Example, FailingRuns, Phase};
 use crate::support::Result;
@@ -57,6 +58,8 @@ pub struct Saved {
     /// Older files do not have it. Use [`Self::take_failing_runs`].
     #[serde(default)]
     pub(super) failing_runs: Option<FailingRuns>,
+    #[serde(default)]
+    pub(super) deliveries: DeliveryTally,
     /// The work that the run had no time for.
     #[serde(default)]
     pub backlog: Backlog,
@@ -132,6 +135,7 @@ impl Results<'_> {
             State::Stopped(reason) if is_over => Some(self.stopped_failure(reason, &tally)),
             _ => None,
         };
+        let deliveries = self.delivery_tally().clone();
         let saved = Saved {
             shard_set,
             ran: other_results.run_time(),
@@ -144,6 +148,7 @@ impl Results<'_> {
             trend_metrics: other_results.trend_metrics.clone(),
             random: other_results.random.clone(),
             failing_runs: Some(self.failing_runs().clone()),
+            deliveries,
             backlog: other_results.backlog.clone(),
             next_sweep_turn: other_results.next_sweep_turn,
         };

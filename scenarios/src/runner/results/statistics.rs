@@ -69,6 +69,9 @@ impl Results<'_> {
     /// Prints the fingerprint, where the report is, and what was and was not checked.
     fn print_closing_notes(&self, report: &Report<'_>, report_path: Option<&Path>) {
         text::out(&self.other_results().survey_summary);
+        if let Some(summary) = self.delivery_tally().summary() {
+            text::out(&format!("compared {}\n", one_line(&summary)));
+        }
         // A single run has printed its own fingerprint. A nightly run has no stable one, because its
         // seeds depend on timing.
         let is_single_run = report.run.is_some();

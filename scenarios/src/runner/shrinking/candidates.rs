@@ -5,12 +5,12 @@
 
 use crate::runner::campaign::check::OlderBuild;
 use crate::runner::campaign::pool;
+use crate::support::simulate::{RunSettings, run_options, simulate};
 use groundhog_sim::explore::shrink::{CandidateResult, OutOfTime, Plans, Runner, Size};
 use groundhog_sim::invariants::InvariantSelection;
-use groundhog_sim::ledger::LedgerOptions;
-use groundhog_sim::outcome::Cut;
+use groundhog_sim::outcome::{Cut, Outcome, Violation};
 use groundhog_sim::plan::Plan;
-use groundhog_sim::run::{RunError, RunOptions, run};
+use groundhog_sim::run::{RunError, run};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -37,25 +37,52 @@ pub struct CandidateRunner<'a> {
     pub progress: &'a (dyn Fn(Size, u64) + Sync),
     /// One internal error from the candidate runs, if there was any. It does not end the search.
     pub defect: Option<String>,
-    /// A candidate that violates the invariant in this build too is rejected, because it shows another bug.
-    pub excluded: Option<&'a OlderBuild>,
+    pub criterion: Criterion<'a>,
+}
+
+/// What makes a candidate fail.
+#[derive(Clone, Copy)]
+pub enum Criterion<'a> {
+    /// It violates the invariant, but not in the build `excluded`, where that would show another bug.
+    Violation { excluded: Option<&'a OlderBuild> },
+    /// `holds` is true of its run with all invariants. The shrinker sees that as a violation of `name` at the end.
+    Other { name: &'static str, holds: &'a (dyn Fn(&Plan, &Outcome, &RunSettings) -> bool + Sync) },
+}
+
+impl Criterion<'_> {
+    pub const VIOLATION: Self = Self::Violation { excluded: None };
+
+    fn run(self, invariant: &str, plan: &Plan, run_settings: &RunSettings) -> Result<Outcome, RunError> {
+        let Self::Other { name, holds } = self else {
+            let mut options = run_options(run_settings, None);
+            options.ledger.invariants = InvariantSelection::Ids([invariant.to_owned()].into());
+            options.ledger.unhashed = run_settings.unhashed;
+            return run(plan, options);
+        };
+        let mut outcome = simulate(plan, run_settings)?;
+        if holds(plan, &outcome, run_settings) {
+            let violation =
+                Violation { invariant: name, at: outcome.covered, node: None, saw: String::new() };
+            outcome.violations.push(violation);
+        }
+        Ok(outcome)
+    }
 }
 
 impl CandidateRunner<'_> {
-    /// Runs one candidate, checking only `invariant`. Returns `None` if time ran out.
+    /// Runs one candidate. Returns `None` if time ran out.
     fn run_candidate(&self, invariant: &str, plan: &Plan) -> Option<Result<CandidateResult, RunError>> {
         if self.stop.load(Ordering::Relaxed) || Instant::now() >= self.deadline {
             return None;
         }
         // The fingerprint of a candidate is needed only to save a run of an external program.
         let unhashed = !plan.protection.is_external();
-        let ledger = LedgerOptions { invariants: only_invariant(invariant), unhashed, ..Default::default() };
-        let stop = Arc::clone(&self.stop);
-        let poll_budget = self.candidate_polls;
-        let mut outcome = run(plan, RunOptions { ledger, poll_budget, stop, ..RunOptions::default() });
-        if let (Some(older), Ok(outcome)) = (self.excluded, &mut outcome)
+        let max_polls = self.candidate_polls;
+        let run_settings = RunSettings { max_polls, unhashed, ..RunSettings::stopped_by(&self.stop) };
+        let mut outcome = self.criterion.run(invariant, plan, &run_settings);
+        if let (Criterion::Violation { excluded: Some(older) }, Ok(outcome)) = (self.criterion, &mut outcome)
             && !outcome.violations.is_empty()
-            && older.violated(plan, outcome.events, poll_budget).is_ok_and(|known| known.contains(invariant))
+            && older.violated(plan, outcome.events, max_polls).is_ok_and(|known| known.contains(invariant))
         {
             outcome.violations.clear();
         }
@@ -65,10 +92,6 @@ impl CandidateRunner<'_> {
             result => Some(result),
         }
     }
-}
-
-fn only_invariant(invariant: &str) -> InvariantSelection {
-    InvariantSelection::Ids([invariant.to_owned()].into())
 }
 
 impl Runner for CandidateRunner<'_> {
@@ -108,8 +131,8 @@ impl Runner for CandidateRunner<'_> {
 
     /// Runs one plan with its fingerprint, even after the deadline.
     fn run(&mut self, invariant: &str, plan: &Plan) -> Result<CandidateResult, RunError> {
-        let ledger = LedgerOptions { invariants: only_invariant(invariant), ..LedgerOptions::default() };
-        let outcome = run(plan, RunOptions { ledger, poll_budget: self.max_polls, ..RunOptions::default() })?;
+        let run_settings = RunSettings { max_polls: self.max_polls, ..RunSettings::default() };
+        let outcome = self.criterion.run(invariant, plan, &run_settings)?;
         // Bound later candidates by the size of this run, so that one that loops does not use up the time.
         let polls = outcome.events.saturating_mul(POLLS_PER_EVENT).saturating_add(BASE_POLLS);
         self.candidate_polls = polls.min(self.max_polls);

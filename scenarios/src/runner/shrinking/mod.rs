@@ -7,10 +7,9 @@
 mod candidates;
 mod shrunk_plan;
 
-pub use candidates::CandidateRunner;
+pub use candidates::{CandidateRunner, Criterion};
 pub use shrunk_plan::{ShrunkPlan, describe_sizes};
 
-use crate::runner::campaign::check::OlderBuild;
 use crate::runner::campaign::monitor::{OnForcedExit, run_with_watcher};
 use crate::runner::campaign::{check, signals};
 use crate::runner::external_shrinking::{self, Reproduction};
@@ -68,7 +67,14 @@ pub fn shrink(
     budget: &Budget,
     on_forced_exit: OnForcedExit<'_>,
 ) -> Result<ShrunkPlan, ShrinkError> {
-    shrink_from(plan, invariant, FirstRun { fingerprint, recording: None }, None, budget, on_forced_exit)
+    shrink_from(
+        plan,
+        invariant,
+        FirstRun { fingerprint, recording: None },
+        Criterion::VIOLATION,
+        budget,
+        on_forced_exit,
+    )
 }
 
 /// The results of the run that found a failure.
@@ -78,13 +84,12 @@ pub struct FirstRun {
     pub recording: Option<Arc<Recording>>,
 }
 
-/// Like [`shrink`], for a caller that has kept more of the first run. The minimal case does not violate
-/// `invariant` in the build `excluded`.
+/// Like [`shrink`], for a caller that has kept more of the first run, or has another criterion.
 pub fn shrink_from(
     plan: &Plan,
     invariant: &str,
     first_run: FirstRun,
-    excluded: Option<&OlderBuild>,
+    criterion: Criterion<'_>,
     budget: &Budget,
     on_forced_exit: OnForcedExit<'_>,
 ) -> Result<ShrunkPlan, ShrinkError> {
@@ -118,7 +123,7 @@ pub fn shrink_from(
         candidate_polls: budget.max_polls,
         progress: &progress,
         defect: None,
-        excluded,
+        criterion,
     };
     let (shrunk, reproduction) = run_with_watcher(GRACE, poll_stop, on_forced_exit, || {
         run_search(plan, invariant, first_run, &mut runner)

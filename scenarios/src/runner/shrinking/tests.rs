@@ -1,6 +1,6 @@
 //! Tests shrinking on a small plan with the injected bug `early-release`, which violates `commit/release`.
 
-use super::{Budget, CandidateRunner, ShrunkPlan, shrink};
+use super::{Budget, CandidateRunner, Criterion, ShrunkPlan, shrink};
 use groundhog_sim::explore::shrink::{OutOfTime, Runner, ShrinkError};
 use groundhog_sim::plan::{Crypto, Plan};
 use groundhog_sim::streams::benchmark_plans;
@@ -70,7 +70,7 @@ fn the_first_candidate_in_order_wins_on_any_number_of_cores_and_none_after_the_d
             candidate_polls: 1_000_000,
             progress: &|_, _| (),
             defect: None,
-            excluded: None,
+            criterion: Criterion::VIOLATION,
         };
         let mut in_time = runner(Duration::from_secs(600));
         let found = in_time.first_broken("commit/release", &mut batch()).expect("there is time");

@@ -3,7 +3,7 @@
 use super::error::WIDTH;
 use super::{SimTest, SimTestError};
 use crate::runner::explanation::{Explanation, MINIMAL_CASE, describe_violation};
-use crate::runner::shrinking::{self, CandidateRunner};
+use crate::runner::shrinking::{self, CandidateRunner, Criterion};
 use crate::runner::violation_output::take_case;
 use crate::support::simulate::{RunSettings, simulate};
 use groundhog_reports::{Exit, Failure, file_stem, hex, write_files};
@@ -61,7 +61,7 @@ fn shrink_within(time: Duration, plan: &Plan, invariant: &str) -> Result<Option<
         candidate_polls: POLL_BUDGET,
         progress: &|_, _| {},
         defect: None,
-        excluded: None,
+        criterion: Criterion::VIOLATION,
     };
     match shrink(plan, invariant, &mut runner, None) {
         Ok(shrunk) => Ok(Some(shrunk)),

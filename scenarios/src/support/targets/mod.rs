@@ -4,6 +4,7 @@ mod find;
 mod seeds;
 
 pub use find::{find, read_current_or_archived, read_plan};
+pub use seeds::reordered;
 
 use crate::support::sizing::scope::ScopedMetric;
 use crate::support::small_limits;
@@ -37,7 +38,7 @@ pub struct Target {
     pub confirmed_kinds: ConfirmedKinds,
     /// The metrics that a campaign measures from the record of each message.
     pub scoped_metrics: Vec<ScopedMetric>,
-    /// Each value but 0 runs the same plans with another task order, and other jitter of disks and links.
+    /// See [`reordered`].
     pub repetition: u64,
 }
 

@@ -8,6 +8,16 @@ use groundhog_sim::plan::keys::TIME;
 use groundhog_sim::plan::{Crypto, Dice, Key, Plan, PlanError, Scenario, generate, generate_swarm};
 use std::borrow::Cow;
 
+/// Each `repetition` but 0 gives the plan another task order, and other jitter of disks and links.
+pub fn reordered(mut plan: Plan, repetition: u64) -> Plan {
+    if repetition > 0 {
+        plan.schedule_seed = Dice::new(plan.schedule_seed, "repetition", repetition).bits();
+        // A task order alone hardly moves messages relative to faults. The plan's seed sets the jitter.
+        plan.seed ^= repetition << u32::BITS;
+    }
+    plan
+}
+
 impl Target {
     /// The plan of one seed, with the injected bugs. A fixed plan ignores `seed`.
     pub fn plan(&self, seed: u64, bugs: &[Bug]) -> Plan {
@@ -64,11 +74,7 @@ impl Target {
         if let Some(probes_recovery) = self.probes_recovery {
             plan.set_probes_recovery(probes_recovery);
         }
-        if self.repetition > 0 {
-            plan.schedule_seed = Dice::new(plan.schedule_seed, "repetition", self.repetition).bits();
-            // A task order alone hardly moves messages relative to faults. The plan's seed sets the jitter.
-            plan.seed ^= self.repetition << u32::BITS;
-        }
+        plan = reordered(plan, self.repetition);
         // With several targets, a bug may belong to another target's protection.
         let protection = self.protection();
         let known = &protection.vocabulary().bugs;

@@ -9,6 +9,10 @@ fn assert_no_false_alarm(runs: u64) {
     let tally = stdout_json(&output);
     assert!(tally["passed"].as_u64().unwrap() * 4 >= runs * 3, "{tally}");
     assert!(tally["caught_saboteurs"].as_u64().unwrap() > 0, "{tally}");
+    let kinds = tally["reach"]["faults"].as_object().unwrap();
+    let total = |field: &str| kinds.values().map(|strikes| strikes[field].as_u64().unwrap()).sum::<u64>();
+    assert!(total("struck") * 100 >= total("entries") * 85 && total("struck") < total("entries"), "{tally}");
+    assert!(tally["reach"]["limits"]["registry"]["held-ids"].as_u64().unwrap() > 0, "{tally}");
 }
 
 #[test]

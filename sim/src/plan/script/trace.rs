@@ -35,6 +35,10 @@ impl EntryTrace {
     pub(super) fn new(kind: &str) -> Self {
         Self { kind: kind.to_owned(), ..Self::default() }
     }
+
+    fn size(&self) -> u64 {
+        (self.actions.len() + self.faults.len() + self.clocks) as u64
+    }
 }
 
 /// The actions and faults of a run that found nothing to act on.
@@ -115,15 +119,10 @@ impl Plan {
         if traces.is_empty() || outcome.cut.is_some() {
             return Vec::new();
         }
-        let run = FinishedRun {
-            plan: self,
-            faults: self.faults.iter().map(|fault| (fault.id, fault)).collect(),
-            // A fault can have several spans, of which the first is kept.
-            spans: outcome.fault_spans.iter().rev().map(|span| (span.fault, span)).collect(),
-        };
+        let run = FinishedRun::new(self, outcome);
         let mut notes = Vec::new();
         for (trace, index) in traces.iter().zip(0..) {
-            let total = (trace.actions.len() + trace.faults.len() + trace.clocks) as u64;
+            let total = trace.size();
             let mut misses = run.missed_faults(trace);
             let ineffective = outcome.counted_in(INEFFECTIVE, Some(index), INEFFECTIVE);
             if ineffective > 0 || total == 0 {
@@ -141,6 +140,20 @@ impl Plan {
         }
         notes
     }
+
+    /// The kind of each entry of the script, and whether any part of that entry struck in a finished run.
+    #[doc(hidden)]
+    pub fn struck_entries(&self, outcome: &Outcome) -> Vec<(&str, bool)> {
+        let run = FinishedRun::new(self, outcome);
+        let mut entries = Vec::new();
+        for (trace, index) in self.extensions().script.iter().zip(0..) {
+            let faults = trace.faults.iter().filter_map(|id| run.faults.get(id));
+            let missed = faults.filter(|fault| run.why_never_struck(fault).is_some()).count() as u64;
+            let ineffective = outcome.counted_in(INEFFECTIVE, Some(index), INEFFECTIVE);
+            entries.push((trace.kind.as_str(), missed + ineffective < trace.size()));
+        }
+        entries
+    }
 }
 
 struct FinishedRun<'a> {
@@ -149,7 +162,16 @@ struct FinishedRun<'a> {
     spans: BTreeMap<FaultId, &'a FaultSpan>,
 }
 
-impl FinishedRun<'_> {
+impl<'a> FinishedRun<'a> {
+    fn new(plan: &'a Plan, outcome: &'a Outcome) -> Self {
+        Self {
+            plan,
+            faults: plan.faults.iter().map(|fault| (fault.id, fault)).collect(),
+            // A fault can have several spans, of which the first is kept.
+            spans: outcome.fault_spans.iter().rev().map(|span| (span.fault, span)).collect(),
+        }
+    }
+
     /// Counts the faults of an entry by how they departed from it.
     fn missed_faults(&self, trace: &EntryTrace) -> BTreeMap<String, u64> {
         let faults = trace.faults.iter().filter_map(|id| self.faults.get(id).copied());
@@ -164,45 +186,47 @@ impl FinishedRun<'_> {
         misses
     }
 
-    /// `first_us` is when the first fault of the same repetition struck.
-    fn describe_miss(&self, fault: &Fault, first_us: u64) -> Option<String> {
-        let Some(span) = self.spans.get(&fault.id) else {
-            let reason = match fault.kind {
-                FaultKind::Disk { .. } => ", because it met no disk operation that it affects",
-                FaultKind::Crash { .. } => ", because its node was down",
-                _ => "",
-            };
-            return Some(format!("never struck{reason}"));
-        };
-        let When::Time { us: at_us } = fault.at else { return None };
-        match fault.kind {
-            FaultKind::Crash { down_us, .. } => {
-                let trigger = self.plan.trigger(fault);
-                let due_us = if trigger.is_some() { first_us } else { at_us };
-                if let Some(trigger) = trigger
-                    && Some(first_us) >= fault.until_us
-                {
-                    let point = match trigger.on {
-                        Point::Step { step, .. } => format!("step `{}`", step.id()),
-                        _ => "disk operation".to_owned(),
-                    };
-                    Some(format!("missed its {point}, and struck at the end of its wait"))
-                } else if span.from.as_us() > due_us {
-                    Some("struck late, because its node was down".to_owned())
-                } else {
-                    let is_cut_short = span.until.as_us() < due_us.saturating_add(down_us);
-                    is_cut_short.then(|| "ended early, because its node was restarted".to_owned())
-                }
-            }
-            FaultKind::Clock { node, fault: ClockFault::BehindAtBoot { .. } } => {
+    /// The reason as the end of a sentence, which is empty if it is unknown. `None` if the fault has struck.
+    fn why_never_struck(&self, fault: &Fault) -> Option<&'static str> {
+        match (self.spans.get(&fault.id), &fault.kind) {
+            (None, FaultKind::Disk { .. }) => Some(", because it met no disk operation that it affects"),
+            (None, FaultKind::Crash { .. }) => Some(", because its node was down"),
+            (None, _) => Some(""),
+            (Some(span), FaultKind::Clock { node, fault: ClockFault::BehindAtBoot { .. } }) => {
                 let reboots_machine = |other: &&Fault| {
-                    matches!(other.kind, FaultKind::Crash { node: crashed, death: Death::Power, .. } if crashed == node)
+                    matches!(other.kind, FaultKind::Crash { node: crashed, death: Death::Power, .. } if crashed == *node)
                         && self.spans.get(&other.id).is_some_and(|outage| outage.until >= span.from)
                 };
                 let has_boot = self.faults.values().any(reboots_machine);
-                (!has_boot).then(|| "never struck, because no power failure followed".to_owned())
+                (!has_boot).then_some(", because no power failure followed")
             }
-            _ => None,
+            (Some(_), _) => None,
+        }
+    }
+
+    /// `first_us` is when the first fault of the same repetition struck.
+    fn describe_miss(&self, fault: &Fault, first_us: u64) -> Option<String> {
+        if let Some(reason) = self.why_never_struck(fault) {
+            return Some(format!("never struck{reason}"));
+        }
+        let span = self.spans[&fault.id];
+        let When::Time { us: at_us } = fault.at else { return None };
+        let FaultKind::Crash { down_us, .. } = fault.kind else { return None };
+        let trigger = self.plan.trigger(fault);
+        let due_us = if trigger.is_some() { first_us } else { at_us };
+        if let Some(trigger) = trigger
+            && Some(first_us) >= fault.until_us
+        {
+            let point = match trigger.on {
+                Point::Step { step, .. } => format!("step `{}`", step.id()),
+                _ => "disk operation".to_owned(),
+            };
+            Some(format!("missed its {point}, and struck at the end of its wait"))
+        } else if span.from.as_us() > due_us {
+            Some("struck late, because its node was down".to_owned())
+        } else {
+            let is_cut_short = span.until.as_us() < due_us.saturating_add(down_us);
+            is_cut_short.then(|| "ended early, because its node was restarted".to_owned())
         }
     }
 }

@@ -11,6 +11,8 @@ use groundhog_sim::ledger::compare::{Divergence, RecordedEvent};
 use groundhog_sim::ledger::names::without_time_and_place;
 use std::ops::Range;
 
+pub const USUAL_CAUSES: &str = "usual causes";
+
 /// The failure for two runs of one plan that differ.
 pub fn nondeterminism_failure(description: String) -> Failure {
     Failure::new(Exit::NotDeterministic, "not deterministic", description)
@@ -26,7 +28,7 @@ pub fn with_usual_causes(failure: Failure) -> Failure {
          randomness, as in rand::rng and tokio::select! (use Peer::random); threads; real files or sockets; addresses or \
          process ids"
     };
-    failure.detail("usual causes", causes)
+    failure.detail(USUAL_CAUSES, causes)
 }
 
 /// Reports that only one of the runs produced an outcome.

@@ -10,7 +10,7 @@ mod failures;
 mod older_build;
 
 pub use child::{Arguments, main};
-pub use failures::{divergence_failure, nondeterminism_failure, with_usual_causes};
+pub use failures::{USUAL_CAUSES, divergence_failure, nondeterminism_failure, with_usual_causes};
 pub use older_build::OlderBuild;
 
 use crate::support::simulate::{self, RunSettings};

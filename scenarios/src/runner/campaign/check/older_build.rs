@@ -1,4 +1,4 @@
-//! Asks an older executable which invariants a plan violates there.
+//! Runs a plan in an older executable.
 //!
 //! It is started like the child of the determinism check, which every release supports. Unlike that child, it
 //! may hang, crash or print anything.
@@ -11,7 +11,7 @@ use groundhog_sim::external::spawn_in_own_group;
 use groundhog_sim::plan::Plan;
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, BufReader, Read, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -30,8 +30,13 @@ const MAX_HANGS: u32 = 3;
 const MAX_OUTPUT_BYTES: u64 = 64 << 20;
 const MAX_QUOTED_BYTES: u64 = 300;
 
+/// See [`Outcome::values`](groundhog_sim::outcome::Outcome::values).
+type Values = BTreeMap<String, String>;
+
 pub struct OlderBuild {
     program: PathBuf,
+    /// The first line that `--version` has printed.
+    version: String,
     watchdog: Duration,
     hangs: AtomicU32,
 }
@@ -39,33 +44,66 @@ pub struct OlderBuild {
 impl OlderBuild {
     /// Fails if `program` cannot be started.
     pub fn new(program: &Path, watchdog: Duration) -> Result<Self, String> {
-        let mut command = Command::new(program);
-        command.arg("--version").stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-        let started = spawn_in_own_group(&mut command).and_then(end_process);
-        started.map_err(|error| format!("--with {}: {error}", program.display()))?;
-        Ok(Self { program: program.to_owned(), watchdog, hangs: AtomicU32::new(0) })
+        let version =
+            read_version(program).map_err(|error| format!("--with {}: {error}", program.display()))?;
+        Ok(Self { program: program.to_owned(), version, watchdog, hangs: AtomicU32::new(0) })
+    }
+
+    pub fn program(&self) -> &Path {
+        &self.program
+    }
+
+    /// Its path and its version.
+    pub fn name(&self) -> String {
+        let program = self.program.display();
+        if self.version.is_empty() { program.to_string() } else { format!("{program}, {}", self.version) }
     }
 
     /// The invariants that `plan` violates in the older build, or the reason why that is unknown. `events` is the
     /// size of the run in this build.
     pub fn violated(&self, plan: &Plan, events: u64, max_polls: u64) -> Result<BTreeSet<String>, String> {
-        let result = if self.hangs.load(Ordering::Relaxed) < MAX_HANGS {
-            let limit = self.watchdog.min(BASE_TIME + Duration::from_millis(events));
-            self.run(plan, max_polls, limit).unwrap_or_else(|error| Err(format!("failed to run: {error}")))
-        } else {
-            Err(format!("was not started again after it hung {MAX_HANGS} times"))
-        };
-        result.map_err(|why| format!("{} {why}", self.program.display()))
+        match self.values(plan, events, &RunSettings { max_polls, ..RunSettings::default() }) {
+            Ok(values) => Ok(violated_invariants(&values)),
+            Err(why) => Err(format!("{} {why}", self.program.display())),
+        }
+    }
+
+    /// The results of `plan` if it passes in the older build, which may otherwise deliver what it must not. An error
+    /// is a sentence without its subject.
+    pub fn passing_values(
+        &self,
+        plan: &Plan,
+        events: u64,
+        run_settings: &RunSettings,
+    ) -> Result<Values, String> {
+        let values = self.values(plan, events, run_settings)?;
+        if let Some(invariant) = violated_invariants(&values).first() {
+            return Err(format!("violates {invariant}"));
+        }
+        if values.get("why it was cut").is_none_or(|cut| cut != "null") {
+            return Err("does not finish the plan".to_owned());
+        }
+        Ok(values)
+    }
+
+    fn values(&self, plan: &Plan, events: u64, run_settings: &RunSettings) -> Result<Values, String> {
+        if self.hangs.load(Ordering::Relaxed) >= MAX_HANGS {
+            return Err(format!("was not started again after it hung {MAX_HANGS} times"));
+        }
+        let limit = self.watchdog.min(BASE_TIME + Duration::from_millis(events));
+        self.run(plan, run_settings, limit).unwrap_or_else(|error| Err(format!("failed to run: {error}")))
     }
 
     fn run(
         &self,
         plan: &Plan,
-        max_polls: u64,
+        run_settings: &RunSettings,
         limit: Duration,
-    ) -> io::Result<Result<BTreeSet<String>, String>> {
+    ) -> io::Result<Result<Values, String>> {
+        let is_stopped = || signals::is_interrupted() || run_settings.stop.load(Ordering::Relaxed);
         // The older build may need more polls to reach the same violation.
-        let run_settings = RunSettings { max_polls: max_polls.saturating_mul(2), ..RunSettings::default() };
+        let max_polls = run_settings.max_polls.saturating_mul(2);
+        let run_settings = RunSettings { max_polls, ..RunSettings::default() };
         let line = plan_line(plan)?;
         let mut process =
             spawn_in_own_group(&mut child_command(&self.program, &run_settings, ChildOutput::Outcome))?;
@@ -84,13 +122,13 @@ impl OlderBuild {
 
         let deadline = Instant::now() + limit;
         let mut reply = Err(RecvTimeoutError::Timeout);
-        while reply.is_err() && Instant::now() < deadline && !signals::is_interrupted() {
+        while reply.is_err() && Instant::now() < deadline && !is_stopped() {
             reply = record.recv_timeout(POLL_INTERVAL);
         }
         drop(open_input);
         let status = end_process(process)?;
         Ok(match reply {
-            Ok(Some(ChildResult::Outcome { figures, .. })) => Ok(violated_invariants(figures)),
+            Ok(Some(ChildResult::Outcome { figures, .. })) => Ok(figures),
             Ok(Some(ChildResult::Failed(error))) => Err(format!("cannot run the plan: {error}")),
             Ok(None) => {
                 let errors = first_errors.recv_timeout(EXIT_TIME).unwrap_or_default();
@@ -98,6 +136,7 @@ impl OlderBuild {
                 let quote = errors.trim().lines().next().map(|line| format!(": {line}")).unwrap_or_default();
                 Err(format!("printed no result ({status}){quote}"))
             }
+            Err(_) if is_stopped() => Err("was stopped".to_owned()),
             Err(_) => {
                 self.hangs.fetch_add(1, Ordering::Relaxed);
                 Err(format!("hung: it gave no result within {:.0} s", limit.as_secs_f64()))
@@ -106,10 +145,20 @@ impl OlderBuild {
     }
 }
 
-/// Reads the keys `violation N invariant` of [`Outcome::values`](groundhog_sim::outcome::Outcome::values).
-fn violated_invariants(values: BTreeMap<String, String>) -> BTreeSet<String> {
+fn read_version(program: &Path) -> io::Result<String> {
+    let mut command = Command::new(program);
+    command.arg("--version").stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
+    let mut process = spawn_in_own_group(&mut command)?;
+    let output = BufReader::new(process.stdout.take().expect("its output is piped").take(MAX_QUOTED_BYTES));
+    let first_line = in_background(|| output.lines().next()?.ok())?.recv_timeout(BASE_TIME);
+    end_process(process)?;
+    Ok(first_line.ok().flatten().unwrap_or_default())
+}
+
+/// Reads the keys `violation N invariant`.
+fn violated_invariants(values: &Values) -> BTreeSet<String> {
     let names_invariant = |key: &str| key.starts_with("violation ") && key.ends_with(" invariant");
-    values.into_iter().filter(|(key, _)| names_invariant(key)).map(|(_, invariant)| invariant).collect()
+    values.iter().filter(|(key, _)| names_invariant(key)).map(|(_, invariant)| invariant.clone()).collect()
 }
 
 /// The thread is never joined, because a descendant of the process may keep a pipe open.

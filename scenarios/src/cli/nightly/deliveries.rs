@@ -1,0 +1,87 @@
+//! The phase of a nightly run that compares new seeds and random scripts with the older build.
+//!
+//! Its runs are checked and counted like those of the later phases, which continue after them.
+
+use super::phases::Worker;
+use crate::cli::random_settings::NightlyPhase;
+use crate::runner::deliveries::Comparer;
+use crate::runner::random_settings::allows_scripts;
+use crate::support::external;
+use crate::support::print::progress::Progress;
+use std::time::{Duration, Instant};
+
+/// With `--seeds` there is no time to divide. One more run for every four then takes a fifth of the total.
+const COMPARED_ONE_IN: u64 = 4;
+
+/// The time between two looks for findings to shrink.
+const SCRIPTS_TIME: Duration = Duration::from_secs(20);
+
+impl Worker<'_> {
+    /// `None` without an older build, and for an external program, which is the same in both builds.
+    fn comparer(&self, one_in: u64) -> Option<Comparer<'_>> {
+        let older = self.results.older.as_ref()?;
+        let comparer =
+            Comparer { older, tally: &self.results.deliveries, first_seed: self.spec.first_seed, one_in };
+        (!external::is_active()).then_some(comparer)
+    }
+
+    /// A run with `--seeds` compares a fixed sample of the other phases' runs, instead of having this phase.
+    pub fn comparer_of_other_phases(&self) -> Option<Comparer<'_>> {
+        self.spec.seeds.and(self.comparer(COMPARED_ONE_IN))
+    }
+
+    pub fn has_comparison_phase(&self) -> bool {
+        self.spec.seeds.is_none() && self.comparer(1).is_some()
+    }
+
+    /// Most of the time goes to scripts, which are cheaper than seeds and differ more from the baselines.
+    pub fn compare_deliveries(&self, time: Duration) {
+        let began = Instant::now();
+        let deadline = began + time;
+        let comparer = self.comparer(1);
+        let has_scripts = self.arguments.random_runs.map_or(allows_scripts(), |runs| runs > 0);
+        let seeds_end = began + if has_scripts { time / 5 } else { time * 3 / 4 };
+        self.compare_new_seeds(seeds_end, comparer);
+
+        // Leave some time to shrink the last finding.
+        let scripts_end = deadline - time / 10;
+        loop {
+            self.shrink_plans_that_deliver_less(deadline);
+            let now = Instant::now();
+            if !has_scripts || now >= scripts_end || self.monitor.is_stopped() {
+                return;
+            }
+            // `--random-runs` fixes the runs, so this phase then takes the first of those.
+            let adds_scripts = self.arguments.random_runs.is_none();
+            let phase = self.random_phase(scripts_end.min(now + SCRIPTS_TIME));
+            let runs_before = self.results.with_random(|tally| tally.runs);
+            NightlyPhase { comparer, adds_scripts, ..phase }.run(self.results, self.monitor);
+            if self.results.with_random(|tally| tally.runs) == runs_before {
+                return;
+            }
+        }
+    }
+
+    /// Leaves out the long scenarios, of which one seed could take all the time, unless there are no others.
+    fn compare_new_seeds(&self, deadline: Instant, comparer: Option<Comparer<'_>>) {
+        let is_long = Vec::from_iter(self.all_items().iter().map(|item| item.is_long()));
+        let are_all_long = !is_long.contains(&false);
+        let runs = self.spec.runs(self.arguments.shard);
+        let runs =
+            runs.filter(|run @ (_, target)| (are_all_long || !is_long[*target]) && self.is_pending(run));
+        let progress = Progress::new(/* total */ None, "compared seeds");
+        self.run_seeds(runs, deadline, &progress, comparer);
+        progress.finish();
+    }
+
+    pub fn shrink_plans_that_deliver_less(&self, deadline: Instant) {
+        if !self.monitor.is_stopped() {
+            let on_forced_exit = || self.results.finish_early(self.monitor);
+            self.results.shrink_plans_that_deliver_less(
+                deadline,
+                &self.arguments.jobs.budget(),
+                &on_forced_exit,
+            );
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! Decides whether one build delivers clearly fewer messages of a plan than another.
+//!
+//! Any change of the code can reorder tasks, and so move messages into or out of a fault. A difference therefore
+//! counts only if every task order in one build is clearly worse than every order in the other.
+
+use crate::runner::campaign::check::OlderBuild;
+use crate::support::simulate::{RunSettings, simulate_unchecked};
+use crate::support::targets::reordered;
+use groundhog_sim::metrics::{EFFECT_PREFIX, REFUSED_MESSAGES};
+use groundhog_sim::outcome::Outcome;
+use groundhog_sim::plan::Plan;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+/// Chance separates two samples of this size in at most one of 12,870 noisy plans, even without a minimum difference.
+pub const ORDERS: u64 = 8;
+
+/// A clear difference has at least this many messages, and this share of those that were offered.
+pub const MIN_MESSAGES: u64 = 3;
+const MIN_PERCENT: u64 = 2;
+
+/// The columns of a fault's effect that count undelivered messages.
+const UNDELIVERED_COLUMNS: [&str; 4] = ["refused", "lost", "unsent", "waiting"];
+
+/// These causes of loss only sum up the reasons of refusals.
+const REFUSAL_CAUSES: [&str; 2] = ["refused", "verdict"];
+
+pub enum Comparison {
+    Same,
+    Better,
+    Worse(Shortfall),
+    /// The older build gave no usable result, for this reason.
+    Unanswered(String),
+    /// A run was stopped, or reached its work limit in this build.
+    Unfinished,
+}
+
+/// The results of a plan that is clearly worse in this build. Both lists start with the plan's own task order.
+pub struct Shortfall {
+    pub here: Vec<Delivery>,
+    pub there: Vec<Delivery>,
+    /// The real time that all these runs took.
+    pub cost: Duration,
+}
+
+/// What became of the messages of one run.
+pub struct Delivery {
+    pub offered: u64,
+    pub delivered: u64,
+    /// The undelivered messages by the reason of their refusal or loss, and by the kind of fault that cost them.
+    reasons: BTreeMap<String, u64>,
+    faults: BTreeMap<String, u64>,
+}
+
+impl Delivery {
+    fn of(outcome: &Outcome) -> Self {
+        // The time series would make most of the values.
+        let mut figures = outcome.figures.clone();
+        figures.retain(|id, _| *id == REFUSED_MESSAGES || id.starts_with(EFFECT_PREFIX));
+        let Outcome { intended, dispatched, .. } = *outcome;
+        let counts =
+            Outcome { intended, dispatched, figures, losses: outcome.losses.clone(), ..Outcome::default() };
+        Self::read(&counts.values()).expect("an outcome counts its messages")
+    }
+
+    /// Reads [`Outcome::values`], which is all that an older build prints.
+    fn read(values: &BTreeMap<String, String>) -> Option<Self> {
+        let number = |key: &str| values.get(key)?.parse::<u64>().ok();
+        let refusal_prefix = format!("figure {REFUSED_MESSAGES} counts ");
+        let effect_prefix = format!("figure {EFFECT_PREFIX}");
+        let mut reasons = BTreeMap::new();
+        let mut faults = BTreeMap::new();
+        for (key, value) in values {
+            if let Some(reason) = key.strip_prefix("lost by ").or(key.strip_prefix(&refusal_prefix)) {
+                *reasons.entry(reason.to_owned()).or_default() += number(key)?;
+            } else if let Some(path) = key.strip_prefix(&effect_prefix)
+                && let Some((kind, column)) = path.split_once(" table columns ")
+                && UNDELIVERED_COLUMNS.contains(&value.as_str())
+            {
+                let cell = format!("{effect_prefix}{kind} table rows 0 {column}");
+                *faults.entry(kind.to_owned()).or_default() += number(&cell)?;
+            }
+        }
+        reasons.retain(|reason, _| !REFUSAL_CAUSES.contains(&reason.as_str()));
+        let offered = number("messages intended")?;
+        Some(Self { offered, delivered: number("messages dispatched")?, reasons, faults })
+    }
+
+    /// A build that is offered fewer messages, as in a closed loop, delivers fewer without losing any. So the
+    /// difference must show in the undelivered messages too.
+    fn is_clearly_below(&self, other: &Self) -> bool {
+        let undelivered = |run: &Self| run.offered.saturating_sub(run.delivered);
+        let difference = MIN_MESSAGES.max((self.offered * MIN_PERCENT).div_ceil(100));
+        self.delivered + difference <= other.delivered && undelivered(other) + difference <= undelivered(self)
+    }
+}
+
+impl Shortfall {
+    /// The reasons that more messages have here than in the older build, the largest increase first.
+    pub fn additional_reasons(&self) -> Vec<(&str, u64)> {
+        increases(&self.here[0].reasons, &self.there[0].reasons)
+    }
+
+    /// Likewise for the kinds of fault.
+    pub fn additional_faults(&self) -> Vec<(&str, u64)> {
+        increases(&self.here[0].faults, &self.there[0].faults)
+    }
+
+    /// Messages without a reason were still waiting at the end.
+    pub fn main_reason(&self) -> &str {
+        self.additional_reasons().first().map_or("waiting", |(reason, _)| reason)
+    }
+}
+
+fn increases<'a>(here: &'a BTreeMap<String, u64>, there: &BTreeMap<String, u64>) -> Vec<(&'a str, u64)> {
+    let mut increases = Vec::new();
+    for (name, messages) in here {
+        let earlier = there.get(name).copied().unwrap_or(0);
+        if *messages > earlier {
+            increases.push((name.as_str(), messages - earlier));
+        }
+    }
+    increases.sort_by_key(|(_, messages)| Reverse(*messages));
+    increases
+}
+
+fn are_all_below(lower: &[Delivery], higher: &[Delivery]) -> bool {
+    lower.iter().all(|low| higher.iter().all(|high| low.is_clearly_below(high)))
+}
+
+/// `outcome` is the result of `plan` in this build. Most plans need only one run in the older build.
+pub fn compare(older: &OlderBuild, plan: &Plan, outcome: &Outcome, run_settings: &RunSettings) -> Comparison {
+    let began = Instant::now();
+    let mut here = Vec::new();
+    let mut there = Vec::new();
+    for order in 0..ORDERS {
+        let variant = reordered(plan.clone(), order);
+        here.push(if order == 0 {
+            Delivery::of(outcome)
+        } else {
+            match simulate_unchecked(&variant, run_settings) {
+                Ok((outcome, ..)) if outcome.cut.is_none() => Delivery::of(&outcome),
+                _ => return Comparison::Unfinished,
+            }
+        });
+        match older
+            .passing_values(&variant, outcome.events, run_settings)
+            .map(|values| Delivery::read(&values))
+        {
+            Ok(Some(delivery)) => there.push(delivery),
+            _ if run_settings.stop.load(Ordering::Relaxed) => return Comparison::Unfinished,
+            Ok(None) => return Comparison::Unanswered("does not count its messages".to_owned()),
+            Err(why) => return Comparison::Unanswered(why),
+        }
+        if !are_all_below(&here, &there) && !are_all_below(&there, &here) {
+            return Comparison::Same;
+        }
+    }
+    if are_all_below(&there, &here) {
+        return Comparison::Better;
+    }
+    Comparison::Worse(Shortfall { here, there, cost: began.elapsed() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn runs(offered: u64, delivered: &[u64]) -> Vec<Delivery> {
+        let run = |&delivered| Delivery { offered, delivered, reasons: [].into(), faults: [].into() };
+        delivered.iter().map(run).collect()
+    }
+
+    #[test]
+    fn a_difference_must_be_clear_between_all_orders() {
+        assert!(are_all_below(&runs(100, &[50, 87]), &runs(100, &[90, 100])));
+        assert!(!are_all_below(&runs(100, &[50, 88]), &runs(100, &[90, 100])));
+        assert!(!are_all_below(&runs(1_000, &[981]), &runs(1_000, &[1_000])));
+        assert!(!are_all_below(&runs(50, &[50]), &runs(100, &[100])), "nothing is lost");
+    }
+}

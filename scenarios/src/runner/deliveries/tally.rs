@@ -1,0 +1,112 @@
+//! Counts the plans that were compared with an older build. Tallies of shards add up to the tally of the whole.
+
+use super::{Comparison, Finding};
+use crate::runner::campaign::check::OlderBuild;
+use groundhog_reports::{Exit, Failure, Part, count, counted, file_stem};
+use groundhog_sim::plan::Plan;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+/// The name of the comparison among the parts of a nightly report.
+const PART: &str = "deliveries";
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(bound(deserialize = "'de: 'static"))]
+pub struct DeliveryTally {
+    /// The name of the older build. Shards can have different ones.
+    pub builds: BTreeSet<String>,
+    same: u64,
+    better: u64,
+    /// The number of worse plans for each protection and reason, with one example. The key names its file.
+    worse: BTreeMap<String, (u64, Finding)>,
+    /// The number of plans for which the older build gave no result, by the reason.
+    unanswered: BTreeMap<String, u64>,
+}
+
+impl DeliveryTally {
+    pub(super) fn record(&mut self, comparison: Comparison, plan: &Plan, older: &OlderBuild) {
+        match comparison {
+            Comparison::Same => self.same += 1,
+            Comparison::Better => self.better += 1,
+            Comparison::Worse(shortfall) => {
+                let finding = Finding::new(plan, &shortfall, older);
+                let stem = file_stem(&format!("{}-{}", plan.protection.id(), finding.reason));
+                self.add_worse(format!("deliveries-{stem}.json"), 1, finding);
+            }
+            Comparison::Unanswered(why) => *self.unanswered.entry(why).or_default() += 1,
+            Comparison::Unfinished => {}
+        }
+    }
+
+    /// Counts `plans` more for the finding in `file`, and keeps the better example.
+    pub fn add_worse(&mut self, file: String, plans: u64, finding: Finding) {
+        let (total, example) = self.worse.entry(file).or_insert_with(|| (0, finding.clone()));
+        *total += plans;
+        if finding.rank() < example.rank() {
+            *example = finding;
+        }
+    }
+
+    pub fn merge(&mut self, other: Self) {
+        self.builds.extend(other.builds);
+        self.same += other.same;
+        self.better += other.better;
+        for (file, (plans, finding)) in other.worse {
+            self.add_worse(file, plans, finding);
+        }
+        for (why, plans) in other.unanswered {
+            *self.unanswered.entry(why).or_default() += plans;
+        }
+    }
+
+    /// Each finding, with the name of the file for its plan.
+    pub fn findings(&self) -> impl Iterator<Item = (&String, &Finding)> {
+        self.worse.iter().map(|(file, (_, finding))| (file, finding))
+    }
+
+    fn worse_plans(&self) -> u64 {
+        self.worse.values().map(|(plans, _)| plans).sum()
+    }
+
+    fn compared(&self) -> u64 {
+        self.same + self.better + self.worse_plans()
+    }
+
+    /// `folder` holds the plans of the findings.
+    pub fn failures(&self, folder: &Path) -> Vec<Failure> {
+        let describe = |(file, (plans, finding)): (&String, &(u64, Finding))| {
+            let share = format!("{} of {}", count(*plans), count(self.compared()));
+            finding
+                .failure
+                .clone()
+                .detail("in plans", share)
+                .repeat(finding.repeat_command(&folder.join(file)))
+        };
+        self.worse.iter().map(describe).collect()
+    }
+
+    /// The row in a nightly report, unless nothing was compared.
+    pub fn part(&self) -> Option<Part> {
+        let verdict = if self.worse.is_empty() { Exit::Passed } else { Exit::Slow };
+        let part = Part { what: PART, passed: self.same + self.better, of: self.compared(), verdict };
+        (part.of > 0).then_some(part)
+    }
+
+    /// One sentence, unless there is no older build.
+    pub fn summary(&self) -> Option<String> {
+        self.builds.first()?;
+        let mut text = format!(
+            "{} with {}: {} better, {} worse. It could not run {} more",
+            counted(self.compared(), "plan"),
+            Vec::from_iter(self.builds.iter().map(String::as_str)).join(" and "),
+            count(self.better),
+            count(self.worse_plans()),
+            count(self.unanswered.values().sum())
+        );
+        if let Some((why, _)) = self.unanswered.iter().max_by_key(|(_, plans)| **plans) {
+            text += &format!(", most often because it {why}");
+        }
+        Some(text)
+    }
+}

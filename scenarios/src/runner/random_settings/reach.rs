@@ -1,0 +1,101 @@
+//! Counts the faults of random scripts that struck, and the limits that random runs reached.
+
+use groundhog_reports::count;
+use groundhog_sim::figures::Shape;
+use groundhog_sim::outcome::Outcome;
+use groundhog_sim::plan::Plan;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The limits of streams that have no gauge, each with the metric and the count that show that it was exceeded.
+const UNGAUGED_LIMITS_OF_STREAMS: [(&str, &str, &str); 2] =
+    [("window", "verdicts", "stale"), ("inbox", "necessary-losses", "evicted")];
+
+/// These gauges have a bound that no traffic fills: the sequences that a crash skips, and the batches in progress.
+const NO_LIMITS: [&str; 2] = ["lease", "busiest-store"];
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct Reach {
+    /// The entries other than sends, by their kind.
+    faults: BTreeMap<String, Strikes>,
+    /// The number of runs that reached each limit, by protection and metric.
+    limits: BTreeMap<String, BTreeMap<String, u64>>,
+}
+
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+struct Strikes {
+    entries: u64,
+    /// Those of which any part struck.
+    struck: u64,
+}
+
+impl Reach {
+    /// The faults count only if `has_random_script`.
+    pub fn of_finished_run(plan: &Plan, outcome: &Outcome, has_random_script: bool) -> Self {
+        let mut reach = Self::default();
+        for (kind, has_struck) in plan.struck_entries(outcome) {
+            if has_random_script && kind != "send" {
+                reach.add_strikes(kind.to_owned(), Strikes { entries: 1, struck: has_struck.into() });
+            }
+        }
+        let limits = reach.limits.entry(plan.protection.id().to_owned()).or_default();
+        for (id, figure) in &outcome.figures {
+            if let Shape::Limit { used, .. } = figure.shape
+                && used.limit > 0
+                && figure.unit != "percent"
+                && !NO_LIMITS.contains(id)
+            {
+                limits.insert((*id).to_owned(), (used.most >= used.limit).into());
+            }
+        }
+        if plan.protection.id() == "streams" {
+            for (limit, figure, name) in UNGAUGED_LIMITS_OF_STREAMS {
+                limits.insert(limit.to_owned(), (outcome.counted(figure, name) > 0).into());
+            }
+        }
+        reach
+    }
+
+    fn add_strikes(&mut self, kind: String, strikes: Strikes) {
+        let total = self.faults.entry(kind).or_default();
+        total.entries += strikes.entries;
+        total.struck += strikes.struck;
+    }
+
+    pub fn merge(&mut self, other: Self) {
+        for (kind, strikes) in other.faults {
+            self.add_strikes(kind, strikes);
+        }
+        for (protection, limits) in other.limits {
+            let totals = self.limits.entry(protection).or_default();
+            for (limit, runs) in limits {
+                *totals.entry(limit).or_default() += runs;
+            }
+        }
+    }
+
+    /// Lines for a terminal, each as a label and a text.
+    pub fn details(&self) -> Vec<(&'static str, String)> {
+        let mut details = Vec::new();
+        let entries: u64 = self.faults.values().map(|strikes| strikes.entries).sum();
+        let struck: u64 = self.faults.values().map(|strikes| strikes.struck).sum();
+        if let Some(percent) = (100 * struck).checked_div(entries) {
+            details.push((
+                "faults struck",
+                format!("{} of {} in scripts, {percent} %", count(struck), count(entries)),
+            ));
+        }
+        let mut lines = Vec::new();
+        for (protection, limits) in &self.limits {
+            let unreached =
+                Vec::from_iter(limits.iter().filter(|(_, runs)| **runs == 0).map(|(id, _)| id.as_str()));
+            if !unreached.is_empty() {
+                lines.push(format!("{protection}: {}", unreached.join(", ")));
+            }
+        }
+        if !lines.is_empty() {
+            details.push(("not reached", lines.join("\n")));
+        }
+        details
+    }
+}

@@ -1,0 +1,63 @@
+//! `nightly --with` finds a plan that passes, but delivers less than in the older build.
+//!
+//! The older build is a script that edits the plan, and then runs this build.
+
+use crate::common::{assert_exit, exit, groundhog_in, run_in_shell_at, single_spaced, stdout_json};
+use crate::nightly_known::{THIS_BUILD, nightly, write_older};
+use std::path::Path;
+
+/// The registry has room for 2 of the 8 messages.
+const SCENARIO: &str = "format = 1\nname = 'small'\nprotection = 'registry'\nnodes = 2\nregistry.max_entries = 2\n\
+    script = [{ at_us = '50ms', do = 'send', node = 0, to = 1, count = 8 }]";
+
+fn set_up(folder: &Path, edit: &str) {
+    std::fs::write(folder.join("small.toml"), SCENARIO).unwrap();
+    write_older(folder, &format!("sed -u '{edit}' | '{THIS_BUILD}' \"$@\""));
+}
+
+#[test]
+fn fewer_deliveries_fail_a_shard_and_its_merge_with_a_minimal_case() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    set_up(folder, r#"s/"max_entries":2/"max_entries":99/"#);
+    let output = nightly(folder, "small.toml --seeds 1 --out shard");
+    let text = single_spaced(&assert_exit(&output, exit::METRIC_MISSED, "FAILED   deliveries of registry"));
+    for expected in [
+        "compared 1 plan with ./older, groundhog ",
+        "0 better, 1 worse. It could not run 0 more",
+        "delivers 2 of 5, but 5 of 5 in the older build",
+        "more losses 3 full",
+        "first change",
+    ] {
+        assert!(text.contains(expected), "{expected}: {text}");
+    }
+
+    let merged = stdout_json(&groundhog_in(folder, &["merge", "shard", "--json"]));
+    let repeat = merged["failures"][0]["repeat"].as_str().unwrap();
+    assert!(repeat.contains(" out/merged/"), "{repeat}");
+    assert_exit(&run_in_shell_at(folder, repeat), exit::METRIC_MISSED, "delivers 2 of 5");
+}
+
+#[test]
+fn a_plan_that_is_not_clearly_worse_is_only_counted() {
+    for (edit, counts) in [
+        (r#"s/"schedule_seed":[0-9]*/"schedule_seed":1/"#, "0 better, 0 worse. It could not run 0"),
+        (r#"s/"max_entries":2/"max_entries":4/"#, "0 better, 0 worse. It could not run 0"),
+        (r#"s/"max_entries"/"unknown"/"#, "0 better, 0 worse. It could not run 1"),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        set_up(folder.path(), edit);
+        assert_exit(&nightly(folder.path(), "small.toml --seeds 1"), exit::SUCCESS, counts);
+    }
+}
+
+#[test]
+#[ignore = "exhaustive: runs for half a minute"]
+fn exhaustive_a_night_with_a_time_limit_compares_seeds_and_scripts() {
+    let folder = tempfile::tempdir().unwrap();
+    set_up(folder.path(), r#"s/"max_entries":[0-9]*/"max_entries":999/"#);
+    let output = nightly(folder.path(), "small.toml --for 30s --json");
+    assert_exit(&output, exit::METRIC_MISSED, "deliveries of registry");
+    let tally = std::fs::read_to_string(folder.path().join("out/nightly/random-settings.json")).unwrap();
+    assert!(tally.parse::<serde_json::Value>().unwrap()["added_scripts"].as_u64() > Some(0), "{tally}");
+}
