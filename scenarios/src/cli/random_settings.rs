@@ -162,12 +162,15 @@ pub struct NightlyPhase<'a> {
     pub comparer: Option<Comparer<'a>>,
     /// Whether all these runs have scripts, and come on top of the default number of runs.
     pub adds_scripts: bool,
+    /// Whether to stop once a plan delivers less, so that the caller can shrink it.
+    pub ends_at_finding: bool,
 }
 
 impl NightlyPhase<'_> {
     /// Executes this shard's runs, except those that `results` already has from an earlier round or attempt.
     pub fn run(self, results: &Results<'_>, monitor: &Monitor) {
-        let Self { requested, first_seed, shard, jobs, deadline, comparer, adds_scripts } = self;
+        let Self { requested, first_seed, shard, jobs, deadline, comparer, adds_scripts, ends_at_finding } =
+            self;
         let finished_runs = results.with_random(|tally| tally.runs);
         let added_runs = results.with_random(|tally| tally.added_scripts) * u64::from(shard.count);
         let default_runs = if adds_scripts { SEEDS_PER_DAY } else { DEFAULT_NIGHTLY_RUNS + added_runs };
@@ -192,6 +195,8 @@ impl NightlyPhase<'_> {
             on_forced_exit,
             command: |words| with_program(command(words)),
         };
+        let seeds =
+            seeds.take_while(|_| !(ends_at_finding && results.delivery_tally().has_unshrunk_finding()));
         runs.run(seeds, |seed, _repeat_command, verdict, reach| {
             if let Verdict::Violated(run) = &verdict {
                 results.triage(Phase::RandomSettings).record(&run.judgement, &run.plan, run.failure.clone());

@@ -13,9 +13,6 @@ use std::time::{Duration, Instant};
 /// With `--seeds` there is no time to divide. One more run for every four then takes a fifth of the total.
 const COMPARED_ONE_IN: u64 = 4;
 
-/// The time between two looks for findings to shrink.
-const SCRIPTS_TIME: Duration = Duration::from_secs(20);
-
 impl Worker<'_> {
     /// `None` without an older build, and for an external program, which is the same in both builds.
     fn comparer(&self, one_in: u64) -> Option<Comparer<'_>> {
@@ -45,18 +42,17 @@ impl Worker<'_> {
 
         // Leave some time to shrink the last finding.
         let scripts_end = deadline - time / 10;
+        // `--random-runs` fixes the runs, so this phase then takes the first of those.
+        let adds_scripts = self.arguments.random_runs.is_none();
         loop {
             self.shrink_plans_that_deliver_less(deadline);
-            let now = Instant::now();
-            if !has_scripts || now >= scripts_end || self.monitor.is_stopped() {
+            if !has_scripts || Instant::now() >= scripts_end || self.monitor.is_stopped() {
                 return;
             }
-            // `--random-runs` fixes the runs, so this phase then takes the first of those.
-            let adds_scripts = self.arguments.random_runs.is_none();
-            let phase = self.random_phase(scripts_end.min(now + SCRIPTS_TIME));
-            let runs_before = self.results.with_random(|tally| tally.runs);
-            NightlyPhase { comparer, adds_scripts, ..phase }.run(self.results, self.monitor);
-            if self.results.with_random(|tally| tally.runs) == runs_before {
+            let phase = self.random_phase(scripts_end);
+            NightlyPhase { comparer, adds_scripts, ends_at_finding: true, ..phase }
+                .run(self.results, self.monitor);
+            if !self.results.delivery_tally().has_unshrunk_finding() {
                 return;
             }
         }

@@ -142,6 +142,7 @@ impl Worker<'_> {
             deadline,
             comparer: self.comparer_of_other_phases(),
             adds_scripts: false,
+            ends_at_finding: false,
         }
     }
 

@@ -65,6 +65,10 @@ impl DeliveryTally {
         self.worse.iter().map(|(file, (_, finding))| (file, finding))
     }
 
+    pub fn has_unshrunk_finding(&self) -> bool {
+        self.findings().any(|(_, finding)| !finding.is_final)
+    }
+
     fn worse_plans(&self) -> u64 {
         self.worse.values().map(|(plans, _)| plans).sum()
     }

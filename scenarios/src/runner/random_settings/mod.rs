@@ -127,9 +127,13 @@ impl RandomRuns<'_> {
         // The input is kept outside the closure, so that a failure has it even after a panic.
         let mut input = RandomInput::new(seed, self.only_scripts);
         let plan = catch_unwind(AssertUnwindSafe(|| input.generate(base_target, second, self.bugs, seed)));
+        // Saboteurs would take much of the time that is set aside for comparing scripts.
+        let is_for_comparison = self.only_scripts && self.comparer.is_some();
         let mut verdict = match plan {
             Ok(Ok(mut plan)) => match self.run_plan(&mut plan, &input, reach) {
-                Verdict::Passed if input.is_sabotaged(seed) => self.repeat_with_saboteur(&plan),
+                Verdict::Passed if input.is_sabotaged(seed) && !is_for_comparison => {
+                    self.repeat_with_saboteur(&plan)
+                }
                 verdict => verdict,
             },
             // Each setting is legal alone, but together they do not form a valid scenario.
