@@ -129,6 +129,51 @@ async fn a_connection_that_is_not_asked_keeps_the_declared_counter() {
 }
 
 #[tokio::test]
+async fn a_peer_that_was_rolled_back_unasked_can_migrate_again() {
+    // The in-memory counter is above the first durable one or below it. The second durable one starts at 1.
+    for unasked_sequence in [HIGH_SEQUENCE, 50] {
+        for restarts_at_once in [false, true] {
+            let mut node = start_asking_for_counter().await;
+            complete_migration(&mut node, ALICE).await;
+            node.receive_declaring_durable(ALICE, 100).await;
+            let unasked = Message { shown: None, ..node.message(ALICE, unasked_sequence) };
+            node.guard.judge(unasked).await.unwrap();
+            if restarts_at_once {
+                node.restart().await;
+            }
+            node.advance_ms(HORIZON_MS);
+            assert_ne!(node.receive_declaring_durable(ALICE, unasked_sequence).await, "accept");
+            let early = if restarts_at_once { "floor" } else { "late" };
+            assert_eq!(node.receive_declaring_durable(ALICE, 2).await, early);
+            node.advance_ms(1);
+            if !restarts_at_once {
+                assert_eq!(node.receive_declaring_durable(ALICE, 2).await, "replay");
+            }
+            node.fail_next_flush();
+            assert_eq!(node.receive_declaring_durable(ALICE, 3).await, "not-durable");
+            assert_eq!(node.receive_declaring_durable(ALICE, 3).await, "accept");
+            assert_eq!(
+                node.receive_declaring_durable(ALICE, 2).await,
+                if restarts_at_once { "late" } else { "floor" }
+            );
+            node.restart().await;
+            assert_eq!(node.receive_declaring_durable(ALICE, 4).await, "accept");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_floor_from_a_declared_counter_outlasts_a_quarantine() {
+    let mut node = start_asking_for_counter().await;
+    complete_migration(&mut node, ALICE).await;
+    node.guard.judge(Message { shown: None, ..node.message(ALICE, 2) }).await.unwrap();
+    node.receive_declaring_durable(ALICE, 3).await;
+    node.restart().await;
+    node.advance_ms(HORIZON_MS + 1);
+    assert_eq!(node.receive_declaring_durable(ALICE, 3).await, "floor");
+}
+
+#[tokio::test]
 async fn no_migration_starts_through_a_relay() {
     let node = start_asking_for_counter().await;
     let signer = KeyPair::from_seed(&[1; 32]);

@@ -48,6 +48,12 @@ pub(super) const fn regime_tag(regime: Regime) -> u64 {
     }
 }
 
+/// Whether a peer's record says that a connection which was not asked has brought a message. The last integer then
+/// ends with a needless zero byte.
+pub(super) const fn is_unasked(value: &[u8]) -> bool {
+    matches!(value, [.., CONTINUATION_BIT..=u8::MAX, 0])
+}
+
 /// The inverse of [`decode`].
 pub(super) fn encode(integers: &[u64]) -> Bytes {
     let mut value = Vec::new();
