@@ -15,10 +15,10 @@
 //! message, so a peer may send the remaining chunks after it reconnects. An incomplete message counts against
 //! its peer's limits until it expires.
 //!
-//! A node keeps a *tombstone* for each reassembled message that it has admitted, until the message expires, so
-//! that a retransmission is dropped early. A message that it has refused or only forwarded gets none, because its
-//! retry may still be delivered. Their number is bounded, so they are only an optimisation; the replay window
-//! provides the guarantee.
+//! A node keeps a *tombstone* for each reassembled message until the message expires. Once it has admitted the
+//! message, the tombstone drops a retransmission early. The retry of a message that it has refused or only
+//! forwarded may still be delivered, so it is buffered while no other message needs the room. The number of
+//! tombstones is bounded, so they are only an optimisation; the replay window provides the guarantee.
 
 mod reassembly;
 #[cfg(test)]

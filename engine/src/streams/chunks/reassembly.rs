@@ -11,6 +11,10 @@
 //! cost a stranger nothing, so a node *evicts* the peers that have no connection, least recently active first:
 //! if a connected peer needs their memory, or beyond [`PEERS_MAX`]. Beyond [`TOMBSTONES_MAX`], such peers lose
 //! only their tombstones.
+//!
+//! A node's tombstone is *provisional* until the message is admitted, and lets a retry through. The first chunk of a
+//! retry looks like a late duplicate, whose entry never completes. Such entries are *repeats*, and are dropped before
+//! a limit rejects a chunk of another message.
 
 use super::{CHUNK_DATA_MAX_BYTES, CHUNKS_MAX, Chunk, Envelope, MESSAGE_MAX_BYTES, MessageKey};
 use crate::bugs::{Bug, Bugs};
@@ -88,7 +92,7 @@ pub enum Reassembled {
 }
 
 crate::named! {
-    /// Why a chunk is rejected. The peer's buffered chunks are not affected.
+    /// Why a chunk is rejected. The chunks of messages that have never been complete are not affected.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum Rejected {
@@ -157,13 +161,16 @@ pub(super) struct Pending {
     pub(super) chunks: BTreeMap<u32, Bytes>,
     /// The total length of `chunks`.
     buffered_bytes: usize,
+    /// Whether its message had a provisional tombstone when this entry was opened.
+    is_repeat: bool,
 }
 
 impl Pending {
     /// An empty buffer for the message of `envelope`.
-    fn for_envelope(envelope: &Envelope) -> Self {
+    fn for_envelope(envelope: &Envelope, is_repeat: bool) -> Self {
         let Envelope { sequence, issued, lifetime_ms, ref chunk, .. } = *envelope;
-        Self { sequence, total: chunk.total, issued, lifetime_ms, chunks: BTreeMap::new(), buffered_bytes: 0 }
+        let total = chunk.total;
+        Self { sequence, total, issued, lifetime_ms, chunks: BTreeMap::new(), buffered_bytes: 0, is_repeat }
     }
 
     /// Whether an envelope with this message's key also matches its other fields.
@@ -201,11 +208,20 @@ impl Pending {
 pub(in crate::streams) struct Tombstone {
     key: MessageKey,
     expires: WallMs,
+    is_provisional: bool,
 }
 
 impl Tombstone {
     pub const fn of(envelope: &Envelope) -> Self {
-        Self { key: envelope.key(), expires: envelope.issued.plus_ms(envelope.lifetime_ms) }
+        Self {
+            key: envelope.key(),
+            expires: envelope.issued.plus_ms(envelope.lifetime_ms),
+            is_provisional: false,
+        }
+    }
+
+    pub const fn provisional(envelope: &Envelope) -> Self {
+        Self { is_provisional: true, ..Self::of(envelope) }
     }
 }
 
@@ -221,6 +237,8 @@ pub(super) struct Peer {
     next_expiry: WallMs,
     /// The value of [`Reassembly::added_entries`] after its latest chunk or tombstone.
     last_active: u64,
+    /// Spares a node whose memory is full a pass over all entries for each chunk.
+    may_have_repeats: bool,
 }
 
 impl Peer {
@@ -228,8 +246,8 @@ impl Peer {
         self.pending.is_empty() && self.tombstones.is_empty()
     }
 
-    fn has_tombstone(&self, key: MessageKey) -> bool {
-        self.tombstones.iter().any(|tombstone| tombstone.key == key)
+    fn has_final_tombstone(&self, key: MessageKey) -> bool {
+        self.tombstones.iter().any(|tombstone| tombstone.key == key && !tombstone.is_provisional)
     }
 
     fn expiries(&self) -> impl Iterator<Item = WallMs> {
@@ -293,18 +311,16 @@ impl Reassembly {
     /// # Errors
     /// [`Rejected`].
     pub fn take(&mut self, peer: Did, envelope: &Envelope, now: WallMs) -> Result<Reassembled, Rejected> {
-        let result = self.take_without_tombstone(peer, envelope, now);
-        if let Ok(Reassembled::Complete(_)) = result {
-            self.add_tombstone(peer, Tombstone::of(envelope));
-        }
-        result
+        self.take_with(peer, envelope, now, Tombstone::of(envelope))
     }
 
-    pub(in crate::streams) fn take_without_tombstone(
+    /// Adds `tombstone` if the chunk completes its message.
+    pub(in crate::streams) fn take_with(
         &mut self,
         peer: Did,
         envelope: &Envelope,
         now: WallMs,
+        tombstone: Tombstone,
     ) -> Result<Reassembled, Rejected> {
         let cost = envelope.chunk.data.len() + self.limits.slot_cost_bytes;
         if self.bugs.has(Bug::DepartedChunksKept) && self.has_room_for(cost, 1) {
@@ -312,13 +328,20 @@ impl Reassembly {
         } else {
             self.sweep(now);
         }
-        let result =
+        let mut result =
             self.check_well_formed(envelope, now).and_then(|()| self.take_well_formed(peer, envelope, cost));
+        if let Err(Rejected::TooManyMessages { .. } | Rejected::PeerFull { .. }) = result {
+            self.drop_repeats(peer, Some(envelope.key()));
+            result = self.take_well_formed(peer, envelope, cost);
+        }
         match &result {
             Ok(Reassembled::Waits) => {}
             Ok(Reassembled::Duplicate) => self.counters.duplicates += 1,
             Ok(Reassembled::AlreadyComplete) => self.counters.after_completion += 1,
-            Ok(Reassembled::Complete(_)) => self.counters.completed += 1,
+            Ok(Reassembled::Complete(_)) => {
+                self.counters.completed += 1;
+                self.add_tombstone(peer, tombstone);
+            }
             Err(_) => self.counters.rejected += 1,
         }
         result
@@ -359,7 +382,7 @@ impl Reassembly {
         let chunk = &envelope.chunk;
         let empty_state = Peer::default();
         let peer_state = self.peers.get(&peer).unwrap_or(&empty_state);
-        if peer_state.has_tombstone(key) {
+        if peer_state.has_final_tombstone(key) {
             return Ok(Reassembled::AlreadyComplete);
         }
         let earlier_bytes = match peer_state.pending.get(&key) {
@@ -387,6 +410,12 @@ impl Reassembly {
             return Err(Rejected::PeerFull { limit: limits.peer_cost_bytes });
         }
         let new_messages = usize::from(!peer_state.pending.contains_key(&key));
+        if !self.has_room_for(cost, new_messages) {
+            let with_repeats = self.peers.iter().filter(|(_, state)| state.may_have_repeats);
+            for other in Vec::from_iter(with_repeats.map(|(other, _)| *other)) {
+                self.drop_repeats(other, (other == peer).then_some(key));
+            }
+        }
         while !self.has_room_for(cost, new_messages) {
             let is_connected = self.connections.as_ref().is_some_and(|open| open.is_connected(&peer));
             if !is_connected || self.remove_departed(|_| true).is_none() {
@@ -402,6 +431,18 @@ impl Reassembly {
     const fn has_room_for(&self, chunk_cost: usize, new_messages: usize) -> bool {
         let charged_messages = (self.pending_messages + new_messages).saturating_sub(FREE_MESSAGES);
         self.cost_bytes + chunk_cost + charged_messages * MESSAGE_OVERHEAD_BYTES <= self.limits.cost_bytes
+    }
+
+    /// Drops a peer's repeats, except that of the message `spared`.
+    fn drop_repeats(&mut self, peer: Did, spared: Option<MessageKey>) {
+        let Some(mut peer_state) = self.remove_peer(peer) else { return };
+        for (_, repeat) in
+            peer_state.pending.extract_if(.., |key, entry| entry.is_repeat && Some(*key) != spared)
+        {
+            peer_state.cost_bytes -= repeat.cost(self.limits.slot_cost_bytes);
+        }
+        peer_state.may_have_repeats = peer_state.pending.values().any(|entry| entry.is_repeat);
+        self.insert_peer(peer, peer_state);
     }
 
     /// Removes the least recently active peer that has no connection and whose state `is_wanted`.
@@ -427,7 +468,11 @@ impl Reassembly {
     /// Stores a chunk that has passed all checks, and returns its message if that is now complete.
     fn store_chunk(&self, peer_state: &mut Peer, envelope: &Envelope, cost: usize) -> Reassembled {
         let key = envelope.key();
-        let pending = peer_state.pending.entry(key).or_insert_with(|| Pending::for_envelope(envelope));
+        let pending = peer_state.pending.entry(key).or_insert_with(|| {
+            let is_repeat = peer_state.tombstones.iter().any(|tombstone| tombstone.key == key);
+            peer_state.may_have_repeats |= is_repeat;
+            Pending::for_envelope(envelope, is_repeat)
+        });
         pending.insert(&envelope.chunk);
         peer_state.cost_bytes += cost;
         if pending.chunks.len() < pending.total as usize {
@@ -438,13 +483,14 @@ impl Reassembly {
         Reassembled::Complete(complete.into_message())
     }
 
-    /// Drops the peer's oldest tombstone if there is no room for another.
+    /// Replaces the message's provisional tombstone. Drops the peer's oldest if there is no room for another.
     pub(in crate::streams) fn add_tombstone(&mut self, peer: Did, tombstone: Tombstone) {
-        let Tombstone { key, expires } = tombstone;
-        if self.peers.get(&peer).is_some_and(|peer_state| peer_state.has_tombstone(key)) {
+        let Tombstone { key, expires, .. } = tombstone;
+        if self.peers.get(&peer).is_some_and(|peer_state| peer_state.has_final_tombstone(key)) {
             return;
         }
         let mut peer_state = self.begin_entry(peer, expires);
+        peer_state.tombstones.retain(|earlier| earlier.key != key);
         peer_state.tombstones.push_back(tombstone);
         let count = peer_state.tombstones.len();
         if count > self.limits.tombstones || !self.make_room_for_tombstones(count) {

@@ -228,7 +228,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         let result = if self.node.is_injected(Bug::TombstoneBeforeAdmission) {
             reassembly.take(self.peer, envelope, now)
         } else {
-            reassembly.take_without_tombstone(self.peer, envelope, now)
+            reassembly.take_with(self.peer, envelope, now, Tombstone::provisional(envelope))
         };
         let step =
             Step::Chunk { envelope, now, result: &result, before: &counters_before, reassembly: &reassembly };

@@ -39,6 +39,9 @@ const SHORT_BYTES: usize = 10;
 /// The data length of a message that, with its signatures, needs four chunks.
 const LONG_BYTES: usize = 3000;
 
+/// The memory in which one long message can be reassembled, but not beside another chunk.
+const ROOM_FOR_ONE_BYTES: usize = 4_500;
+
 /// Mail needs a tag, but these tests do not read it.
 const MAIL_TAG: usize = 0;
 
@@ -147,11 +150,15 @@ async fn application_frames(destination: Did, length: usize) -> Vec<Bytes> {
 
 /// The frames of the first message that a new [`origin`] node sends, with `length` bytes of data.
 async fn signed_frames(kind: MessageKind, destination: Did, length: usize) -> Vec<Bytes> {
+    numbered_frames(0, kind, destination, length).await
+}
+
+async fn numbered_frames(sequence: u64, kind: MessageKind, destination: Did, length: usize) -> Vec<Bytes> {
     let sender = boot(&TestMachine::new(), Arc::new(origin())).await.with_chunk_bytes(CHUNK_BYTES);
     let draft = Draft {
         destination,
-        id: TransactionId([1; 16]),
-        sequence: sender.reserve(destination, kind.class()).await.unwrap().first,
+        id: TransactionId(u128::from(sequence).to_be_bytes()),
+        sequence: Sequence(sequence),
         reply_via: None,
         // The first byte of the data specifies the kind of message.
         data: &vec![kind as u8; length],
@@ -317,6 +324,44 @@ async fn a_relay_forwards_the_retry_of_a_long_lookup() {
     for _ in 0..2 {
         assert_eq!(receive(&relay, Route::Forward, &frames).await, ["forwarded"]);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_late_chunks_of_unadmitted_messages_keep_out_no_message_or_retry() {
+    let default = ReassemblyLimits::DEFAULT;
+    for limits in [
+        ReassemblyLimits { pending_messages: 1, ..default },
+        ReassemblyLimits { peer_cost_bytes: ROOM_FOR_ONE_BYTES, ..default },
+        ReassemblyLimits { cost_bytes: ROOM_FOR_ONE_BYTES, ..default },
+    ] {
+        for (kind, destination, route, expected) in [
+            (LOOKUP, receiver().account(), Route::Forward, "forwarded"),
+            (LOOKUP, OTHER_DESTINATION, Route::Hold, "not-mail"),
+            (MessageKind::Custom, receiver().account(), Route::Local, "timed-out"),
+        ] {
+            let machine = TestMachine::new();
+            let node = boot(&machine, receiver()).await.with_reassembly_limits(limits);
+            machine.block_operation("flush");
+            for sequence in [0, 1, 2, 0] {
+                let frames = numbered_frames(sequence, kind, destination, LONG_BYTES).await;
+                let impatient = Script { timeout: Some(Duration::from_secs(1)), ..Script::default() };
+                let log = impatient.run(&node, route, &[&frames, &frames[..1]].concat()).await;
+                assert_eq!(log, [expected], "message {sequence} with {limits:?}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_late_chunk_keeps_out_no_other_peer() {
+    let frames = signed_frames(LOOKUP, receiver().account(), LONG_BYTES).await;
+    let limits = ReassemblyLimits { cost_bytes: ROOM_FOR_ONE_BYTES, ..ReassemblyLimits::DEFAULT };
+    let relay = boot(&TestMachine::new(), receiver()).await.with_reassembly_limits(limits);
+    receive(&relay, Route::Forward, &[&frames, &frames[..1]].concat()).await;
+    let script = Script::default();
+    locked(&script.frames).extend(frames.into_iter().map(|bytes| Frame::new(bytes, Route::Forward, 0)));
+    relay.run_lane(third_party().account(), &script, &script).await;
+    assert_eq!(*locked(&script.log), ["forwarded"]);
 }
 
 #[tokio::test(start_paused = true)]

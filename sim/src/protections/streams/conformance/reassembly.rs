@@ -62,13 +62,22 @@ struct PartialMessage {
     positions: SortedSet<u32>,
     /// The total length of their data.
     bytes: usize,
+    /// Whether the message had been complete before. It then gives way to any other message.
+    is_repeat: bool,
+}
+
+struct Tombstone {
+    key: MessageKey,
+    expires: WallMs,
+    /// Only the chunks of an admitted message are dropped.
+    is_admitted: bool,
 }
 
 #[derive(Default)]
 struct PeerModel {
     partial: SortedMap<MessageKey, PartialMessage>,
-    /// The tombstones: admitted messages and their expiry, newest first.
-    completed: VecDeque<(MessageKey, WallMs)>,
+    /// Newest first.
+    completed: VecDeque<Tombstone>,
 }
 
 impl PeerModel {
@@ -83,16 +92,16 @@ impl PeerModel {
     /// Removes the expired messages and tombstones.
     fn remove_expired(&mut self, now: WallMs) {
         self.partial.retain(|_, message| message.header.expires >= now);
-        self.completed.retain(|(_, expires)| *expires >= now);
+        self.completed.retain(|tombstone| tombstone.expires >= now);
     }
 
     fn expiries(&self) -> impl Iterator<Item = WallMs> {
         let of_partial = self.partial.values().map(|message| message.header.expires);
-        of_partial.chain(self.completed.iter().map(|(_, expires)| *expires))
+        of_partial.chain(self.completed.iter().map(|tombstone| tombstone.expires))
     }
 
-    fn has_tombstone(&self, key: MessageKey) -> bool {
-        self.completed.iter().any(|(completed, _)| *completed == key)
+    fn is_admitted(&self, key: MessageKey) -> bool {
+        self.completed.iter().any(|tombstone| tombstone.key == key && tombstone.is_admitted)
     }
 
     fn is_empty(&self) -> bool {
@@ -162,21 +171,28 @@ impl ReassemblyModel {
     /// Checks the engine's state once the window holds the message that `envelope` has completed.
     pub fn check_admitted(&mut self, peer: Did, envelope: &Envelope, actual: &Reassembly) {
         let key = (envelope.origin, envelope.id);
-        if !self.model_of(peer).is_some_and(|model| model.has_tombstone(key)) {
-            let mut model = self.take_peer(peer, actual);
-            model.completed.push_front((key, Header::from_envelope(envelope).expires));
-            model.completed.truncate(self.limits.tombstones);
-            while self.tombstones() + model.completed.len() > MAX_TOMBSTONES {
-                if !self.drop_departed_tombstones(actual) {
-                    model.completed.pop_back();
-                }
-            }
-            if model.has_tombstone(key) {
-                model.partial.remove(&key);
-            }
-            self.put_peer(peer, model);
+        if !self.model_of(peer).is_some_and(|model| model.is_admitted(key)) {
+            let expires = Header::from_envelope(envelope).expires;
+            self.add_tombstone(peer, Tombstone { key, expires, is_admitted: true }, actual);
         }
         self.check_usage(peer, actual);
+    }
+
+    fn add_tombstone(&mut self, peer: Did, tombstone: Tombstone, actual: &Reassembly) {
+        let key = tombstone.key;
+        let mut model = self.take_peer(peer, actual);
+        model.completed.retain(|earlier| earlier.key != key);
+        model.completed.push_front(tombstone);
+        model.completed.truncate(self.limits.tombstones);
+        while self.tombstones() + model.completed.len() > MAX_TOMBSTONES {
+            if !self.drop_departed_tombstones(actual) {
+                model.completed.pop_back();
+            }
+        }
+        if model.is_admitted(key) {
+            model.partial.remove(&key);
+        }
+        self.put_peer(peer, model);
     }
 
     fn check_usage(&self, peer: Did, actual: &Reassembly) {
@@ -248,12 +264,18 @@ impl ReassemblyModel {
         actual: &Reassembly,
     ) -> &'static str {
         let cost = envelope.chunk.data.len() + self.limits.slot_cost_bytes;
-        let no_entries = PeerModel::default();
-        let model = self.model_of(peer).unwrap_or(&no_entries);
-        if let Some(refusal) = self.conflict(model, envelope, cost, outcome) {
+        let key = (envelope.origin, envelope.id);
+        if matches!(self.conflict(peer, envelope, cost, outcome), Some("too-many-messages" | "peer-full")) {
+            self.drop_repeats((peer, key), &|other| *other == peer);
+        }
+        if let Some(refusal) = self.conflict(peer, envelope, cost, outcome) {
             return refusal;
         }
-        let new_entries = usize::from(!model.partial.contains_key(&(envelope.origin, envelope.id)));
+        let is_started = self.model_of(peer).is_some_and(|model| model.partial.contains_key(&key));
+        let new_entries = usize::from(!is_started);
+        if !self.has_room(cost, new_entries, &|_| true) {
+            self.drop_repeats((peer, key), &|_| true);
+        }
         let fits = self.has_room(cost, new_entries, &|_| true)
             || (self.connected.contains(&peer) && self.make_room(cost, new_entries, actual));
         if !fits {
@@ -262,7 +284,25 @@ impl ReassemblyModel {
         let mut model = self.take_peer(peer, actual);
         let expected = Self::store(&mut model, envelope);
         self.put_peer(peer, model);
+        if expected == "complete" {
+            let expires = Header::from_envelope(envelope).expires;
+            self.add_tombstone(peer, Tombstone { key, expires, is_admitted: false }, actual);
+        }
         expected
+    }
+
+    /// Evicts the repeats of the selected peers, except `spared`.
+    fn drop_repeats(&mut self, spared: (Did, MessageKey), is_selected: &dyn Fn(&Did) -> bool) {
+        for (peer, model) in self.peers.iter_mut().filter(|(peer, _)| is_selected(peer)) {
+            model.partial.retain(|key, message| {
+                let is_dropped = message.is_repeat && (*peer, *key) != spared;
+                if is_dropped {
+                    self.evicted.insert((*peer, *key));
+                }
+                !is_dropped
+            });
+        }
+        self.peers.retain(|(_, model)| !model.is_empty());
     }
 
     /// Evicts the departed peers that the engine has evicted for a chunk, and returns whether the chunk fits now.
@@ -328,19 +368,15 @@ impl ReassemblyModel {
     }
 
     /// Why the peer's earlier chunks rule out this one of the given `cost`, if they do.
-    fn conflict(
-        &self,
-        model: &PeerModel,
-        envelope: &Envelope,
-        cost: usize,
-        outcome: &str,
-    ) -> Option<&'static str> {
+    fn conflict(&self, peer: Did, envelope: &Envelope, cost: usize, outcome: &str) -> Option<&'static str> {
+        let no_entries = PeerModel::default();
+        let model = self.model_of(peer).unwrap_or(&no_entries);
         let limits = self.limits;
         let key = (envelope.origin, envelope.id);
         let empty = empty_message(envelope);
         let existing = model.partial.get(&key);
         let message = existing.unwrap_or(&empty);
-        if model.has_tombstone(key) {
+        if model.is_admitted(key) {
             return Some("already-complete");
         }
         if message.header != empty.header {
@@ -362,7 +398,10 @@ impl ReassemblyModel {
     /// Adds an accepted chunk, and removes its message if it is now complete.
     fn store(model: &mut PeerModel, envelope: &Envelope) -> &'static str {
         let key = (envelope.origin, envelope.id);
-        let message = model.partial.entry(key).or_insert_with(|| empty_message(envelope));
+        let message = model.partial.entry(key).or_insert_with(|| {
+            let is_repeat = model.completed.iter().any(|tombstone| tombstone.key == key);
+            PartialMessage { is_repeat, ..empty_message(envelope) }
+        });
         message.positions.insert(envelope.chunk.position);
         message.bytes += envelope.chunk.data.len();
         if message.positions.len() != envelope.chunk.total as usize {
@@ -374,7 +413,12 @@ impl ReassemblyModel {
 }
 
 const fn empty_message(envelope: &Envelope) -> PartialMessage {
-    PartialMessage { header: Header::from_envelope(envelope), positions: SortedSet::new(), bytes: 0 }
+    PartialMessage {
+        header: Header::from_envelope(envelope),
+        positions: SortedSet::new(),
+        bytes: 0,
+        is_repeat: false,
+    }
 }
 
 /// Takes pairs of a requirement and the refusal for a chunk that fails it. Returns the refusal of a requirement that

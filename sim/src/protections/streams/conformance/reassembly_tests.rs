@@ -24,8 +24,8 @@ fn retransmit(engine_tombstones: usize, second_outcome: &str) -> Vec<&'static st
         let limits = ReassemblyLimits::DEFAULT;
         let mut engine = Reassembly::new(ReassemblyLimits { tombstones: engine_tombstones, ..limits });
         let mut model = ReassemblyModel::new(limits, auditor);
-        model.check(peer, &envelope, WallMs(10), "complete", &engine);
         engine.take(peer, &envelope, WallMs(10)).unwrap();
+        model.check(peer, &envelope, WallMs(10), "complete", &engine);
         model.check_admitted(peer, &envelope, &engine);
         engine.take(peer, &envelope, WallMs(10)).unwrap();
         model.check(peer, &envelope, WallMs(10), second_outcome, &engine);
