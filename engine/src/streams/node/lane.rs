@@ -34,7 +34,11 @@ use futures_util::future::{Either, OptionFuture, join, select};
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::sync::Mutex;
-use std::task::Poll;
+use std::task::{Poll, Waker};
+
+/// A lane takes no further chunk while its unreleased reassembled messages have this many bytes. The transport
+/// cannot limit them, because it sees only the last frame of each.
+const REASSEMBLED_BACKLOG_BYTES: usize = 4 << 20;
 
 impl Node {
     /// Processes frames from `peer` until the transport closes and every frame has been released.
@@ -51,9 +55,14 @@ impl Node {
         transport: &T,
         application: &impl Application<T::Tag>,
     ) {
-        let backlog = Mutex::new(Backlog { submitted: VecDeque::new(), closed: false });
+        let backlog = Mutex::new(Backlog {
+            submitted: VecDeque::new(),
+            closed: false,
+            reassembled_bytes: 0,
+            paused: None,
+        });
         let lane = Lane { node: self, peer, transport, application, backlog };
-        // `join` always polls the second stage right after the first, so the backlog needs no waker.
+        // `join` always polls the second stage right after the first, so the second needs no waker.
         join(lane.submit_frames(), lane.dispatch_messages()).await;
     }
 }
@@ -73,6 +82,10 @@ struct Backlog<Tag> {
     submitted: VecDeque<Box<Submitted<Tag>>>,
     /// Whether the first stage has ended, so that nothing more will be submitted.
     closed: bool,
+    /// The length of the reassembled messages that are submitted and not yet released.
+    reassembled_bytes: usize,
+    /// The first stage, while it waits for `reassembled_bytes` to fall.
+    paused: Option<Waker>,
 }
 
 /// A complete, verified message whose route ends at this node.
@@ -93,6 +106,12 @@ struct Submitted<Tag> {
     /// `None` if an injected bug skipped admission.
     admission: Option<Admitting>,
     tombstone: Option<Box<Tombstone>>,
+}
+
+impl<Tag> Submitted<Tag> {
+    fn reassembled_bytes(&self) -> usize {
+        if self.tombstone.is_some() { self.message.payload().encoded().len() } else { 0 }
+    }
 }
 
 /// Whether this is a chunk of a lookup that a relay has split. The relay does not know where the lookup ends,
@@ -195,6 +214,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         }
         // The envelope holds the chunk's bytes, and the fields that identify the whole message.
         let envelope = Envelope::of(chunk)?;
+        self.wait_for_room().await;
         let Some(payload) = self.reassemble(&envelope, tag)? else { return Ok(None) };
         let message = self.verify(payload).await?;
         let route = self.permitted_route(&message, route)?;
@@ -218,6 +238,18 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
             skips_admission: node.is_injected(Bug::TombstonesInsteadOfWindow),
             tombstone: Some(Box::new(Tombstone::of(&envelope))),
         }))
+    }
+
+    async fn wait_for_room(&self) {
+        poll_fn(|context| {
+            let mut backlog = locked(&self.backlog);
+            if backlog.reassembled_bytes < REASSEMBLED_BACKLOG_BYTES {
+                return Poll::Ready(());
+            }
+            backlog.paused = Some(context.waker().clone());
+            Poll::Pending
+        })
+        .await;
     }
 
     /// Buffers a chunk and reports the step. Returns the unverified payload if the chunk completes it.
@@ -291,14 +323,22 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         let admission =
             if skips_admission { None } else { Some(self.node.streams.admit_here(&message, arrival)) };
         let submitted = Box::new(Submitted { tag, route, message, admission, tombstone });
-        locked(&self.backlog).submitted.push_back(submitted);
+        let mut backlog = locked(&self.backlog);
+        backlog.reassembled_bytes += submitted.reassembled_bytes();
+        backlog.submitted.push_back(submitted);
     }
 
     /// The second stage. It ends when the backlog is closed and empty.
     async fn dispatch_messages(&self) {
         while let Some(mut submitted) = poll_fn(|_| self.poll_backlog()).await {
+            let reassembled_bytes = submitted.reassembled_bytes();
             self.dispatch_if_admitted(&mut submitted).await;
             self.transport.release(submitted.tag);
+            let mut backlog = locked(&self.backlog);
+            backlog.reassembled_bytes -= reassembled_bytes;
+            if let Some(first_stage) = backlog.paused.take() {
+                first_stage.wake();
+            }
         }
     }
 

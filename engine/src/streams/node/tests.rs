@@ -64,6 +64,8 @@ struct Script {
     frames: Mutex<VecDeque<Frame<usize>>>,
     /// How long the node waits for the admission of a frame.
     timeout: Option<Duration>,
+    /// The handler stalls while this is locked.
+    handler: tokio::sync::Mutex<()>,
     log: Mutex<Vec<&'static str>>,
     /// The tags of the frames that the node has finished with.
     released: Mutex<Vec<usize>>,
@@ -117,6 +119,7 @@ impl Transport for Script {
 
 impl Application<usize> for Script {
     async fn dispatch(&self, _: &usize, _: &Verified, _: VerdictKind) {
+        let _running = self.handler.lock().await;
         self.log("dispatched");
     }
 
@@ -362,6 +365,24 @@ async fn a_late_chunk_keeps_out_no_other_peer() {
     locked(&script.frames).extend(frames.into_iter().map(|bytes| Frame::new(bytes, Route::Forward, 0)));
     relay.run_lane(third_party().account(), &script, &script).await;
     assert_eq!(*locked(&script.log), ["forwarded"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn long_messages_do_not_pile_up_behind_a_stalled_handler() {
+    let script = Script::default();
+    for sequence in 0..3 {
+        let frames = numbered_frames(sequence, MessageKind::Custom, receiver().account(), 2 << 20).await;
+        locked(&script.frames).extend(frames.into_iter().map(|bytes| Frame::new(bytes, Route::Local, 0)));
+    }
+    let node = boot(&TestMachine::new(), receiver()).await;
+    let stall = script.handler.lock().await;
+    let end_stall = async {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        assert_eq!(node.read_reassembly(|buffers| buffers.counters().completed), 2);
+        drop(stall);
+    };
+    tokio::join!(node.run_lane(origin().account(), &script, &script), end_stall);
+    assert_eq!(*locked(&script.log), ["dispatched"; 3]);
 }
 
 #[tokio::test(start_paused = true)]

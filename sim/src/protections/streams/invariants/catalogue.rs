@@ -222,8 +222,8 @@ invariants! {
         "Every fork comes with evidence that the node has signed and that names both transactions. A third party can verify it, \
          and rejects it if it was altered.";
     audited::Pipeline, Mechanism, "links/pipeline",
-        "A lane takes its next frame without waiting for the disk, so that admissions share a batch. Each admission is attributed \
-         to the connection that delivered it. An idle node has released every frame.";
+        "A lane takes its next frame without waiting for the disk, so that admissions share a batch, but reassembles nothing \
+         while it holds 4 MiB of long messages. Each admission is attributed to the connection that delivered it. An idle node has released every frame.";
     audited::MailDrain, Mechanism, "streams/mail-drain",
         "A pass over the relay inbox tries every waiting mail, unless custody is full, the mail is held ahead of the clock, or an \
          earlier one of its stream must wait. It deletes exactly the mail that can never be delivered. An idle node has finished every pass and every take.";

@@ -4,11 +4,15 @@ use super::{SimLane, TrackedFrame};
 use crate::protections::streams::conformance::verification::frames::Expected;
 use crate::protections::streams::world::prelude::*;
 use futures_util::FutureExt;
+use groundhog_engine::streams::chunks::Reassembled;
 use groundhog_engine::streams::node::{ReceiveError, Step};
 use groundhog_engine::streams::record::Introducer;
 use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::streams::{AdmitError, Arrival};
 use std::sync::atomic::Ordering;
+
+/// A lane reassembles nothing while its unreleased frames have completed this many bytes of messages.
+const MAX_REASSEMBLED_BYTES: u64 = 4 << 20;
 
 impl SimLane<'_> {
     /// Checks one step that the engine reports for a frame.
@@ -27,6 +31,16 @@ impl SimLane<'_> {
             && message.transaction().destination != process.config.account
         {
             self.check_misaddressed_admission(message, introducer);
+        }
+        if let Step::Chunk { result, .. } = *step {
+            if let Ok(Reassembled::Complete(message)) = result {
+                frame.reassembled_bytes = message.len() as u64;
+            }
+            let held_bytes = self.reassembled_bytes.fetch_add(frame.reassembled_bytes, Ordering::Relaxed);
+            let has_room = held_bytes < MAX_REASSEMBLED_BYTES;
+            process
+                .pipeline_auditor
+                .require(has_room, "a lane took a chunk while it held too many long messages");
         }
         if matches!(step, Step::Answered { .. } | Step::TimedOut) {
             self.check_end_of_admission(frame, step);
