@@ -124,10 +124,10 @@ impl ledger::Monitor for StreamsMonitor {
             match pass {
                 DrainPass::Began { fetched } => {
                     self.model.fetched_mail.at(node).clone_from(fetched);
-                    // This pass may admit what the previous one has skipped.
-                    self.model.skipped_mail.at(node).clear();
+                    // This pass may admit what the previous one has left.
+                    self.model.waiting_mail.at(node).clear();
                 }
-                DrainPass::Ended { skipped } => self.model.skipped_mail.at(node).clone_from(skipped),
+                DrainPass::Ended { waiting } => self.model.waiting_mail.at(node).clone_from(waiting),
             }
         }
     }

@@ -1,17 +1,20 @@
 //! A model of how a node drains its relay inbox, for the invariant `streams/mail-drain`.
 //!
 //! The simulated node notes what happens to each mail of a pass in a [`DrainedMail`]. [`check_pass`] then
-//! checks that the pass had a reason for every mail that it skipped or deleted.
+//! checks that the pass had a reason for every mail that it skipped or deleted. A pass must never risk many mails
+//! to save one, so each refusal and each mail that is not due lets at most one more mail of its stream wait.
 
 use super::Auditor;
 use super::verification::mail::is_held_ahead;
 use super::verification::wire::{WireMail, WirePayload};
+use crate::protections::streams::model::Wait;
 use bytes::Bytes;
 use groundhog_engine::commit::CommitError;
 use groundhog_engine::identity::signing::PublicKey;
 use groundhog_engine::streams::node::Step;
 use groundhog_engine::streams::{AdmitError, Refusal};
 use groundhog_engine::units::WallMs;
+use std::collections::BTreeMap;
 
 /// The result of a pass's attempt to deliver one mail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,18 +38,20 @@ pub struct DrainedMail {
     pub bytes: Bytes,
     /// Whether it was already admitted, and waiting for the application to take it, when the pass began.
     awaits_application: bool,
+    /// The latest one.
     attempt: Attempt,
+    refusals: usize,
     pub is_deleted: bool,
 }
 
 impl DrainedMail {
     pub const fn new(bytes: Bytes, awaits_application: bool) -> Self {
-        Self { bytes, awaits_application, attempt: Attempt::NotTried, is_deleted: false }
+        Self { bytes, awaits_application, attempt: Attempt::NotTried, refusals: 0, is_deleted: false }
     }
 
     /// A mail is not due while it awaits the application, or while its hold time is too far ahead of the node's
     /// clock. If `clock_at_start` is `None`, that cannot be ruled out.
-    pub fn is_skipped_although_due(&self, clock_at_start: Option<WallMs>) -> bool {
+    fn is_skipped_although_due(&self, clock_at_start: Option<WallMs>) -> bool {
         self.is_skipped() && clock_at_start.is_some_and(|now| !is_held_ahead(&self.bytes, now))
     }
 
@@ -54,13 +59,14 @@ impl DrainedMail {
         self.attempt == Attempt::NotTried && !self.awaits_application
     }
 
-    fn origin_and_sequence(&self) -> Option<(PublicKey, u64)> {
+    fn origin(&self) -> Option<PublicKey> {
         let (payload, _) = WirePayload::decode(&WireMail::decode(&self.bytes)?.payload)?;
-        Some((payload.transaction.seal.delegation.delegator, payload.transaction.sequence))
+        Some(payload.transaction.seal.delegation.delegator)
     }
 
-    /// Records the result of a step that the engine reports for this mail.
-    pub const fn note(&mut self, step: &Step<'_>) {
+    /// Records the result of a step that the engine reports for this mail. Custody that is full below the node's
+    /// `custody_limit` is that of one stream.
+    pub fn note(&mut self, step: &Step<'_>, custody_limit: usize) {
         self.attempt = match step {
             // The mail has failed verification.
             Step::Rejected(_) => Attempt::Delete,
@@ -69,7 +75,9 @@ impl DrainedMail {
                 AdmitError::Replay { .. } | AdmitError::Fork { .. } | AdmitError::Stale { .. } => {
                     Attempt::Delete
                 }
-                AdmitError::Refused(Refusal::RelayCustodyFull { .. }) => Attempt::CustodyFull,
+                AdmitError::Refused(Refusal::RelayCustodyFull { held, .. }) if *held >= custody_limit => {
+                    Attempt::CustodyFull
+                }
                 AdmitError::Refused(Refusal::Unscheduled(_) | Refusal::Commit(CommitError::Unscheduled)) => {
                     Attempt::Unscheduled
                 }
@@ -78,36 +86,49 @@ impl DrainedMail {
             },
             _ => Attempt::Keep,
         };
+        self.refusals += usize::from(self.attempt == Attempt::Refused);
     }
 }
 
-/// Checks a finished pass. `clock_at_start` is the node's clock at its start, or `None` if a clock was
-/// adjusted meanwhile.
-pub fn check_pass(mails: &[&DrainedMail], clock_at_start: Option<WallMs>, auditor: &Auditor) {
+/// Checks a finished pass, and returns why each mail still waits, if it is due and does. `clock_at_start` is the
+/// node's clock at its start, or `None` if a clock was adjusted meanwhile.
+pub fn check_pass(
+    mails: &[&DrainedMail],
+    clock_at_start: Option<WallMs>,
+    auditor: &Auditor,
+) -> Vec<Option<Wait>> {
     for mail in mails {
         auditor.require_deletion("a mail", mail.is_deleted, mail.attempt == Attempt::Delete);
     }
     let count = |attempt| mails.iter().filter(|mail| mail.attempt == attempt).count();
-    if count(Attempt::Unscheduled) > 0 {
-        return;
+    let is_going_down = count(Attempt::Unscheduled) > 0;
+    let has_gone_on = count(Attempt::CustodyFull) > 1 && !is_going_down;
+    auditor.require(!has_gone_on, "the node went on with new mail after its custody was full");
+    let is_node_full = is_going_down || count(Attempt::CustodyFull) > 0;
+    let neglected = if is_node_full { Vec::new() } else { neglected_origins(mails, clock_at_start) };
+    auditor.require(neglected.is_empty(), "the node left more mail of a stream waiting than it had to");
+    let wait_of = |mail: &&DrainedMail| match mail.attempt {
+        Attempt::Refused | Attempt::CustodyFull => Some(Wait::Refused),
+        _ if !mail.is_skipped_although_due(clock_at_start) => None,
+        _ if !neglected.is_empty() && neglected.contains(&mail.origin()) => Some(Wait::Neglected),
+        _ => Some(Wait::Behind),
+    };
+    mails.iter().map(wait_of).collect()
+}
+
+/// The origins that have more skipped mail than reasons to skip one.
+fn neglected_origins(mails: &[&DrainedMail], clock_at_start: Option<WallMs>) -> Vec<Option<PublicKey>> {
+    let mut skipped = BTreeMap::<_, usize>::new();
+    let mut reasons = BTreeMap::<_, usize>::new();
+    for mail in mails.iter().filter(|mail| mail.is_skipped() || mail.refusals > 0) {
+        if mail.is_skipped_although_due(clock_at_start) {
+            *skipped.entry(mail.origin()).or_default() += 1;
+        } else {
+            *reasons.entry(mail.origin()).or_default() += mail.refusals.max(1);
+        }
     }
-    if count(Attempt::CustodyFull) > 0 {
-        let has_gone_on = count(Attempt::CustodyFull) > 1;
-        return auditor.require(!has_gone_on, "the node went on with new mail after its custody was full");
-    }
-    let (skipped, others): (Vec<&DrainedMail>, Vec<_>) =
-        mails.iter().copied().partition(|mail| mail.is_skipped_although_due(clock_at_start));
-    if skipped.is_empty() {
-        return;
-    }
-    let waiting = others.iter().filter(|mail| mail.attempt == Attempt::Refused || mail.is_skipped());
-    let waiting: Vec<_> = waiting.filter_map(|mail| mail.origin_and_sequence()).collect();
-    for mail in skipped {
-        let is_behind_another = mail.origin_and_sequence().is_some_and(|(origin, sequence)| {
-            waiting.iter().any(|(other_origin, earlier)| *other_origin == origin && *earlier <= sequence)
-        });
-        auditor.require(is_behind_another, "the node skipped a waiting mail");
-    }
+    skipped.retain(|origin, skipped| *skipped > reasons.get(origin).copied().unwrap_or(0));
+    skipped.into_keys().collect()
 }
 
 #[cfg(test)]
@@ -116,9 +137,10 @@ mod tests {
     use crate::protections::streams::conformance::Component;
     use crate::protections::streams::conformance::audit::violated_by;
 
-    /// A mail that the pass has left in the inbox. It belongs to no stream.
+    /// A mail that the pass has left in the inbox. All these belong to one stream.
     fn left(attempt: Attempt) -> DrainedMail {
-        DrainedMail { bytes: Bytes::new(), awaits_application: false, attempt, is_deleted: false }
+        let refusals = usize::from(attempt == Attempt::Refused);
+        DrainedMail { attempt, refusals, ..DrainedMail::new(Bytes::new(), false) }
     }
 
     fn deleted(attempt: Attempt) -> DrainedMail {
@@ -127,13 +149,17 @@ mod tests {
 
     fn is_violation(mails: &[DrainedMail]) -> bool {
         let mails = Vec::from_iter(mails);
-        !violated_by(Component::MailDrain, |auditor| check_pass(&mails, Some(WallMs(0)), &auditor)).is_empty()
+        !violated_by(Component::MailDrain, |auditor| drop(check_pass(&mails, Some(WallMs(0)), &auditor)))
+            .is_empty()
     }
 
     #[test]
-    fn other_streams_are_skipped_only_after_custody_is_full() {
-        assert!(!is_violation(&[left(Attempt::CustodyFull), left(Attempt::NotTried)]));
-        assert!(is_violation(&[left(Attempt::Refused), left(Attempt::NotTried)]));
+    fn a_refusal_lets_one_more_mail_wait_and_full_custody_all() {
+        let skipped = || left(Attempt::NotTried);
+        assert!(is_violation(&[skipped()]));
+        assert!(!is_violation(&[left(Attempt::Refused), skipped()]));
+        assert!(is_violation(&[left(Attempt::Refused), skipped(), skipped()]));
+        assert!(!is_violation(&[left(Attempt::CustodyFull), skipped(), skipped()]));
         assert!(is_violation(&[left(Attempt::CustodyFull), left(Attempt::CustodyFull)]));
     }
 

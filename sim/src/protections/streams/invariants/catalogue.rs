@@ -225,8 +225,8 @@ invariants! {
         "A lane takes its next frame without waiting for the disk, so that admissions share a batch, but reassembles nothing \
          while it holds 4 MiB of long messages. Each admission is attributed to the connection that delivered it. An idle node has released every frame.";
     audited::MailDrain, Mechanism, "streams/mail-drain",
-        "A pass over the relay inbox tries every waiting mail, unless custody is full, the mail is held ahead of the clock, or an \
-         earlier one of its stream must wait. It deletes exactly the mail that can never be delivered. An idle node has finished every pass and every take.";
+        "A pass over the relay inbox tries every mail that is due, unless the node's custody is full. Each refusal, and each mail that is not due, \
+         lets at most one more mail of its stream wait. A pass deletes exactly the mail that can never be delivered. An idle node has finished every pass and every take.";
     audited::Defaults, Mechanism, "streams/defaults",
         "The engine's default configuration and its fixed limits have their documented values.";
     directory::Directory, Mechanism, "store/directory",

@@ -57,13 +57,21 @@ pub(crate) struct LacksSlot(pub bool);
 
 /// What a node's drain pass was given, and what it left. The world passes it to the model without an event.
 pub(crate) enum DrainPass {
-    Began {
-        fetched: Vec<Transaction>,
-    },
-    /// `skipped` has the digests of the mail that was due, but did not reach admission.
-    Ended {
-        skipped: Vec<[u8; 32]>,
-    },
+    /// `fetched` has the mail that is due by the node's clock.
+    Began { fetched: Vec<Transaction> },
+    /// `waiting` has the digests of the due mail that a later pass may deliver.
+    Ended { waiting: Vec<([u8; 32], Wait)> },
+}
+
+/// Why a drain pass has left a mail with its carriers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Wait {
+    /// A limit or a failed batch refused it.
+    Refused,
+    /// It was not tried, but custody was full, or as much mail of its stream was refused or not due.
+    Behind,
+    /// It was not tried although the node had room for it.
+    Neglected,
 }
 
 /// The state that monitors share.
@@ -113,7 +121,7 @@ pub struct SharedModel {
     /// The mail of each node's latest [`DrainPass::Began`].
     pub(super) fetched_mail: PerNode<Vec<Transaction>>,
     /// The mail of each node's latest [`DrainPass::Ended`], until the next pass begins.
-    pub(super) skipped_mail: PerNode<Vec<[u8; 32]>>,
+    pub(super) waiting_mail: PerNode<Vec<([u8; 32], Wait)>>,
     /// Bounds on the growth of each node's store.
     pub(super) budget: StoreBudget,
     /// The nodes that have signed in each stream.
@@ -123,6 +131,12 @@ pub struct SharedModel {
 }
 
 impl SharedModel {
+    /// Why the node's latest drain pass has left this mail waiting, if it has.
+    pub(super) fn wait_of(&self, node: NodeId, mail: &Transaction) -> Option<Wait> {
+        let waiting = self.waiting_mail.get(node)?;
+        waiting.iter().find(|(digest, _)| *digest == mail.digest).map(|(_, wait)| *wait)
+    }
+
     /// Creates the state for the start of a run.
     pub fn new(plan: Arc<Plan>, names: Names) -> Self {
         Self {
@@ -145,7 +159,7 @@ impl SharedModel {
             due_charges: PerNode::default(),
             lacks_slot: PerNode::default(),
             fetched_mail: PerNode::default(),
-            skipped_mail: PerNode::default(),
+            waiting_mail: PerNode::default(),
             budget: StoreBudget::default(),
             signers: Signers::default(),
             stores: PerNode::default(),

@@ -14,6 +14,9 @@ use super::prelude::*;
 use crate::figures::{Figure, Shape};
 use crate::protections::streams::event::link::CHUNK_AFTER_COMPLETION;
 use crate::protections::streams::event::transaction::MailGone;
+use crate::protections::streams::model::Wait;
+use crate::protections::streams::model::refusals::RefusalKind;
+use crate::protections::streams::model::stored_records::record_refuses;
 use crate::sorted::SortedMap;
 use necessary_loss::NecessaryLoss;
 use overtaking::Overtaking;
@@ -122,7 +125,6 @@ impl Honest {
         match answer {
             // The node is going down, and may or may not have recorded it.
             Some(Answer::Unscheduled) => return,
-            Some(Answer::FailedBatch) => progress.has_failed_batch = true,
             Some(_) => {}
             None => progress.interruption = Some(NecessaryLoss::Cancelled),
         }
@@ -131,6 +133,28 @@ impl Honest {
             self.admitted = Some(Admitted { node, number, at: now.at });
         } else if let Some(given_up) = self.postponed.remove(&number) {
             self.judge(number, given_up, now, findings);
+        }
+    }
+
+    fn note_refusal(
+        &mut self,
+        node: NodeId,
+        transaction: &Transaction,
+        passage: Passage,
+        answer: Answer,
+        now: &Now<'_>,
+    ) {
+        match answer {
+            Answer::FailedBatch if !passage.is_from_inbox() => {
+                let word = DigestKey::word(&transaction.digest);
+                let is_recorded = |image: &RecordImage| record_refuses(image, transaction.sequence.0, word);
+                self.progress_at(node, now.transaction(), now).has_failed_batch |=
+                    versions_of_record(node, transaction, now).iter().any(is_recorded);
+            }
+            Answer::Refused(reason) if reason == RefusalKind::ByteRateExhausted.id() => {
+                self.overtaking.exceeded_byte_quota(now.transaction());
+            }
+            _ => {}
         }
     }
 
@@ -154,9 +178,9 @@ impl Honest {
                 Some(NecessaryLoss::Expired)
             }
             Manner::Verdict(VerdictKind::Stale, passage)
-                if self.overtaking.explains_stale(number, passage) =>
+                if let Some(loss) = self.overtaking.explain_stale(number, passage) =>
             {
-                Some(NecessaryLoss::Overtaken)
+                Some(loss)
             }
             Manner::Verdict(VerdictKind::Stale | VerdictKind::Fork, _) => {
                 let since_first_boot = Life(0);
@@ -220,13 +244,27 @@ impl Honest {
                 progress.interruption = Some(NecessaryLoss::Expired);
             }
             MailStep::NotTaken { .. } => {
-                progress.has_failed_batch |= std::mem::take(&mut progress.is_being_taken)
+                let is_taken = |image: &RecordImage| match read_record(image) {
+                    Some(Stored::Receiver { custody, .. }) => {
+                        custody.iter().all(|entry| entry.digest != transaction.digest)
+                    }
+                    _ => false,
+                };
+                let was_being_taken = std::mem::take(&mut progress.is_being_taken);
+                progress.has_failed_batch |=
+                    was_being_taken && versions_of_record(node, &transaction, now).iter().any(is_taken);
             }
             MailStep::Gone { why } => {
                 findings.checked();
                 let loss = match why {
                     MailGone::Fetched => return self.judge(number, mail, now, findings),
                     MailGone::PushedOut => NecessaryLoss::Evicted,
+                    MailGone::Expired if now.wait_of(node, &transaction) == Some(Wait::Neglected) => {
+                        let name = now.names.transaction(&transaction);
+                        let description =
+                            format!("mail {name} expired although {node} had fetched it and had room");
+                        return findings.violation(node, description);
+                    }
                     MailGone::Expired => NecessaryLoss::Expired,
                     MailGone::LostEverywhere | MailGone::CarrierLost => NecessaryLoss::LostByCarriers,
                 };
@@ -237,15 +275,25 @@ impl Honest {
     }
 }
 
+/// Each version of the transaction's record that the node could find after a crash now.
+fn versions_of_record(node: NodeId, transaction: &Transaction, now: &Now<'_>) -> Vec<RecordImage> {
+    let record = record_name_of(Table::Receiver, &transaction.stream);
+    let mut versions = now.view.surviving_images(node, record);
+    versions.push(now.view.visible_image(node, record));
+    versions
+}
+
 /// Checks mail that a carrier still holds at the end. If it is in custody, no limit can keep it from the application.
 fn check_waiting(node: NodeId, mail: &Transaction, now: &Now<'_>, findings: &mut Found) {
     findings.checked();
-    let is_skipped = now.skipped_mail.get(node).is_some_and(|skipped| skipped.contains(&mail.digest));
     let delivery = now.custody.get(node, now.transaction());
-    if is_skipped && delivery.is_some_and(|delivery| delivery.is_held(now.lifespans.latest(node))) {
-        let name = now.names.transaction(mail);
-        findings.violation(node, format!("{node} has mail {name} in custody, but does not deliver it again"));
-    }
+    let is_in_custody = delivery.is_some_and(|delivery| delivery.is_held(now.lifespans.latest(node)));
+    let state = match now.wait_of(node, mail) {
+        Some(Wait::Behind | Wait::Neglected) if is_in_custody => "in custody, but does not deliver it again",
+        Some(Wait::Neglected) => "and room for it, but leaves it waiting",
+        _ => return,
+    };
+    findings.violation(node, format!("{node} has mail {} {state}", now.names.transaction(mail)));
 }
 
 impl Monitor for Honest {
@@ -277,6 +325,7 @@ impl Monitor for Honest {
             }
             Observed::Answered { message, node, transaction, passage, answer, .. } => {
                 self.admitted = None;
+                self.note_refusal(node, &transaction, passage, answer, now);
                 if !passage.is_from_inbox() {
                     self.end_admission(node, Some(answer), now, findings);
                 }

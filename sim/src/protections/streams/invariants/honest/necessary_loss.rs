@@ -4,7 +4,7 @@
 pub(super) enum NecessaryLoss {
     /// Its node crashed during its admission or its take, which may have become durable.
     Crash,
-    /// Its admission or its take failed with a batch, which a later boot may have found on the disk.
+    /// Its admission or its take failed with a batch that had reached the disk, where a later boot may have found it.
     FailedBatch,
     /// The caller gave up on its admission or its take, which the engine carries out anyway.
     Cancelled,
@@ -20,6 +20,8 @@ pub(super) enum NecessaryLoss {
     LostByCarriers,
     /// The network or its sender let a whole window overtake it.
     Overtaken,
+    /// A whole window overtook it while a limit or a failing disk kept it waiting as mail.
+    NoRoom,
     /// A fault made its sender sign the sequence twice.
     ReusedSequence,
 }
@@ -36,6 +38,7 @@ impl NecessaryLoss {
             Self::Evicted => "evicted",
             Self::LostByCarriers => "lost-at-carriers",
             Self::Overtaken => "overtaken",
+            Self::NoRoom => "overtaken-without-room",
             Self::ReusedSequence => "reused-sequence",
         }
     }

@@ -14,7 +14,8 @@ pub(super) struct Progress {
     life: Life,
     pub unanswered_admissions: u32,
     pub is_being_taken: bool,
-    /// A failed batch is undone in memory, so it explains nothing before the next boot.
+    /// Whether a failed batch has left its change on the disk. It is undone in memory, so it explains nothing before
+    /// the next boot.
     pub has_failed_batch: bool,
 }
 

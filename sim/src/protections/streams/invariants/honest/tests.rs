@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::protections::streams::invariants::fake::{
-    HONEST, Ledger, RECEIVER, RETRANSMITTED, SENDER, message, record_of, transaction,
+    HONEST, Image, Ledger, RECEIVER, RETRANSMITTED, SENDER, message, record_of, transaction,
 };
 use crate::protections::streams::model::DrainPass;
 use Step::*;
@@ -26,7 +26,9 @@ enum Step {
     Abandon,
     Mail(MailStep),
     Fetch,
-    Skip,
+    Leave(Wait),
+    /// The record with this transaction replaces the old one.
+    Rename,
     Restart,
 }
 
@@ -60,7 +62,14 @@ fn apply(ledger: &mut Ledger, step: Step) {
         Abandon => Observed::AdmissionAbandoned { message, node, life, transaction },
         Mail(step) => Observed::Mail { message, node, life, transaction, step },
         Fetch => return ledger.observe(RECEIVER, &DrainPass::Began { fetched: vec![transaction] }),
-        Skip => return ledger.observe(RECEIVER, &DrainPass::Ended { skipped: vec![transaction.digest] }),
+        Leave(wait) => {
+            return ledger.observe(RECEIVER, &DrainPass::Ended { waiting: vec![(transaction.digest, wait)] });
+        }
+        Rename => {
+            let image =
+                Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(0, 1)] };
+            return ledger.view.set_surviving(RECEIVER, record_of(&transaction), &[image]);
+        }
         Restart => return ledger.restarted(RECEIVER),
     };
     ledger.event(&Event::Seen(observed));
@@ -99,8 +108,9 @@ fn a_crash_or_a_failed_batch_excuses_only_what_it_can_have_recorded() {
     assert!(holds(&[Arrive(0, HONEST), Restart, RETRY_IS_REPLAY]));
     assert!(!holds(&[Arrive(1, HONEST), Restart, RETRY_IS_REPLAY]));
     let failed = Respond(HONEST, Answer::FailedBatch);
-    assert!(holds(&[Arrive(0, HONEST), failed, Restart, RETRY_IS_REPLAY]));
-    assert!(!holds(&[Arrive(0, HONEST), failed, RETRY_IS_REPLAY]));
+    assert!(holds(&[Arrive(0, HONEST), Rename, failed, Restart, RETRY_IS_REPLAY]));
+    assert!(!holds(&[Arrive(0, HONEST), failed, Restart, RETRY_IS_REPLAY]));
+    assert!(!holds(&[Arrive(0, HONEST), Rename, failed, RETRY_IS_REPLAY]));
 }
 
 #[test]
@@ -134,7 +144,28 @@ fn an_eviction_does_not_make_a_retry_a_duplicate() {
 }
 
 #[test]
-fn mail_may_wait_at_the_end_unless_it_is_in_custody() {
-    assert!(holds(&[Mail(HELD), Skip, Mail(MailStep::Stored)]));
-    assert!(!holds(&[Mail(HELD), Admit(INBOX), Dispatch, Restart, Skip, Mail(MailStep::Stored)]));
+fn fetched_mail_may_wait_only_for_room() {
+    let overtaken = [Arrive(32, HONEST), Refuse(INBOX, Stale)];
+    let expired = [Mail(MailStep::Gone { why: MailGone::Expired })];
+    for ending in [&overtaken[..], &expired, &[Mail(MailStep::Stored)]] {
+        let after = |wait| holds(&[&[Mail(HELD), Fetch, Leave(wait)], ending].concat());
+        assert!(after(Wait::Refused) && after(Wait::Behind) && !after(Wait::Neglected));
+    }
+    assert!(!holds(&[
+        Mail(HELD),
+        Admit(INBOX),
+        Dispatch,
+        Restart,
+        Leave(Wait::Behind),
+        Mail(MailStep::Stored)
+    ]));
+}
+
+#[test]
+fn only_mail_that_is_too_large_may_be_passed_over() {
+    let passed_over = |reason| {
+        let refused = [Mail(HELD), Fetch, Arrive(0, INBOX), Respond(INBOX, Answer::Refused(reason))];
+        holds(&[&refused[..], &[Arrive(32, INBOX), Refuse(INBOX, Stale)]].concat())
+    };
+    assert!(passed_over("byte-rate-exhausted") && !passed_over("message-rate-exhausted"));
 }

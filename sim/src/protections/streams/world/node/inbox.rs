@@ -11,6 +11,7 @@
 
 use super::Process;
 use crate::protections::streams::conformance::drain::{DrainedMail, check_pass};
+use crate::protections::streams::model::Wait;
 use bytes::Bytes;
 use groundhog_engine::streams::node::{Application, Mail, Step};
 use groundhog_engine::streams::verify::Verified;
@@ -57,7 +58,7 @@ impl<'m, Tag: Sync, A: Application<Tag>> Application<&'m mut TrackedMail<Tag>> f
     }
 
     fn observe(&self, mail: &mut &'m mut TrackedMail<Tag>, step: Step<'_>) {
-        mail.history.note(&step);
+        mail.history.note(&step, self.process.plan.tuning.custody_entries.get());
         // The result of verification: a mail reaches admission only if it is valid.
         let verdict = match step {
             Step::Rejected(error) => Some(Err(error.id())),
@@ -83,13 +84,13 @@ impl<'m, Tag: Sync, A: Application<Tag>> Application<&'m mut TrackedMail<Tag>> f
 
 impl Process {
     /// Passes an inbox to the engine. Each mail comes with the digest under which its carrier stores it.
-    /// `discard` is called for each mail that the engine deletes. Returns the due mail that the engine has skipped.
+    /// `discard` is called for each mail that the engine deletes. Returns the due mail that still waits.
     pub(super) async fn drain_checked<Tag: Send + Sync>(
         &self,
         inbox: Vec<(Digest, Bytes, Tag)>,
         application: &impl Application<Tag>,
         mut discard: impl FnMut(&Tag) + Send,
-    ) -> Vec<Digest> {
+    ) -> Vec<(Digest, Wait)> {
         let node = self.node;
         let (started_at, clock_changes) =
             self.with_world(|world| (world.wall_now(node), world.clock_changes()));
@@ -124,10 +125,7 @@ impl Process {
         let is_clock_unadjusted = pass.now_if_clock_unadjusted().is_some();
         let earliest_clock = is_clock_unadjusted.then_some(started_at);
         let histories: Vec<_> = mails.iter().map(|mail| &mail.history).collect();
-        check_pass(&histories, earliest_clock, &self.mail_drain_auditor);
-        let all = digests.into_iter().zip(histories);
-        all.filter(|(_, mail)| mail.is_skipped_although_due(earliest_clock))
-            .map(|(digest, _)| digest)
-            .collect()
+        let waits = check_pass(&histories, earliest_clock, &self.mail_drain_auditor);
+        digests.into_iter().zip(waits).filter_map(|(digest, wait)| Some((digest, wait?))).collect()
     }
 }

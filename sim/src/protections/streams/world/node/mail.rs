@@ -11,6 +11,7 @@
 use super::Process;
 use super::events::Admission;
 use crate::plan::Dice;
+use crate::protections::streams::conformance::verification::mail::is_held_ahead;
 use crate::protections::streams::event::transaction::{MailStep, Passage, Transaction};
 use crate::protections::streams::metrics::NO_LATENCY;
 use crate::protections::streams::model::DrainPass;
@@ -56,8 +57,12 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
         let mails = process.if_alive(|world| world.read_inbox(node)).unwrap_or_default();
         let has_mail = !mails.is_empty();
         if has_mail {
-            let fetched = mails.iter().map(|(mail_id, _)| mail_id.transaction).collect();
-            process.if_alive(|world| world.observe(node, &DrainPass::Began { fetched }));
+            process.if_alive(|world| {
+                let now = world.wall_now(node);
+                let due = mails.iter().filter(|(_, bytes)| !is_held_ahead(bytes, now));
+                let fetched = due.map(|(mail_id, _)| mail_id.transaction).collect();
+                world.observe(node, &DrainPass::Began { fetched });
+            });
         }
         let inbox =
             mails.into_iter().map(|(mail_id, bytes)| (mail_id.transaction.digest, bytes, mail_id)).collect();
@@ -65,11 +70,11 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
             process.if_alive(|world| world.delete_mail(node, &mail_id.transaction.digest));
         };
         // Run one pass of the engine over the inbox. It calls `discard` for each mail that it deletes.
-        let skipped =
+        let waiting =
             application.run_until_cancelled(process.drain_checked(inbox, &application, discard)).await;
         if has_mail {
-            if let Some(skipped) = skipped {
-                process.if_alive(|world| world.observe(node, &DrainPass::Ended { skipped }));
+            if let Some(waiting) = waiting {
+                process.if_alive(|world| world.observe(node, &DrainPass::Ended { waiting }));
             }
             let undispatched = application.undispatched.load(Ordering::Relaxed);
             application.auditor.compare("the number of mails admitted but not dispatched", undispatched, 0);
