@@ -447,6 +447,17 @@ impl Streams {
         self.read(|tables| tables.custody().iter().any(|held| held.entry.digest == *digest)).unwrap_or(false)
     }
 
+    /// Whether `limit` is the node's limit on custody, and not the lower one of a stream.
+    pub(super) fn is_custody_limit(&self, limit: usize) -> bool {
+        self.read(|tables| limit >= tables.tuning.custody_entries.get()).unwrap_or(true)
+    }
+
+    /// Whether the window of its stream would admit `message` now.
+    pub(super) fn fits_window(&self, message: &Verified) -> bool {
+        let sequence = message.transaction().sequence;
+        self.read(|tables| tables.fits_window(&message.stream(), sequence)).unwrap_or(false)
+    }
+
     /// Copies the tables. Returns `None` if the node has no store.
     #[doc(hidden)]
     pub fn snapshot(&self) -> Option<Snapshot> {

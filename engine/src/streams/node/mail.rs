@@ -5,13 +5,14 @@
 //! application calls [`Node::take_mail`]. Later passes fetch it again in the meantime, so the node remembers
 //! this *untaken* mail in memory, and dispatches it only once per boot.
 
+use super::mail_order::{Backlog, DecodedMail, decode_in_order};
 use super::{Application, Node, ReceiveError, Step};
 use crate::bugs::Bug;
 use crate::commit::CommitError;
-use crate::identity::signing::PublicKey;
 use crate::locked;
 use crate::streams::inbox::{HeldMail, WitnessError};
 use crate::streams::key::{Class, StreamKey};
+use crate::streams::quota::QuotaError;
 use crate::streams::record::Introducer;
 use crate::streams::transaction::DecodeError;
 use crate::streams::verify::Verified;
@@ -20,15 +21,15 @@ use crate::streams::{AdmitError, Arrival, Refusal, TakeError, spent};
 use crate::units::{Sequence, WallMs};
 use bytes::Bytes;
 use scopeguard::ScopeGuard;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::BTreeMap;
 
 /// One mail, as read from a carrier. Its contents are untrusted. `Tag` is the caller's own data about it,
 /// which the node passes back to the callbacks.
 #[derive(Debug)]
 pub struct Mail<Tag> {
-    digest: Digest,
-    bytes: Bytes,
-    tag: Tag,
+    pub(super) digest: Digest,
+    pub(super) bytes: Bytes,
+    pub(super) tag: Tag,
 }
 
 impl<Tag> Mail<Tag> {
@@ -38,50 +39,16 @@ impl<Tag> Mail<Tag> {
     }
 }
 
-/// A mail of one pass, decoded but not verified.
-struct DecodedMail<Tag> {
-    digest: Digest,
-    held: Result<HeldMail, DecodeError>,
-    tag: Tag,
-}
-
-impl<Tag> DecodedMail<Tag> {
-    /// It identifies the stream, because all valid mail has the same destination and class.
-    fn claimed_origin(&self) -> Option<PublicKey> {
-        Some(self.held.as_ref().ok()?.payload.transaction.seal.delegation.delegator)
-    }
-
-    fn claimed_sequence(&self) -> Option<Sequence> {
-        Some(self.held.as_ref().ok()?.payload.transaction.sequence)
-    }
-}
-
-/// Sorts the mail of each stream by its sequence, and keeps the turns that the streams have in `inbox`. Carriers
-/// can hold different parts of a stream, and the later part would make the earlier one stale.
-fn decode_in_order<Tag>(inbox: Vec<Mail<Tag>>) -> Vec<DecodedMail<Tag>> {
-    let mut mails = Vec::new();
-    for Mail { digest, bytes, tag } in inbox {
-        mails.push(DecodedMail { digest, held: HeldMail::decode(bytes), tag });
-    }
-    let turns: Vec<_> = mails.iter().map(DecodedMail::claimed_origin).collect();
-    mails.sort_by_key(DecodedMail::claimed_sequence);
-    let mut by_origin: BTreeMap<_, VecDeque<_>> = BTreeMap::new();
-    for mail in mails {
-        by_origin.entry(mail.claimed_origin()).or_default().push_back(mail);
-    }
-    let next_of =
-        |origin| by_origin.get_mut(origin).and_then(VecDeque::pop_front).expect("each mail has a turn");
-    turns.iter().map(next_of).collect()
-}
-
 /// What a drain pass does after trying to deliver a mail.
 enum Disposition {
     /// Leaves it with its carriers, until it is taken or expires.
     Keep,
     /// Deletes it, because it can never be delivered.
     Discard,
-    /// Leaves it for the next pass, with the later mail of its stream, which would move the window past it.
-    PauseStream,
+    /// Tries it again at its stream's next turn, because later mail of the stream would be refused too.
+    Retry,
+    /// Leaves it for the next pass, because only this mail is not due or is too large.
+    SetAside,
     /// Leaves it for the next pass, with all other new mail, which would be refused too.
     PauseAll,
 }
@@ -89,8 +56,11 @@ enum Disposition {
 impl Node {
     /// Verifies, admits and dispatches mail, that of each stream in the order of its sequences.
     ///
-    /// After a temporary refusal, such as the quota or a failed write, the rest of that stream waits for the next
-    /// call. If custody is full, all new mail does.
+    /// Call it as soon as the node has opened, and then periodically. An origin's newer messages move its window,
+    /// which refuses mail that they have overtaken by 32.
+    ///
+    /// After a temporary refusal, such as the quota or a failed write, the mail is tried again in place of each
+    /// later mail of its stream. If custody is full, all new mail waits for the next call.
     ///
     /// Dispatched mail stays in custody and is dispatched again after a restart. The application must
     /// therefore act on it only after [`Node::take_mail`] has succeeded.
@@ -106,25 +76,34 @@ impl Node {
             // Has no effect unless `Bug::CustodyDroppedOnAbsentCarrier` is injected.
             self.streams.drained(&[]);
         }
-        let mut paused_origins = BTreeSet::new();
+        let mut backlogs: BTreeMap<_, Backlog<Tag>> = BTreeMap::new();
         let mut are_all_paused = false;
-        for mail in decode_in_order(inbox) {
-            let origin = mail.claimed_origin();
-            let DecodedMail { digest, held, mut tag } = mail;
-            if locked(&self.untaken_mail).contains_key(&digest) {
+        for mut mail in decode_in_order(inbox) {
+            if locked(&self.untaken_mail).contains_key(&mail.digest) {
                 continue;
             }
+            let backlog = backlogs.entry(mail.claimed_origin()).or_default();
             // Mail in custody never waits. It moves no window, and only taking it makes room for the rest.
-            let is_paused = are_all_paused || paused_origins.contains(&origin);
-            if is_paused && !self.streams.has_in_custody(&digest) {
+            if (are_all_paused || !backlog.is_empty()) && self.streams.has_in_custody(&mail.digest) {
+                if let Disposition::Discard = self.deliver_mail(&mut mail, application).await {
+                    discard(mail.tag);
+                }
                 continue;
             }
-            match self.deliver_mail(held, &mut tag, application).await {
-                Disposition::Keep => {}
-                Disposition::Discard => discard(tag),
-                Disposition::PauseStream if self.is_injected(Bug::DrainPassesRefusedMail) => {}
-                Disposition::PauseStream => _ = paused_origins.insert(origin),
-                Disposition::PauseAll => are_all_paused = true,
+            backlog.due.push_back(mail);
+            while !are_all_paused && let Some(mut mail) = backlog.next() {
+                match self.deliver_mail(&mut mail, application).await {
+                    Disposition::Keep => backlog.forget_overtaken_by(&mail),
+                    Disposition::Discard => discard(mail.tag),
+                    Disposition::Retry | Disposition::SetAside
+                        if self.is_injected(Bug::DrainPassesRefusedMail) => {}
+                    Disposition::Retry => {
+                        backlog.due.push_front(mail);
+                        break;
+                    }
+                    Disposition::SetAside => backlog.set_aside(&mail),
+                    Disposition::PauseAll => are_all_paused = true,
+                }
             }
         }
     }
@@ -152,17 +131,18 @@ impl Node {
     /// Verifies, admits and dispatches one mail.
     async fn deliver_mail<Tag>(
         &self,
-        held: Result<HeldMail, DecodeError>,
-        tag: &mut Tag,
+        DecodedMail { held, tag, .. }: &mut DecodedMail<Tag>,
         application: &impl Application<Tag>,
     ) -> Disposition {
         let message = match self.verify_mail(held.clone(), self.streams.host.wall_now()).await {
             Ok(message) => message,
-            // The holder's clock is ahead of ours, so a later pass may succeed. Only mail that will be valid by
-            // then may hold up its stream, because anyone can claim an origin.
+            // The holder's clock is ahead of ours, so a later pass may succeed. Only mail that can be admitted
+            // then may hold up its stream, because anyone can claim an origin, or wrap a message that it has seen.
             Err(ReceiveError::Mail(WitnessError::HeldAhead { held: held_at, .. })) => {
-                let will_be_valid = self.verify_mail(held, held_at).await.is_ok();
-                return if will_be_valid { Disposition::PauseStream } else { Disposition::Keep };
+                return match self.verify_mail(held.clone(), held_at).await {
+                    Ok(message) if self.streams.fits_window(&message) => Disposition::SetAside,
+                    _ => Disposition::Keep,
+                };
             }
             Err(error) => {
                 application.observe(tag, Step::Rejected(&error));
@@ -193,15 +173,22 @@ impl Node {
             Err(AdmitError::Replay { .. } | AdmitError::Fork { .. } | AdmitError::Stale { .. }) => {
                 Disposition::Discard
             }
-            Err(AdmitError::Refused(
-                Refusal::RelayCustodyFull { .. }
-                | Refusal::Unscheduled(_)
-                | Refusal::Commit(CommitError::Unscheduled),
-            )) => Disposition::PauseAll,
+            // A stream's own limit on custody does not concern the others.
+            Err(AdmitError::Refused(Refusal::RelayCustodyFull { limit, .. }))
+                if self.streams.is_custody_limit(limit) =>
+            {
+                Disposition::PauseAll
+            }
+            Err(AdmitError::Refused(Refusal::Unscheduled(_) | Refusal::Commit(CommitError::Unscheduled))) => {
+                Disposition::PauseAll
+            }
             // Waiting would not help these, so they must not hold up their stream.
             Err(AdmitError::Spent { .. }) => Disposition::Keep,
             Err(_) if self.exceeds_byte_burst(&message) => Disposition::Keep,
-            Err(_) => Disposition::PauseStream,
+            Err(AdmitError::Refused(Refusal::Quota(QuotaError::ByteRateExhausted { .. }))) => {
+                Disposition::SetAside
+            }
+            Err(_) => Disposition::Retry,
         }
     }
 

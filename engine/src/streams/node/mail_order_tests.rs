@@ -11,9 +11,10 @@ use crate::streams::inbox::HeldMail;
 use crate::streams::key::NetworkId;
 use crate::streams::quota::{LaneQuota, QuotaConfig};
 use crate::streams::verify::Verified;
-use crate::streams::window::VerdictKind;
-use crate::streams::{Streams, StreamsConfig};
+use crate::streams::window::{Digest, VerdictKind};
+use crate::streams::{Streams, StreamsConfig, Tuning};
 use crate::units::WallMs;
+use bytes::Bytes;
 use std::sync::{Arc, Mutex};
 
 /// Admitting this sequence makes sequence 0 stale.
@@ -37,10 +38,15 @@ async fn boot(machine: &Arc<TestMachine>, quota: Option<QuotaConfig>) -> Node {
     Node::new(Streams::open(&machine.host(), DiskPath::new("data/store"), config).await.unwrap(), receiver)
 }
 
-fn held_mail(origin: &Signer, sequence: u64, held: WallMs, network: NetworkId) -> Mail<()> {
+fn held(origin: &Signer, sequence: u64, held: WallMs, network: NetworkId) -> (Digest, Bytes) {
     let message = fixtures::verified(fixtures::transaction(origin, sequence, 0), Bugs::NONE);
     let held = HeldMail::sign(message.payload().clone(), held, &signer(5, 6), network, CRYPTO);
-    Mail::new(*message.digest(), held.encoded().clone(), ())
+    (*message.digest(), held.encoded().clone())
+}
+
+fn held_mail(origin: &Signer, sequence: u64, at: WallMs, network: NetworkId) -> Mail<()> {
+    let (digest, bytes) = held(origin, sequence, at, network);
+    Mail::new(digest, bytes, ())
 }
 
 fn mail(sequence: u64) -> Mail<()> {
@@ -65,17 +71,45 @@ async fn each_stream_is_admitted_in_order_and_keeps_its_turns() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_write_pauses_only_its_stream() {
+async fn a_failed_write_is_tried_again_at_the_next_turn_of_its_stream() {
     let machine = TestMachine::new();
     let node = boot(&machine, None).await;
-    let inbox = || [mail(0), mail(FAR), other_mail(99)];
     machine.fail("write", "", DiskErrorKind::NoSpace);
-    assert_eq!(drain(&node, inbox()).await, [99]);
-    assert_eq!(drain(&node, inbox()).await, [0, FAR]);
+    assert_eq!(drain(&node, [mail(0), other_mail(99), mail(FAR)]).await, [99, 0, FAR]);
 }
 
 #[tokio::test]
-async fn mail_that_is_held_ahead_pauses_its_stream_unless_it_is_forged() {
+async fn mail_that_is_held_ahead_holds_up_neither_its_window_nor_more_mail_than_itself() {
+    for held in [AHEAD, NOW.plus_ms(9 * 60_000)] {
+        for followers in [[1, FAR - 1], [FAR, FAR + 1]] {
+            let node = boot(&TestMachine::new(), None).await;
+            let ahead = held_mail(&signer(1, 2), 0, held, NETWORK);
+            assert_eq!(drain(&node, followers.map(mail).into_iter().chain([ahead])).await, followers);
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_delivered_message_that_a_stranger_holds_ahead_holds_up_nothing() {
+    let node = boot(&TestMachine::new(), None).await;
+    drain(&node, [mail(0)]).await;
+    let wrapped = Mail::new([0; 32], held(&signer(1, 2), 0, AHEAD, NETWORK).1, ());
+    assert_eq!(drain(&node, [wrapped, mail(FAR)]).await, [FAR]);
+}
+
+#[tokio::test]
+async fn the_custody_limit_of_one_stream_does_not_pause_the_others() {
+    let config = StreamsConfig { quota: None, ..fixtures::config(Bugs::NONE) };
+    let tuning = Tuning { custody_entries: 256.try_into().unwrap(), ..Tuning::default() };
+    let machine = TestMachine::new();
+    machine.set_wall(NOW);
+    let streams = Streams::open_tuned(&machine.host(), DiskPath::new("data/store"), config, tuning).await;
+    let node = Node::new(streams.unwrap(), receiver);
+    assert_eq!(drain(&node, (0..=64).map(mail).chain([other_mail(99)])).await.last(), Some(&99));
+}
+
+#[tokio::test]
+async fn mail_that_is_held_ahead_may_hold_up_as_much_mail_unless_it_is_forged() {
     let machine = TestMachine::new();
     let node = boot(&machine, None).await;
     let inbox = |network| [held_mail(&signer(1, 2), 0, AHEAD, network), mail(FAR)];

@@ -11,6 +11,7 @@ mod application;
 mod connection;
 mod lane;
 mod mail;
+mod mail_order;
 #[cfg(test)]
 mod mail_order_tests;
 mod send;

@@ -99,6 +99,12 @@ impl Tables {
         }
     }
 
+    /// Whether the window of `stream` would admit a transaction with this sequence.
+    pub fn fits_window(&self, stream: &StreamKey, sequence: Sequence) -> bool {
+        let Some(receiver) = self.receivers.get(stream) else { return true };
+        sequence >= receiver.window.retained_min() && receiver.window.accepted(sequence).is_none()
+    }
+
     /// Admission to an existing stream.
     fn admit_to_existing_stream(
         &mut self,

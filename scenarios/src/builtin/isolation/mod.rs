@@ -11,6 +11,7 @@ mod receipts;
 mod receipts_sending;
 mod registry;
 mod streams;
+mod streams_mail;
 #[cfg(test)]
 mod tests;
 
@@ -30,7 +31,9 @@ const FLOOD_FRAMES: u64 = 80;
 /// Describes the first harm that each attack does to one of [`PROTECTIONS`].
 pub fn harms(protection: &str, bugs: Bugs) -> Result<Vec<String>> {
     match protection {
-        "streams" => harms_to::<streams::Receiver>(bugs),
+        "streams" => {
+            Ok([harms_to::<streams::Receiver>(bugs)?, harms_to::<streams_mail::Inbox>(bugs)?].concat())
+        }
         "guard" => harms_to::<guard::Receiver>(bugs),
         "registry" => harms_to::<registry::Receiver>(bugs),
         "receipts" => {

@@ -21,7 +21,7 @@ use groundhog_engine::streams::{Streams, StreamsConfig};
 use groundhog_engine::units::{Sequence, WallMs};
 use std::sync::{Arc, LazyLock, Mutex, OnceLock};
 
-static HOSTILE: LazyLock<Signer> = LazyLock::new(|| signer(0, 0, CRYPTO));
+pub(super) static HOSTILE: LazyLock<Signer> = LazyLock::new(|| signer(0, 0, CRYPTO));
 
 /// The destination of the honest messages that are not for the node.
 const ABSENT: Did = Did([1; 20]);
@@ -39,7 +39,7 @@ fn kinds() -> impl Iterator<Item = MessageKind> {
 }
 
 /// Signs a message whose id and sequence are `number`.
-fn sign(origin: &Signer, destination: Did, number: u64, data: &[u8]) -> Payload {
+pub(super) fn sign(origin: &Signer, destination: Did, number: u64, data: &[u8]) -> Payload {
     let draft = Draft {
         destination,
         id: TransactionId(u128::from(number).to_be_bytes()),
