@@ -1,7 +1,7 @@
 //! The stored format of a guard's records, written independently of the engine so that a change there is
 //! noticed.
 
-pub(super) use crate::ledger::effects::decode_integers as decode;
+pub(super) use crate::ledger::effects::{decode_integers as decode, is_unasked};
 
 use bytes::Bytes;
 use groundhog_engine::guard::regime::Regime;
@@ -46,12 +46,6 @@ pub(super) const fn regime_tag(regime: Regime) -> u64 {
         Regime::Durable => 1,
         Regime::Migrates => 2,
     }
-}
-
-/// Whether a peer's record says that a connection which was not asked has brought a message. The last integer then
-/// ends with a needless zero byte.
-pub(super) const fn is_unasked(value: &[u8]) -> bool {
-    matches!(value, [.., CONTINUATION_BIT..=u8::MAX, 0])
 }
 
 /// The inverse of [`decode`].
