@@ -4,11 +4,12 @@
 //! `--with`, it also reruns the first differing seed in both versions to find the first differing event.
 //! Given only a plan, it compares the messages that both versions deliver, as a nightly run does.
 
+use crate::compat::plan_for_version;
 use crate::runner::campaign::check::{self, OlderBuild};
 use crate::runner::campaign::monitor::Limits;
 use crate::runner::deliveries::{self, Finding};
 use crate::runner::exit::{claim_folder, exit_on_interrupt, is_within, print_failures, with_verdict};
-use crate::support::invocation::current_command_line;
+use crate::support::invocation::{command, current_command_line};
 use crate::support::print::text;
 use crate::support::simulate::{RunSettings, simulate};
 use crate::support::{Result, targets};
@@ -56,37 +57,62 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 
 fn compare_plan(arguments: &Arguments, program: &Path) -> Result<Exit> {
     let path = arguments.before.to_string_lossy();
+    if arguments.before.is_dir() {
+        return Err(format!("{path} is a folder; pass a plan file, or two results").into());
+    }
     let plan = targets::read_plan(&path)?;
+    version_of(program)?;
     let older = OlderBuild::new(program, Limits::NONE.max_run_time())?;
+    if older.adapted(&plan).is_some() {
+        text::err("note: the older build cannot fetch mail at a boot, so neither does in this comparison\n");
+    }
     let repeat = current_command_line();
     let run_settings = RunSettings::default();
     let run = || -> Result<_> {
         let outcome = simulate(&plan, &run_settings)?;
         if !outcome.has_passed() {
-            return Err(format!("{path} does not pass in this build; `run` shows why").into());
+            return Err(format!("{path} does not pass in this build; see {}", command(["run", &path])).into());
         }
-        let unchecked = |why: String| Err(Failure::new(Exit::NothingChecked, &*path, why));
+        let unchecked = |why: &str| Err(Failure::new(Exit::NothingChecked, &*path, why));
         Ok(match deliveries::compare(&older, &plan, &outcome, &run_settings) {
-            deliveries::Comparison::Same => Ok("about as many messages as"),
-            deliveries::Comparison::Better => Ok("more messages than"),
+            deliveries::Comparison::NoWorse { here, there, .. } => Ok([here, there]),
             deliveries::Comparison::Worse(shortfall) => {
                 let mut finding = Finding::new(&plan, &shortfall, &older);
                 finding.add_first_difference(&plan, &older);
                 Err(finding.failure)
             }
-            deliveries::Comparison::Unanswered(why) => unchecked(format!("{} {why}", program.display())),
-            deliveries::Comparison::Unfinished => unchecked("another task order did not finish".to_owned()),
+            deliveries::Comparison::NothingDelivered => unchecked("neither build delivers a message"),
+            deliveries::Comparison::Unanswered(why) => unchecked(&format!("the older build {why}")),
+            deliveries::Comparison::Unfinished => unchecked("another task order did not finish"),
         })
     };
-    let result = exit_on_interrupt(&repeat, run)??;
-    let failures = Vec::from_iter(result.clone().err().map(|failure| failure.repeat(repeat)));
+    let mut failures = Vec::new();
+    let mut json = serde_json::json!({});
+    let mut summary = String::new();
+    match exit_on_interrupt(&repeat, run)?? {
+        Ok([here, there]) => {
+            json["delivered"] = serde_json::json!({ "here": here.delivered, "there": there.delivered });
+            let verdict = Exit::Passed.coloured(text::colour());
+            summary = format!("{verdict}   this build delivers {here}, and the older one {there}\n");
+        }
+        Err(failure) => failures.push(failure.repeat(repeat)),
+    }
     if arguments.json {
-        text::json(&with_verdict("deliveries", serde_json::json!({}), &failures));
-    } else if let Ok(amount) = result {
-        let verdict = Exit::Passed.coloured(text::colour());
-        text::out(&format!("{verdict}   this build delivers {amount} {}\n", one_line(&older.name())));
+        text::json(&with_verdict("deliveries", json, &failures));
+    } else {
+        text::out(&summary);
     }
     Ok(print_failures(&failures, arguments.json))
+}
+
+/// What `--version` prints, if `program` is Groundhog.
+fn version_of(program: &Path) -> Result<String> {
+    let error = |why: &dyn std::fmt::Display| format!("--with {}: {why}", program.display());
+    let version = Command::new(program).arg("--version").output().map_err(|why| error(&why))?.stdout;
+    if !version.starts_with(b"groundhog ") {
+        return Err(error(&"not a groundhog executable").into());
+    }
+    Ok(String::from_utf8_lossy(&version).into_owned())
 }
 
 fn compare_results(arguments: &Arguments, after_path: &Path) -> Result<Exit> {
@@ -195,10 +221,7 @@ fn find_divergence(comparison: &Comparison<'_>, after: &[Measured], program: &Pa
         return Ok(Divergence { summary, details: Vec::new() });
     };
     let program_error = |error: std::io::Error| format!("--with {}: {error}", program.display());
-    let version = Command::new(program).arg("--version").output().map_err(program_error)?;
-    if !version.stdout.starts_with(b"groundhog ") {
-        return Err(format!("--with {}: not a groundhog executable", program.display()).into());
-    }
+    let version = version_of(program)?;
     // Prefer the plan that was saved with the results. Without one, generate it again.
     let saved_plan =
         after.iter().find(|result| result.scenario == scenario).and_then(|result| result.plan.as_ref());
@@ -206,6 +229,7 @@ fn find_divergence(comparison: &Comparison<'_>, after: &[Measured], program: &Pa
         Some(plan) => Plan::from_json(plan)?,
         None => targets::find(scenario, &[])?.remove(0).plan(seed, &[]),
     };
+    let plan = plan_for_version(&plan, &version).unwrap_or(plan);
     let compared = exit_on_interrupt(&current_command_line(), || {
         check::event_by_event(program, &plan, &RunSettings::default())
     })?;

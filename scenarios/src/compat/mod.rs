@@ -4,6 +4,7 @@ pub mod command_line;
 pub mod side_files;
 
 use crate::support::print::text;
+use groundhog_sim::plan::Plan;
 
 /// The old and the new name of each renamed section of a scenario.
 const RENAMED_SECTIONS: [(&str, &str); 2] = [("engines", "config"), ("limits", "deviations")];
@@ -37,6 +38,13 @@ pub fn invariant(id: &str) -> &str {
         }
         _ => id,
     }
+}
+
+/// The closest plan for the build that has printed `version`, if that would reject `plan`.
+pub fn plan_for_version(plan: &Plan, version: &str) -> Option<Plan> {
+    const LAST_WITH_LATE_FIRST_PASS: u64 = 11;
+    let patch: u64 = version.split_whitespace().find_map(|word| word.strip_prefix("0.1."))?.parse().ok()?;
+    if patch <= LAST_WITH_LATE_FIRST_PASS { plan.with_late_first_pass() } else { None }
 }
 
 /// Adds the deprecated `goal` field to the rows of `bench world --json`, with the values that it was released

@@ -159,12 +159,18 @@ fn the_hints_for_a_custody_stall_lead_to_one() {
 
 #[test]
 fn a_custody_stall_avoids_the_hub_that_gets_steady_traffic() {
-    for (hubs, expected) in [("links.hubs=1", "so set links.hubs=2"), ("links.hubs=2", "custody stalls 1,")] {
-        let output = groundhog(&["run", "starter", "-v", "--set", "traffic.rate_per_s=100", "--set", hubs]);
-        let text = single_spaced(&stdout(&output));
-        assert!(text.contains(expected), "{text}");
-        assert_ne!(text.contains("refused no mail"), text.contains("Custody refuses mail"), "{text}");
-    }
+    let output =
+        groundhog(&["run", "starter", "-v", "--set", "traffic.rate_per_s=100", "--set", "links.hubs=2"]);
+    let text = single_spaced(&stdout(&output));
+    assert!(text.contains("custody stalls 1,") && text.contains("Custody refuses mail"), "{text}");
+}
+
+#[test]
+fn a_custody_stall_fills_despite_steady_traffic_to_its_only_hub() {
+    let output =
+        groundhog(&["run", "starter", "-v", "--set", "traffic.rate_per_s=100", "--set", "links.hubs=1"]);
+    let text = single_spaced(&stdout(&output));
+    assert!(text.contains("custody stalls 1,") && !text.contains("refused no mail"), "{text}");
 }
 
 #[test]

@@ -89,7 +89,7 @@ fn shrink_keeps_the_violation_that_run_reports_and_names_settings_by_their_keys(
     let folder = tempfile::tempdir().expect("a folder");
     let run = |line: &str| stdout(&groundhog_in(folder.path(), &Vec::from_iter(line.split(' '))));
     // This seed violates `commit/undo-digest` first.
-    let text = run("run custody-churn --bug custody-not-undone --seed 9 --no-shrink --out out");
+    let text = run("run custody-churn --bug custody-not-undone --seed 10 --no-shrink --out out");
     assert!(reports_violation(&text, "streams/at-most-once") && text.contains("first violated"), "{text}");
     let text = run("shrink out/plan.json --for 1s");
     assert!(reports_violation(&text, "streams/at-most-once"), "{text}");

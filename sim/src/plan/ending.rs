@@ -1,16 +1,20 @@
-//! The optional rules for the end of a run, which a plan's JSON holds in `groundhog_ending`.
+//! The optional rules for drain passes and for the end of a run, which a plan's JSON holds in `groundhog_ending`.
 
 use super::check::ensure;
 use super::keys::TIME;
+use super::keys::streams::MAIL;
 use super::{Draft, Plan, PlanError, is_default};
 use serde::{Deserialize, Serialize};
 
-/// Each rule is off by default, so a plan of an earlier release ends as it did there.
+/// Each rule is off by default, so a plan of an earlier release keeps its timing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Ending {
     /// A node leaves out drain passes while its mail does not change.
     pub skips_idle_passes: bool,
+    /// A node's first drain pass comes when it has booted, instead of one period later.
+    #[serde(skip_serializing_if = "is_default")]
+    pub fetches_at_boot: bool,
     /// The run does not end while a send, a retry or a handler is due.
     pub awaits_work: bool,
     /// A second run measures the recoveries that the workload does not show.
@@ -28,6 +32,11 @@ impl Ending {
     pub(super) fn sample(draft: &Draft) -> Self {
         Self {
             skips_idle_passes: true,
+            fetches_at_boot: draft
+                .scenario
+                .draws
+                .get(MAIL.lifetime_ms.path)
+                .is_some_and(|draw| draw.bounds().1 > 0),
             awaits_work: true,
             // A second run of real processes could make a passing program exceed the watchdog's limit.
             probes_recovery: !draft.script.source.is_empty() && !draft.scenario.protection.is_external(),
@@ -47,6 +56,15 @@ impl Plan {
     pub fn set_probes_recovery(&mut self, probes_recovery: bool) {
         let ending = Ending { probes_recovery, needs_probes: probes_recovery, ..self.ending() };
         self.change_extensions(|extensions| extensions.ending = Some(ending));
+    }
+
+    /// The plan with the timing of the releases up to 0.1.11, which reject any other.
+    #[doc(hidden)]
+    pub fn with_late_first_pass(&self) -> Option<Self> {
+        let mut plan = self.ending().fetches_at_boot.then(|| self.clone())?;
+        let ending = Ending { fetches_at_boot: false, ..self.ending() };
+        plan.change_extensions(|extensions| extensions.ending = Some(ending));
+        Some(plan)
     }
 
     pub(super) fn check_ending(&self) -> Result<(), PlanError> {

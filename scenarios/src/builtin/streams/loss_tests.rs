@@ -114,7 +114,7 @@ fn one_failed_flush_loses_neither_mail_nor_a_long_message() {
     let mail = "mail.drain_every_ms = 100\nscript = [\n\
         { at_us = '10ms', do = 'process-crash', node = 1, down_us = '200ms' },\n\
         { at_us = '20ms', do = 'send', node = 0, to = 1, count = 33 },\n\
-        { at_us = '250ms', do = 'failed-flush', node = 1, count = 1, lasts_us = '1s' }]";
+        { at_us = '210ms', do = 'failed-flush', node = 1, count = 1, lasts_us = '1s' }]";
     let long = "script = [\n\
         { at_us = '100ms', do = 'send', node = 0, to = 1, bytes = 2000, copies = 2 },\n\
         { at_us = '100ms', do = 'failed-flush', node = 1, count = 1, lasts_us = '1s' }]";

@@ -6,11 +6,13 @@
 use crate::runner::campaign::check::OlderBuild;
 use crate::support::simulate::{RunSettings, simulate_unchecked};
 use crate::support::targets::reordered;
+use groundhog_reports::{count, counted};
 use groundhog_sim::metrics::{EFFECT_PREFIX, REFUSED_MESSAGES};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
@@ -28,8 +30,14 @@ const UNDELIVERED_COLUMNS: [&str; 4] = ["refused", "lost", "unsent", "waiting"];
 const REFUSAL_CAUSES: [&str; 2] = ["refused", "verdict"];
 
 pub enum Comparison {
-    Same,
-    Better,
+    /// `here` and `there` are the results with the plan's own task order.
+    NoWorse {
+        is_better: bool,
+        here: Delivery,
+        there: Delivery,
+    },
+    /// Neither build delivers a message.
+    NothingDelivered,
     Worse(Shortfall),
     /// The older build gave no usable result, for this reason.
     Unanswered(String),
@@ -97,6 +105,12 @@ impl Delivery {
     }
 }
 
+impl fmt::Display for Delivery {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{} of {}", count(self.delivered), counted(self.offered, "message"))
+    }
+}
+
 impl Shortfall {
     /// The reasons that more messages have here than in the older build, the largest increase first.
     pub fn additional_reasons(&self) -> Vec<(&str, u64)> {
@@ -133,11 +147,14 @@ fn are_all_below(lower: &[Delivery], higher: &[Delivery]) -> bool {
 /// `outcome` is the result of `plan` in this build. Most plans need only one run in the older build.
 pub fn compare(older: &OlderBuild, plan: &Plan, outcome: &Outcome, run_settings: &RunSettings) -> Comparison {
     let began = Instant::now();
+    // Both builds must run the same plan.
+    let adapted = older.adapted(plan);
+    let plan = adapted.as_ref().unwrap_or(plan);
     let mut here = Vec::new();
     let mut there = Vec::new();
     for order in 0..ORDERS {
         let variant = reordered(plan.clone(), order);
-        here.push(if order == 0 {
+        here.push(if order == 0 && adapted.is_none() {
             Delivery::of(outcome)
         } else {
             match simulate_unchecked(&variant, run_settings) {
@@ -155,13 +172,17 @@ pub fn compare(older: &OlderBuild, plan: &Plan, outcome: &Outcome, run_settings:
             Err(why) => return Comparison::Unanswered(why),
         }
         if !are_all_below(&here, &there) && !are_all_below(&there, &here) {
-            return Comparison::Same;
+            break;
         }
     }
-    if are_all_below(&there, &here) {
-        return Comparison::Better;
+    if are_all_below(&here, &there) {
+        return Comparison::Worse(Shortfall { here, there, cost: began.elapsed() });
     }
-    Comparison::Worse(Shortfall { here, there, cost: began.elapsed() })
+    if here[0].delivered == 0 && there[0].delivered == 0 {
+        return Comparison::NothingDelivered;
+    }
+    let is_better = are_all_below(&there, &here);
+    Comparison::NoWorse { is_better, here: here.swap_remove(0), there: there.swap_remove(0) }
 }
 
 #[cfg(test)]

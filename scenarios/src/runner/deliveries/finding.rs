@@ -3,6 +3,7 @@
 use super::experiment::{Comparison, Delivery, MIN_MESSAGES, ORDERS, Shortfall, compare};
 use crate::runner::campaign::check::{self, OlderBuild};
 use crate::runner::campaign::monitor::OnForcedExit;
+use crate::runner::campaign::signals;
 use crate::runner::explanation::{MINIMAL_CASE, SETTINGS, changed_settings};
 use crate::runner::shrinking::{Budget, Criterion, FirstRun, shrink_from};
 use crate::support::Result;
@@ -42,18 +43,17 @@ pub struct Finding {
 impl Finding {
     pub fn new(plan: &Plan, shortfall: &Shortfall, older: &OlderBuild) -> Self {
         let Shortfall { here, there, cost } = shortfall;
+        let plan = &older.adapted(plan).unwrap_or_else(|| plan.clone());
         let description = format!(
             "{} seed {} delivers {}, but {} in the older build",
-            plan.scenario,
-            plan.seed,
-            describe_delivery(&here[0]),
-            describe_delivery(&there[0])
+            plan.scenario, plan.seed, here[0], there[0]
         );
-        let ranges = format!("{} here and {} there", describe_range(here), describe_range(there));
+        let ranges =
+            format!("{} in this build and {} in the older one", describe_range(here), describe_range(there));
         let mut failure =
             Failure::new(Exit::Slow, format!("deliveries of {}", plan.protection.id()), description)
                 .detail("older build", older.name())
-                .detail("task orders", format!("{ranges}, in {ORDERS} orders each"));
+                .detail("delivered", format!("{ranges}, over {ORDERS} task orders each"));
         let losses = [
             ("more losses", shortfall.additional_reasons()),
             ("their faults", shortfall.additional_faults()),
@@ -86,6 +86,7 @@ impl Finding {
     }
 
     pub fn add_first_difference(&mut self, plan: &Plan, older: &OlderBuild) {
+        let plan = &older.adapted(plan).unwrap_or_else(|| plan.clone());
         let text = match check::event_by_event(older.program(), plan, &RunSettings::default()) {
             Ok(Some(difference)) => {
                 let details = difference.details.iter().filter(|(label, _)| *label != check::USUAL_CAUSES);
@@ -102,6 +103,8 @@ impl Finding {
     pub fn shrunk(mut self, older: &OlderBuild, budget: &Budget, on_forced_exit: OnForcedExit<'_>) -> Self {
         match self.minimal_case(older, budget, on_forced_exit) {
             Ok(minimal) => self = minimal,
+            // The signal has ended a run of the older build, so the error says nothing about the plan.
+            Err(_) if signals::is_interrupted() => return self,
             Err(error) => self.failure.details.push((MINIMAL_CASE, format!("none: {error}"))),
         }
         Self { is_final: true, ..self }
@@ -138,6 +141,7 @@ impl Finding {
         let run_settings = RunSettings::default();
         let shortfall = shortfall_of(&plan, &simulate(&plan, &run_settings)?, &run_settings);
         let mut finding = Self::new(&plan, &shortfall.ok_or("the difference did not repeat")?, older);
+        finding.failure.saw.insert_str(0, "the minimal case of ");
         let details = &mut finding.failure.details;
         details.push((MINIMAL_CASE, minimal.summary()));
         if minimal.shrunk.to.actions + minimal.shrunk.to.faults <= MAX_LISTED_ITEMS {
@@ -150,10 +154,6 @@ impl Finding {
         finding.add_first_difference(&plan, older);
         Ok(finding)
     }
-}
-
-fn describe_delivery(run: &Delivery) -> String {
-    format!("{} of {}", count(run.delivered), count(run.offered))
 }
 
 fn describe_range(runs: &[Delivery]) -> String {

@@ -27,15 +27,15 @@ pub struct DeliveryTally {
 impl DeliveryTally {
     pub(super) fn record(&mut self, comparison: Comparison, plan: &Plan, older: &OlderBuild) {
         match comparison {
-            Comparison::Same => self.same += 1,
-            Comparison::Better => self.better += 1,
+            Comparison::NoWorse { is_better: false, .. } => self.same += 1,
+            Comparison::NoWorse { is_better: true, .. } => self.better += 1,
             Comparison::Worse(shortfall) => {
                 let finding = Finding::new(plan, &shortfall, older);
                 let stem = file_stem(&format!("{}-{}", plan.protection.id(), finding.reason));
                 self.add_worse(format!("deliveries-{stem}.json"), 1, finding);
             }
             Comparison::Unanswered(why) => *self.unanswered.entry(why).or_default() += 1,
-            Comparison::Unfinished => {}
+            Comparison::NothingDelivered | Comparison::Unfinished => {}
         }
     }
 
@@ -97,19 +97,24 @@ impl DeliveryTally {
         (part.of > 0).then_some(part)
     }
 
-    /// One sentence, unless there is no older build.
+    /// Whether the older build has failed on every plan.
+    pub fn is_unchecked(&self) -> bool {
+        self.compared() == 0 && !self.unanswered.is_empty()
+    }
+
+    /// One line, unless there is no older build.
     pub fn summary(&self) -> Option<String> {
         self.builds.first()?;
         let mut text = format!(
-            "{} with {}: {} better, {} worse. It could not run {} more",
+            "{} with {}: {} better, {} worse",
             counted(self.compared(), "plan"),
             Vec::from_iter(self.builds.iter().map(String::as_str)).join(" and "),
             count(self.better),
-            count(self.worse_plans()),
-            count(self.unanswered.values().sum())
+            count(self.worse_plans())
         );
         if let Some((why, _)) = self.unanswered.iter().max_by_key(|(_, plans)| **plans) {
-            text += &format!(", most often because it {why}");
+            let plans = counted(self.unanswered.values().sum(), "plan");
+            text += &format!(". That build could not run {plans}, most often because it {why}");
         }
         Some(text)
     }

@@ -11,7 +11,7 @@ use crate::runner::exit::print_known_failures;
 use crate::runner::exit::{folder_timestamp, print_with_featured_diagram};
 use crate::support::Result;
 use crate::support::file_names::stem_among;
-use crate::support::print::github;
+use crate::support::print::{github, text};
 use crate::support::targets::Target;
 use groundhog_reports::{Additions, Exit, PLAN, Report, RunFolder, exit, write_files, write_with};
 use groundhog_sim::outcome::Outcome;
@@ -163,6 +163,11 @@ impl Results<'_> {
         }
         let failures = self.with_one_unfinished_verdict(&contents.failures, state);
         self.print_statistics(&report, &contents.known, report_path.as_deref());
+        if self.delivery_tally().is_unchecked() {
+            text::err(
+                "warning: no deliveries were compared, because the older build could not run any plan\n",
+            );
+        }
         let follows_a_failure = self.is_nightly();
         let exit = print_with_featured_diagram(&failures, self.summary_options.json, follows_a_failure);
         print_known_failures(&contents.known, self.summary_options.json);

@@ -146,7 +146,10 @@ fn a_missed_custody_stall_is_explained_by_what_happened_to_its_mail() {
     for (entry, expected) in [
         ("do = 'clock-offset', node = 1, offset_ms = '10s'", "was refused for its timestamps"),
         ("do = 'clock-offset', node = [0, 1, 3], offset_ms = '1h'", "holder was ahead"),
-        ("do = 'send', at_us = '1s', node = 0, to = 2, count = 200, every_us = '10ms'", "displaced the mail"),
+        (
+            "do = 'send', at_us = '1.39s', node = 0, to = 2, count = 200, every_us = '200us'",
+            "displaced the mail",
+        ),
     ] {
         Scripted::new("", &[OTHER_SEND, STALL, entry]).assert("run test.toml", exit::SUCCESS, expected);
     }

@@ -4,6 +4,7 @@
 //! may hang, crash or print anything.
 
 use super::child::{ChildOutput, ChildResult, child_command, plan_line, read_records};
+use crate::compat::plan_for_version;
 use crate::runner::campaign::monitor::POLL_INTERVAL;
 use crate::runner::campaign::signals;
 use crate::support::simulate::RunSettings;
@@ -59,6 +60,11 @@ impl OlderBuild {
         if self.version.is_empty() { program.to_string() } else { format!("{program}, {}", self.version) }
     }
 
+    /// The closest plan that it can run, if it would reject `plan`.
+    pub fn adapted(&self, plan: &Plan) -> Option<Plan> {
+        plan_for_version(plan, &self.version)
+    }
+
     /// The invariants that `plan` violates in the older build, or the reason why that is unknown. `events` is the
     /// size of the run in this build.
     pub fn violated(&self, plan: &Plan, events: u64, max_polls: u64) -> Result<BTreeSet<String>, String> {
@@ -104,7 +110,7 @@ impl OlderBuild {
         // The older build may need more polls to reach the same violation.
         let max_polls = run_settings.max_polls.saturating_mul(2);
         let run_settings = RunSettings { max_polls, ..RunSettings::default() };
-        let line = plan_line(plan)?;
+        let line = plan_line(self.adapted(plan).as_ref().unwrap_or(plan))?;
         let mut process =
             spawn_in_own_group(&mut child_command(&self.program, &run_settings, ChildOutput::Outcome))?;
         let mut input = process.stdin.take().expect("its input is piped");

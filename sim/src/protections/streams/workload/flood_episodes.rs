@@ -8,6 +8,7 @@
 use super::draft::prelude::*;
 use crate::plan::Span;
 use crate::plan::keys::streams::ADVERSARIES;
+use crate::protections::streams::MailAct;
 
 const SENDERS_PER_EPISODE: usize = 4;
 
@@ -62,8 +63,9 @@ pub(crate) fn generate(draft: &mut Draft<'_>, victim: NodeId, spokes: &[NodeId],
     }
 }
 
-/// Makes the victim fetch a mail at `fetch_us`. A node fetches at fixed intervals after it boots, so this
-/// crashes the victim, sends it a message while it is down, and restarts it one interval before `fetch_us`.
+/// Makes the victim fetch a mail at `fetch_us`. A node fetches when it boots and then at fixed intervals, so
+/// this crashes the victim, sends it a message while it is down, and restarts it one interval before `fetch_us`.
+/// The carriers are unreachable at the boot.
 fn align_mail_fetch(draft: &mut Draft<'_>, victim: NodeId, sender: NodeId, fetch_us: u64) {
     let Some(mail) = draft.config.mail else { return };
     let Some(crash_us) = fetch_us.checked_sub(mail.drain_every_us + OFFLINE_US) else { return };
@@ -76,6 +78,8 @@ fn align_mail_fetch(draft: &mut Draft<'_>, victim: NodeId, sender: NodeId, fetch
         FaultKind::Crash { node: victim, death: Death::Process, down_us: OFFLINE_US, survivors: None };
     draft.fault(When::Time { us: crash_us }, None, crash);
     draft.add_action(crash_us + OFFLINE_US / 2, sender, Act::Send(Burst::one(victim, Class::Application)));
+    let unreachable = MailAct::Unreachable { for_us: OFFLINE_US / 4 + mail.drain_every_us / 2 };
+    draft.add_action(crash_us + OFFLINE_US * 3 / 4, victim, Act::Mail(unreachable));
 }
 
 /// One part of a flood's duration.

@@ -13,7 +13,7 @@ use std::sync::LazyLock;
 
 const CUSTODY_STALL: &str = "The node's custody fills with 64 mails from its neighbours, which a crash and a loss at \
     the carriers make impossible to take. It then refuses the next mail, and later ones wait in its inbox. The node \
-    is offline twice for `mail.away_ms`, and the refusals begin after six times `mail.drain_every_ms`. Other \
+    is offline twice for `mail.away_ms`, and the refusals begin after five times `mail.drain_every_ms`. Other \
     messages to the node, and a clock that is more than 3 s off at any node, can keep custody from filling.";
 
 /// An incident happens on the links of production, which have an ordered channel for each class.

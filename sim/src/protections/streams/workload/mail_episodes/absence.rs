@@ -91,7 +91,7 @@ impl MailEpisode<'_, '_> {
             // The loss comes after the last mail is sent, and before the hub returns.
             self.add_mail_act(start_us + absence.away_us * 7 / 8, MailAct::LoseOne {});
         }
-        let first_drain_us = start_us + absence.away_us + OPEN_US + self.mail.drain_every_us;
+        let first_drain_us = start_us + absence.away_us + OPEN_US;
         self.disturb_delivery(&absence, first_drain_us, origins[0]);
     }
 

@@ -41,7 +41,7 @@ impl Process {
     }
 }
 
-/// Drains the inbox after ring maintenance, or every `every_us` if there is no ring.
+/// Drains the inbox at the boot, and then after ring maintenance, or every `every_us` if there is no ring.
 pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
     let node = process.node;
     let auditor = process.with_world(|world| world.auditor(Component::RelayInbox, node));
@@ -52,8 +52,11 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
         is_cancelled: AtomicBool::new(false),
         unanswered: Mutex::new(None),
     };
+    let period_ns = every_us.saturating_mul(1_000);
+    if !process.plan.ending().fetches_at_boot {
+        wait_for_pass(&process, period_ns).await;
+    }
     loop {
-        wait_for_pass(&process, every_us.saturating_mul(1_000)).await;
         let mails = process.if_alive(|world| world.read_inbox(node)).unwrap_or_default();
         let has_mail = !mails.is_empty();
         if has_mail {
@@ -79,6 +82,7 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
             let undispatched = application.undispatched.load(Ordering::Relaxed);
             application.auditor.compare("the number of mails admitted but not dispatched", undispatched, 0);
         }
+        wait_for_pass(&process, period_ns).await;
     }
 }
 
