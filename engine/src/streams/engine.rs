@@ -455,7 +455,7 @@ impl Streams {
     /// Whether the window of its stream would admit `message` now.
     pub(super) fn fits_window(&self, message: &Verified) -> bool {
         let sequence = message.transaction().sequence;
-        self.read(|tables| tables.fits_window(&message.stream(), sequence)).unwrap_or(false)
+        self.read(|tables| tables.fits_window(message.stream(), sequence)).unwrap_or(false)
     }
 
     /// Copies the tables. Returns `None` if the node has no store.

@@ -73,13 +73,13 @@ fn compare_plan(arguments: &Arguments, program: &Path) -> Result<Exit> {
         if !outcome.has_passed() {
             return Err(format!("{path} does not pass in this build; see {}", command(["run", &path])).into());
         }
-        let unchecked = |why: &str| Err(Failure::new(Exit::NothingChecked, &*path, why));
+        let unchecked = |why: &str| Err(Box::new(Failure::new(Exit::NothingChecked, &*path, why)));
         Ok(match deliveries::compare(&older, &plan, &outcome, &run_settings) {
             deliveries::Comparison::NoWorse { here, there, .. } => Ok([here, there]),
             deliveries::Comparison::Worse(shortfall) => {
                 let mut finding = Finding::new(&plan, &shortfall, &older);
                 finding.add_first_difference(&plan, &older);
-                Err(finding.failure)
+                Err(Box::new(finding.failure))
             }
             deliveries::Comparison::NothingDelivered => unchecked("neither build delivers a message"),
             deliveries::Comparison::Unanswered(why) => unchecked(&format!("the older build {why}")),
