@@ -2,7 +2,7 @@
 //!
 //! Two limits hold a lane back. Its window bounds how far it may run ahead of its oldest unacknowledged
 //! transfer, and its credit bounds the frames that the receiver has not yet returned credit for. The control
-//! lane has priority for 1 to [`CONTROL_BURST`] frames in a row, and the other lanes take turns.
+//! lane has priority for [`CONTROL_BURST`] frames in a row, and the other lanes take turns.
 
 use super::Auditor;
 use crate::protections::streams::coverage::limits;
@@ -12,7 +12,7 @@ use smallvec::SmallVec;
 
 /// A lane's credit is this many frames for each transfer of its window.
 const CREDIT_FRAMES_PER_TRANSFER: u64 = 2;
-/// The most consecutive control frames that are sent while another lane is ready.
+/// The number of consecutive control frames after which another lane gets a turn.
 const CONTROL_BURST: u32 = 4;
 /// The classes whose lanes take turns.
 const OTHER_CLASSES: [Class; 3] = [Class::Storage, Class::E2e, Class::Application];
@@ -52,9 +52,7 @@ pub struct CheckedOutbound<T> {
     window: u64,
     channels: u8,
     queue_max_frames: u32,
-    /// Whether the latest frame was a control frame.
-    has_sent_control: bool,
-    /// The number of consecutive control frames that were sent while another lane was ready.
+    /// The number of control frames since the last frame of another lane.
     control_streak: u32,
 }
 
@@ -67,7 +65,6 @@ impl<T> CheckedOutbound<T> {
             lanes: Default::default(),
             channels: config.pool_channels,
             queue_max_frames: config.queue_max_frames,
-            has_sent_control: false,
             control_streak: 0,
         }
     }
@@ -111,7 +108,7 @@ impl<T> CheckedOutbound<T> {
     }
 
     /// The class whose lane sends next, or `None` if no lane may send. This follows the engine's `choice` unless that
-    /// gives a lane two turns while another waits. A turn of the control lane may last several frames.
+    /// gives a lane two turns while another waits.
     fn next_class(&self, choice: Option<Class>) -> Option<Class> {
         let is_ready = |class: &Class| self.lanes[class.index()].may_send(self.window);
         let ready = || OTHER_CLASSES.into_iter().filter(is_ready);
@@ -119,12 +116,7 @@ impl<T> CheckedOutbound<T> {
             |class: &Class| !ready().any(|other| self.lanes[other.index()].has_waited_for[class.index()]);
         let other = ready().filter(has_turn).max_by_key(|class| Some(*class) == choice);
         let control = Some(Class::Control).filter(is_ready);
-        let has_yielded = self.has_sent_control && choice != Some(Class::Control);
-        if has_yielded || self.control_streak >= CONTROL_BURST {
-            other.or(control)
-        } else {
-            control.or(other)
-        }
+        if self.control_streak >= CONTROL_BURST { other.or(control) } else { control.or(other) }
     }
 
     fn note_sent(&mut self, TransferId { class, number }: TransferId, ends_transfer: bool) {
@@ -135,11 +127,8 @@ impl<T> CheckedOutbound<T> {
             lane.in_flight.push(number);
             lane.sent_transfers += 1;
         }
-        self.has_sent_control = class == Class::Control;
-        if self.has_sent_control {
-            if OTHER_CLASSES.iter().any(|other| self.lanes[other.index()].may_send(self.window)) {
-                self.control_streak += 1;
-            }
+        if class == Class::Control {
+            self.control_streak = self.control_streak.saturating_add(1);
         } else {
             if self.lanes[Class::Control.index()].may_send(self.window) {
                 self.auditor.reached(limits::CONTROL_BURST);
@@ -223,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn another_lane_gets_its_turn_after_one_to_four_control_frames() {
+    fn another_lane_gets_its_turn_after_four_control_frames() {
         let violated = violated_by(Component::Scheduler, |auditor| {
             let config = LanesConfig { pool_channels: 4, queue_max_frames: 10, bugs: Bugs::NONE };
             let mut outbound = CheckedOutbound::new(config, 8, auditor);
@@ -232,7 +221,7 @@ mod tests {
             }
             for control_frames in 0..=CONTROL_BURST {
                 let is_allowed = |class| outbound.next_class(Some(class)) == Some(class);
-                assert_eq!(is_allowed(Class::Storage), control_frames > 0);
+                assert_eq!(is_allowed(Class::Storage), control_frames == CONTROL_BURST);
                 assert_eq!(is_allowed(Class::Control), control_frames < CONTROL_BURST);
                 outbound.next_frame();
             }

@@ -178,11 +178,11 @@ invariants! {
          and a crash skips at most 64.",
         detects LeaseWrittenAfterExposure ResumedAtLastUsed;
     audited::Scheduler, Mechanism, "links/scheduler",
-        "A connection sends a frame exactly when its lane has credit and room in its window of 8 transfers. Control goes first, at \
-         most 4 times in a row while another lane waits, and the other classes take turns. False acknowledgements and excess credit are refused.",
+        "A connection sends a frame exactly when its lane has credit and room in its window of 8 transfers. Control goes first, \
+         except after 4 of its frames in a row, and the other classes take turns. False acknowledgements and excess credit are refused.",
         detects ClassSpreadOverChannels LaneWindow64;
     audited::References, Mechanism, "links/reference-tables",
-        "A sender refers to a delegation only while it holds a lease for it. A receiver evicts one only if its table is full and \
+        "A sender refers to a delegation exactly while it holds a lease for it. A receiver evicts one only if its table is full and \
          the delegation was unused for 75 seconds. Neither table exceeds its size.",
         detects ReferenceTableLru;
     audited::Reassembly, Mechanism, "links/reassembly",

@@ -1,7 +1,7 @@
 //! Models of the delegation tables at both ends of a connection, for the invariant `links/reference-tables`.
 //!
 //! A sender first sends a delegation in full. If the receiver answers that it has kept it, the sender gets a
-//! 25 s lease, during which it may send only a reference: the delegation's digest. The receiver must keep the
+//! 25 s lease, during which it sends only a reference: the delegation's digest. The receiver must keep the
 //! delegation for 75 s after its last use, so that every reference still in flight can be resolved.
 
 mod link_frame;

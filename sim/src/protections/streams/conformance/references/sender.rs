@@ -1,12 +1,13 @@
-//! A model of when a sender may send a reference to a delegation instead of the delegation itself.
+//! A model of how a sender chooses between sending a delegation inline and sending a reference to it.
 //!
 //! If the receiver answers that it has kept an inline delegation, it echoes its stamp, and the sender holds a
-//! lease until [`LEASE_NS`] after the stamp. A reference needs a lease. An inline delegation is always allowed, so
-//! the sender's table may evict any entry.
+//! lease until [`LEASE_NS`] after the stamp. The sender must use a reference if and only if it holds a lease.
+//! A full table evicts its least recently used delegation, or any of several that are equally old.
 
+use super::RecentUses;
 use super::link_frame::{Mention, mentions};
 use crate::protections::streams::conformance::Auditor;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, SortedSet};
 use bytes::Bytes;
 use groundhog_engine::streams::payload::Payload;
 use groundhog_engine::streams::references::{Answer, DelegationDigest, SentReferences};
@@ -24,7 +25,11 @@ pub struct CheckedSentReferences {
     table: SentReferences,
     auditor: Auditor,
     capacity: usize,
+    /// The delegations in the model's table.
+    uses: RecentUses,
     lease_ends_ns: SortedMap<DelegationDigest, u64>,
+    /// Equally old delegations of which one was evicted. The next use of each shows whether it has kept its lease.
+    maybe_evicted: SortedSet<DelegationDigest>,
 }
 
 impl Deref for CheckedSentReferences {
@@ -37,7 +42,14 @@ impl Deref for CheckedSentReferences {
 
 impl CheckedSentReferences {
     pub fn new(capacity: usize, auditor: Auditor) -> Self {
-        Self { table: SentReferences::new(capacity), auditor, capacity, lease_ends_ns: SortedMap::new() }
+        Self {
+            table: SentReferences::new(capacity),
+            auditor,
+            capacity,
+            uses: RecentUses::default(),
+            lease_ends_ns: SortedMap::new(),
+            maybe_evicted: SortedSet::new(),
+        }
     }
 
     /// Lets the engine encode `payload` as a link frame, and checks the form of both delegations in it.
@@ -47,19 +59,30 @@ impl CheckedSentReferences {
         // The frame's two delegations, the origin's and the hop's, or `None` if the frame is malformed.
         let mentions = mentions(&frame);
         self.auditor.require(mentions.is_some(), "a malformed link frame was sent");
-        mentions.into_iter().flatten().for_each(|mention| self.check_mention(mention, now));
-        self.auditor.require(self.table.entries() <= self.capacity, "a sender's table exceeded its size");
+        for Mention { digest, stamp } in mentions.into_iter().flatten() {
+            if !self.uses.contains(digest) && self.uses.len() >= self.capacity {
+                self.evict();
+            }
+            if self.maybe_evicted.remove(&digest) && stamp.is_some() {
+                self.lease_ends_ns.remove(&digest);
+            }
+            self.uses.touch(digest, now);
+            let is_leased = self.lease_ends_ns.get(&digest).is_some_and(|end| now.0 <= *end);
+            let expected = if is_leased { None } else { Some(now) };
+            self.auditor.compare("a sent delegation's stamp (none for a reference)", stamp, expected);
+        }
+        self.auditor.compare("the size of the sender's table", self.table.entries(), self.uses.len());
         frame
     }
 
-    fn check_mention(&self, Mention { digest, stamp }: Mention, now: MonotonicNs) {
-        match stamp {
-            Some(stamp) => self.auditor.compare("a sent delegation's stamp", stamp, now),
-            None => {
-                let is_leased = self.lease_ends_ns.get(&digest).is_some_and(|end| now.0 <= *end);
-                self.auditor.require(is_leased, "a reference was sent without a lease");
-            }
+    fn evict(&mut self) {
+        let Some(&(oldest_use, _)) = self.uses.by_time.first() else { return };
+        let oldest = self.uses.by_time.iter().take_while(|(last_use, _)| *last_use == oldest_use);
+        match Vec::from_iter(oldest.map(|(_, digest)| *digest)).as_slice() {
+            [only] => _ = self.lease_ends_ns.remove(only),
+            several => self.maybe_evicted.extend(several),
         }
+        self.uses.evict_oldest();
     }
 
     /// Applies the receiver's answer about an inline delegation.
@@ -68,37 +91,14 @@ impl CheckedSentReferences {
         match *answer {
             // The receiver had no room for it.
             Answer::Disclaimed { digest } => _ = self.lease_ends_ns.remove(&digest),
-            // A stamp from the future is false.
+            // A stamp from the future is false, and an evicted delegation gets no lease.
             Answer::Known { stamp, .. } if stamp > now => {}
+            Answer::Known { digest, .. }
+                if !self.uses.contains(digest) && !self.maybe_evicted.contains(&digest) => {}
             Answer::Known { digest, stamp } => {
                 let end = self.lease_ends_ns.entry(digest).or_default();
                 *end = stamp.0.saturating_add(LEASE_NS).max(*end);
             }
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::protections::streams::conformance::audit::{Component, violated_by};
-
-    #[test]
-    fn only_a_reference_needs_a_lease() {
-        let digest = DelegationDigest([1; 20]);
-        for (now_ns, is_inline, is_allowed) in [
-            (LEASE_NS, true, true),
-            (LEASE_NS, false, true),
-            (LEASE_NS + 1, true, true),
-            (LEASE_NS + 1, false, false),
-        ] {
-            let violated = violated_by(Component::References, |auditor| {
-                let mut sender = CheckedSentReferences::new(1, auditor);
-                sender.answered(&Answer::Known { digest, stamp: MonotonicNs(0) }, MonotonicNs(0));
-                let now = MonotonicNs(now_ns);
-                sender.check_mention(Mention { digest, stamp: is_inline.then_some(now) }, now);
-            });
-            assert_eq!(violated.is_empty(), is_allowed, "{now_ns} {is_inline}");
         }
     }
 }
