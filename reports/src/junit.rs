@@ -6,10 +6,12 @@
 
 use crate::failure::{Exit, Failure, block, exit, known_block};
 use crate::format::reserve_unique_name;
+use crate::page::Additions;
 use crate::report::{Report, ScenarioFacts};
 use crate::text::replace_invalid_xml_characters;
 use maud::html;
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// The line width of a failure's text.
 const WIDTH: usize = 100;
@@ -17,19 +19,25 @@ const WIDTH: usize = 100;
 /// XML cannot hold ANSI escape sequences.
 const USE_COLOUR: bool = false;
 
-/// The test case of a scenario or another group of checks that passed.
-struct PassedCase {
+/// A scenario, or another group of checks.
+struct Group<'r> {
     class: &'static str,
-    name: String,
-    estimated_ms: u128,
+    name: &'r str,
+    has_passed: bool,
+    time_ms: u128,
 }
 
 /// Renders `junit.xml`, with a test case for each scenario and each other group of checks that passed, and
-/// one for each cause of failure. Each of the `known` failures is a skipped case.
-pub(crate) fn junit(report: &Report<'_>, known: &[Failure]) -> String {
+/// one for each cause of failure. Each known failure is a skipped case.
+pub(crate) fn junit(report: &Report<'_>, additions: &Additions<'_>) -> String {
+    let known = additions.known;
     let unfinished = unfinished_command(report);
     let mut taken_names = BTreeSet::new();
-    let passed = passed_cases(report, &mut taken_names);
+    let (passed, others): (Vec<_>, Vec<_>) =
+        groups(report, additions).into_iter().partition(|group| group.has_passed);
+    let passed = Vec::from_iter(
+        passed.iter().map(|group| (reserve_unique_name(&mut taken_names, group.name.to_owned()), group)),
+    );
     let mut causes = Vec::new();
     for failure in report.failures.iter().chain(&unfinished) {
         causes.push((reserve_unique_name(&mut taken_names, failure.what.clone()), failure));
@@ -41,16 +49,15 @@ pub(crate) fn junit(report: &Report<'_>, known: &[Failure]) -> String {
     let errors = causes.len() - failures;
     let tests = passed.len() + causes.len() + known.len();
 
-    // The causes share the real time that the passed cases leave over.
-    let elapsed_ms = report.real.as_millis();
-    let passed_ms: u128 = passed.iter().map(|case| case.estimated_ms).sum();
-    let time = seconds(elapsed_ms);
-    let time_per_cause = seconds((elapsed_ms - passed_ms) / causes.len().max(1) as u128);
+    // The causes share the time of the groups that did not pass.
+    let others_ms: u128 = others.iter().map(|group| group.time_ms).sum();
+    let time_per_cause = seconds(others_ms / causes.len().max(1) as u128);
+    let time = seconds(report.real.as_millis());
     let xml = html! {
         testsuites tests=(tests) failures=(failures) errors=(errors) time=(time) { "\n"
             testsuite name="groundhog" tests=(tests) failures=(failures) errors=(errors) skipped=(known.len()) time=(time) { "\n"
-                @for case in passed {
-                    testcase classname=(case.class) name=(case.name) time=(seconds(case.estimated_ms)) {} "\n"
+                @for (name, group) in passed {
+                    testcase classname=(group.class) name=(name) time=(seconds(group.time_ms)) {} "\n"
                 }
                 @for (name, failure) in causes {
                     testcase classname="groundhog.failure" name=(name) time=(time_per_cause) {
@@ -84,25 +91,26 @@ fn unfinished_command(report: &Report<'_>) -> Option<Failure> {
     is_interim.then(|| Failure::new(report.exit, "the command", description))
 }
 
-/// A case for each group of checks and each scenario that passed. Adds their names to `taken_names`.
-fn passed_cases(report: &Report<'_>, taken_names: &mut BTreeSet<String>) -> Vec<PassedCase> {
-    let mut unique_name = |name: &str| reserve_unique_name(taken_names, name.to_owned());
-    let mut passed = Vec::new();
-    for part in report.parts.iter().filter(|part| part.verdict == Exit::Passed) {
-        passed.push(PassedCase { class: "groundhog", name: unique_name(part.what), estimated_ms: 0 });
+fn groups<'r>(report: &Report<'r>, additions: &Additions<'_>) -> Vec<Group<'r>> {
+    let mut groups = Vec::new();
+    for (index, part) in report.parts.iter().enumerate() {
+        let time_ms = additions.part_times.get(index).map_or(0, Duration::as_millis);
+        let has_passed = part.verdict == Exit::Passed;
+        groups.push(Group { class: "groundhog", name: part.what, has_passed, time_ms });
     }
-    for scenario in report.scenarios.iter().filter(|scenario| scenario.exit() == Exit::Passed) {
-        passed.push(PassedCase {
+    for (index, scenario) in report.scenarios.iter().enumerate() {
+        let measured = additions.scenario_times.get(index);
+        groups.push(Group {
             class: "groundhog.scenario",
-            name: unique_name(scenario.totals.scenario.as_str()),
-            estimated_ms: estimated_ms(report, scenario),
+            name: &scenario.totals.scenario,
+            has_passed: scenario.exit() == Exit::Passed,
+            time_ms: measured.map_or_else(|| estimated_ms(report, scenario), Duration::as_millis),
         });
     }
-    passed
+    groups
 }
 
-/// Scenarios run interleaved on all cores, so the elapsed time is divided among them by their number of
-/// events.
+/// Divides the elapsed time by the number of events, for a caller that has measured nothing else.
 fn estimated_ms(report: &Report<'_>, scenario: &ScenarioFacts) -> u128 {
     let events: u128 = report.scenarios.iter().map(|scenario| u128::from(scenario.totals.events)).sum();
     report.real.as_millis() * u128::from(scenario.totals.events) / events.max(1)

@@ -1,7 +1,7 @@
 //! The input of all renderers, and the evaluation of coverage targets.
 
 use crate::failure::{Exit, Failure};
-use crate::format::count;
+use crate::format::{count, counted, first_of};
 use crate::totals::Totals;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
@@ -38,6 +38,26 @@ impl Report<'_> {
     pub fn seeds_and_passed(&self) -> (u64, u64) {
         let all_totals = || self.scenarios.iter().map(|scenario| &scenario.totals);
         (all_totals().map(|totals| totals.seeds).sum(), all_totals().map(|totals| totals.passed).sum())
+    }
+
+    /// Such as `3 of 20 seeds passed`. Seeds with a known failure have a count of their own.
+    pub(crate) fn describe_passed_seeds(&self) -> String {
+        let (seeds, passed) = self.seeds_and_passed();
+        let known = self.scenarios.iter().map(|scenario| scenario.totals.seeds_with_known_failure()).sum();
+        let seeds = counted(seeds, "seed");
+        match known {
+            0 => format!("{} of {seeds} passed", count(passed)),
+            _ => format!("{seeds}: {} with a known failure, {} passed", count(known), count(passed)),
+        }
+    }
+
+    /// Names the scenarios in which most seeds had a known failure, if there are any.
+    pub(crate) fn describe_hardly_tested(&self) -> Option<String> {
+        let all_totals = self.scenarios.iter().map(|scenario| &scenario.totals);
+        let hardly_tested = all_totals.filter(|totals| totals.seeds_with_known_failure() > totals.seeds / 2);
+        let names = Vec::from_iter(hardly_tested.map(|totals| totals.scenario.as_str()));
+        let reason = "Most seeds had a known failure, which can stop a check and so hide a new failure";
+        (!names.is_empty()).then(|| format!("Hardly tested: {}. {reason}.", first_of(&names, 10)))
     }
 }
 

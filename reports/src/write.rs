@@ -3,7 +3,7 @@
 
 use crate::compare::{Comparison, Side};
 use crate::curves::Sizing;
-use crate::failure::{Exit, Failure};
+use crate::failure::Exit;
 use crate::folder::{CHECKPOINTS, PLAN, ReportError, SUMMARY, write_files};
 use crate::format::hex;
 use crate::histograms::histograms;
@@ -61,7 +61,7 @@ pub fn write_with(
     if !histograms.is_empty() {
         write_files(&folder.join("histograms"), &histograms)?;
     }
-    let mut attachments = machine_readable_files(report, additions.known);
+    let mut attachments = machine_readable_files(report, additions);
     if let Some((log, _)) = additions.messages {
         let description = "what became of each message, and why";
         attachments.push(Attachment { name: "messages.csv", description, content: messages_csv(log) });
@@ -79,7 +79,7 @@ pub fn write_with(
 }
 
 /// The files that accompany the HTML report, each with the description that the report gives for it.
-fn machine_readable_files(report: &Report<'_>, known: &[Failure]) -> Vec<Attachment> {
+fn machine_readable_files(report: &Report<'_>, additions: &Additions<'_>) -> Vec<Attachment> {
     let plan = report.run.map(|(plan, _)| plan.to_json());
     let to_hex_lines =
         |checkpoints: &[[u8; 8]]| checkpoints.iter().map(|digest| hex(digest) + "\n").collect();
@@ -91,8 +91,8 @@ fn machine_readable_files(report: &Report<'_>, known: &[Failure]) -> Vec<Attachm
         (PLAN, "all actions and faults of this run; the input of groundhog replay", plan),
         (CHECKPOINTS, checkpoints_note, checkpoints),
         ("trace.json", "all events of the run; open it at ui.perfetto.dev", report.trace.map(str::to_owned)),
-        (SUMMARY, "all results and metrics as JSON", Some(summary_with_known(report, known))),
-        ("junit.xml", "the verdicts as JUnit XML, for CI", Some(junit(report, known))),
+        (SUMMARY, "all results and metrics as JSON", Some(summary_with_known(report, additions.known))),
+        ("junit.xml", "the verdicts as JUnit XML, for CI", Some(junit(report, additions))),
     ];
     let mut attachments = Vec::new();
     for (name, description, content) in candidates {

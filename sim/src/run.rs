@@ -10,7 +10,7 @@ pub use crate::compat::renamed::run::*;
 #[doc(hidden)]
 pub use crate::compat::paths::run::*;
 
-use crate::executor::Runtime;
+use crate::executor::{Runtime, progress};
 use crate::invariants::of_world::{DELIVERS, LASTING, READY};
 use crate::invariants::{Explanation, InvariantKind, InvariantSelection};
 use crate::ledger::LedgerOptions;
@@ -290,7 +290,9 @@ fn run_on_thread(
     let thread = std::thread::Builder::new().name(THREAD_NAME.to_owned());
     // The panic hook stores the panics of threads with this name, for `last_panic`.
     install_panic_hook();
+    let callers_progress = progress::of_this_thread();
     let spawned = thread.spawn(move || {
+        progress::report_to(callers_progress);
         let result = std::panic::catch_unwind(AssertUnwindSafe(|| {
             simulate(plan, options, nondeterminism, inquiry, logs)
         }));

@@ -24,6 +24,9 @@ fn is_metric(id: &str) -> bool {
 /// The id of the metric that counts seeds without a delivered message.
 const NOTHING_DELIVERED: &str = "nothing-delivered";
 
+/// The id of the metric that counts seeds whose violations an older build has too.
+const KNOWN_FAILURES: &str = "known-failures";
+
 impl Totals {
     /// The entries of `figures` that are metrics.
     pub(crate) fn metrics(&self) -> impl Iterator<Item = (&'static str, &FigureTotal)> {
@@ -87,17 +90,35 @@ impl Totals {
 
     /// The number of seeds that violated no invariant but delivered no message, and so checked nothing.
     pub(crate) fn seeds_without_delivery(&self) -> u64 {
-        match self.figures.get(NOTHING_DELIVERED).map(|total| &total.figure.shape) {
+        self.counted_seeds(NOTHING_DELIVERED)
+    }
+
+    /// Counts this seed as one that checked nothing.
+    pub(crate) fn record_seed_without_delivery(&mut self) {
+        self.count_seed(NOTHING_DELIVERED, "Seeds that delivered nothing");
+    }
+
+    /// The number of seeds whose violations an older build has too.
+    pub(crate) fn seeds_with_known_failure(&self) -> u64 {
+        self.counted_seeds(KNOWN_FAILURES)
+    }
+
+    /// Counts this seed as one of those.
+    #[doc(hidden)]
+    pub fn record_known_failure(&mut self) {
+        self.count_seed(KNOWN_FAILURES, "Seeds with a known failure");
+    }
+
+    fn counted_seeds(&self, id: &str) -> u64 {
+        match self.figures.get(id).map(|total| &total.figure.shape) {
             Some(Shape::Counts(counts)) => counts.values().sum(),
             _ => 0,
         }
     }
 
-    /// Counts this seed as one that checked nothing.
-    pub(crate) fn record_seed_without_delivery(&mut self) {
-        let counts = Shape::Counts([("seeds", 1)].into());
-        let figure = Figure::new("Seeds that delivered nothing", "seeds", counts);
-        self.figures.insert(NOTHING_DELIVERED, FigureTotal { figure, seed: None });
+    fn count_seed(&mut self, id: &'static str, title: &'static str) {
+        let figure = Figure::new(title, "seeds", Shape::Counts([("seeds", 1)].into()));
+        self.figures.insert(id, FigureTotal { figure, seed: None });
     }
 }
 

@@ -58,10 +58,17 @@ pub(super) fn of_scenarios(scenarios: &[ScenarioFacts]) -> Markup {
         let sum: u128 = scenarios.iter().map(|scenario| field(&scenario.totals)).sum();
         u64::try_from(sum).unwrap_or(u64::MAX)
     };
-    let passed = scenarios.iter().filter(|scenario| scenario.exit() == Exit::Passed).count();
+    let (with_known, passed): (Vec<_>, Vec<_>) = scenarios
+        .iter()
+        .filter(|scenario| scenario.exit() == Exit::Passed)
+        .partition(|scenario| scenario.totals.seeds_with_known_failure() > 0);
+    let remark = match with_known.len() {
+        0 => "passed".to_owned(),
+        known => format!("passed, and {known} had a known failure"),
+    };
     let events = counted(total(|totals| totals.events.into()), "event");
     let mut headlines = vec![
-        Headline::new("Scenarios", format!("{passed} of {}", scenarios.len()), "passed"),
+        Headline::new("Scenarios", format!("{} of {}", passed.len(), scenarios.len()), remark),
         Headline::new("Simulated", simulated(total(|totals| totals.covered_ns / 1_000_000)), events),
     ];
     headlines

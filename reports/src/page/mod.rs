@@ -21,7 +21,7 @@ mod search;
 use crate::VERSION;
 use crate::curves::Sizing;
 use crate::failure::{Exit, Failure, worst_first};
-use crate::format::{count, counted, file_stem, hex, real, reserve_unique_name};
+use crate::format::{counted, file_stem, hex, real, reserve_unique_name};
 use crate::history::NightlyRun;
 use crate::plot::{self, Charts};
 use crate::report::{Report, Run, ScenarioFacts};
@@ -40,6 +40,7 @@ use maud::{Markup, html};
 pub(crate) use search::{search_page, table_page};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// A file next to the HTML report, which the report lists.
 pub(crate) struct Attachment {
@@ -65,6 +66,12 @@ pub struct Additions<'a> {
     pub known: &'a [Failure],
     /// The messages of a single run, and the command that follows one of them.
     pub messages: Option<(&'a MessageLog, messages::FollowCommand<'a>)>,
+    /// The real time of all runs of each scenario, in the order of [`Report::scenarios`].
+    pub scenario_times: &'a [Duration],
+    /// The real time of each of [`Report::parts`], in their order.
+    pub part_times: &'a [Duration],
+    /// Further run details, each with its name.
+    pub details: &'a [(&'static str, String)],
 }
 
 /// A heading and its content.
@@ -110,7 +117,7 @@ pub(crate) fn report_page(
         chapters.insert(index, ("Who fared worst", nodes::chapter(log)));
         chapters.insert(index + 1, ("Single messages", messages::chapter(log, command)));
     }
-    chapters.push(("Run details", run_details(report, attachments)));
+    chapters.push(("Run details", run_details(report, additions, attachments)));
     let mut anchored_chapters: Vec<(String, &str, Markup)> = Vec::new();
     for (title, body) in chapters {
         let id = reserve_unique_name(&mut taken_ids, file_stem(title).to_lowercase());
@@ -128,6 +135,7 @@ pub(crate) fn report_page(
                 several => (headline::of_scenarios(several)),
             }
             (failures(&other_failures, timelines))
+            @if let Some(warning) = report.describe_hardly_tested() { p { (warning) } }
             @if !additions.known.is_empty() { (known_failures(additions.known)) }
             @if let [scenario] = report.scenarios { (effects::table(&scenario.totals, report.run)) }
             nav aria-label="Contents" {
@@ -212,7 +220,7 @@ fn folded_scenarios(all: &[ScenarioFacts], taken_ids: &mut BTreeSet<String>, cha
 }
 
 /// The command, version and real time, and a list of the other output files.
-fn run_details(report: &Report<'_>, attachments: &[Attachment]) -> Markup {
+fn run_details(report: &Report<'_>, additions: &Additions<'_>, attachments: &[Attachment]) -> Markup {
     let mut entries = vec![("Command", html! { code { (report.command) } })];
     if let Some((plan, outcome)) = report.run {
         entries.push(("Schedule seed", html! { (plan.schedule_seed) }));
@@ -220,6 +228,7 @@ fn run_details(report: &Report<'_>, attachments: &[Attachment]) -> Markup {
     }
     entries.push(("Version", html! { "Groundhog " (VERSION) }));
     entries.push(("Real time", html! { (real(report.real)) " elapsed" }));
+    entries.extend(additions.details.iter().map(|(name, text)| (*name, html! { (text) })));
     html! {
         (facts(&entries))
         h3 { "Output files" }
@@ -252,8 +261,7 @@ fn explain_verdict(report: &Report<'_>) -> String {
     if let Some(run) = report.run {
         return explain_run_verdict(run, &report.scenarios[0].totals);
     }
-    let (seeds, passed) = report.seeds_and_passed();
-    format!("{} of {} passed", count(passed), counted(seeds, "seed"))
+    report.describe_passed_seeds()
 }
 
 fn explain_run_verdict((plan, outcome): Run<'_>, totals: &Totals) -> String {

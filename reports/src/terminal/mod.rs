@@ -116,6 +116,9 @@ fn campaign_summary(
             counted(adjusted as u64, "scenario")
         ));
     }
+    if let Some(warning) = report.describe_hardly_tested() {
+        writer.paragraph(&warning);
+    }
     writer.finish(report.exit, &(describe_campaign_seeds(report) + &real_time_suffix(report)))
 }
 
@@ -126,6 +129,10 @@ fn describe_scenario_seeds(totals: &Totals) -> String {
     }
     let suffix = if totals.passed < totals.seeds { " passed" } else { "" };
     let mut text = format!("{} of {}{suffix}", count(totals.passed), counted(totals.seeds, "seed"));
+    let known = totals.seeds_with_known_failure();
+    if known > 0 {
+        text += &format!(", {} with a known failure", count(known));
+    }
     let without_delivery = totals.seeds_without_delivery();
     if without_delivery > 0 {
         text += &format!(", but {} delivered nothing", count(without_delivery));
@@ -156,6 +163,9 @@ fn describe_campaign_seeds(report: &Report<'_>) -> String {
     }
     if report.exit == Exit::NothingChecked {
         return format!("{total} ran");
+    }
+    if report.scenarios.iter().any(|scenario| scenario.totals.seeds_with_known_failure() > 0) {
+        return report.describe_passed_seeds();
     }
     let suffix = if passed < seeds { " passed" } else { "" };
     format!("{} of {total}{suffix}", count(passed))

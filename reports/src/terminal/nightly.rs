@@ -39,9 +39,8 @@ pub fn terminal_nightly_with_known(
             writer.verdict_row(&indented_name, scenario.exit(), &describe_scenario_seeds(totals));
         }
     }
-    if !known.is_empty() {
-        let failures = counted(known.len() as u64, "known failure");
-        writer.paragraph(&format!("The runs of {failures} do not count as passed, and change no verdict."));
+    if let Some(warning) = report.describe_hardly_tested() {
+        writer.paragraph(&warning);
     }
     let description = format!("nightly run{}; -v prints each scenario", real_time_suffix(report));
     if report.failures.is_empty() {
@@ -62,17 +61,13 @@ fn describe_nightly_seeds(report: &Report<'_>) -> String {
         "no seed completed".to_owned()
     } else if scenarios_skipped > 0 {
         let skipped = counted(scenarios_skipped as u64, "scenario");
-        format!("no seed of {skipped}; elsewhere {}", describe_passed(passed, seeds))
+        format!("no seed of {skipped}; elsewhere {}", report.describe_passed_seeds())
     } else if passed < seeds {
-        describe_passed(passed, seeds)
+        report.describe_passed_seeds()
     } else if unchecked > 0 {
         format!("{unchecked} of {} delivered nothing", counted(scenarios_run as u64, "scenario"))
     } else {
         let scenarios = counted(scenarios_run as u64, "scenario");
         format!("{} of {}, {scenarios}", count(passed), counted(seeds, "seed"))
     }
-}
-
-fn describe_passed(passed: u64, seeds: u64) -> String {
-    format!("{} of {} passed", count(passed), counted(seeds, "seed"))
 }

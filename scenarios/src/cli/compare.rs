@@ -6,7 +6,6 @@
 
 use crate::compat::plan_for_version;
 use crate::runner::campaign::check::{self, OlderBuild};
-use crate::runner::campaign::monitor::Limits;
 use crate::runner::deliveries::{self, Finding};
 use crate::runner::exit::{claim_folder, exit_on_interrupt, is_within, print_failures, with_verdict};
 use crate::support::invocation::{command, current_command_line};
@@ -62,7 +61,7 @@ fn compare_plan(arguments: &Arguments, program: &Path) -> Result<Exit> {
     }
     let plan = targets::read_plan(&path)?;
     version_of(program)?;
-    let older = OlderBuild::new(program, Limits::NONE.max_run_time())?;
+    let older = OlderBuild::new(program, /* watchdog */ None)?;
     if older.adapted(&plan).is_some() {
         text::err("note: the older build cannot fetch mail at a boot, so neither does in this comparison\n");
     }

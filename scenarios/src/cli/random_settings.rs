@@ -10,6 +10,7 @@ use crate::runner::seed_list::{SEEDS_PER_DAY, Shard};
 use crate::runner::triage::Phase;
 use crate::support::Result;
 use crate::support::arguments::parse_bug;
+use crate::support::clock::Instant;
 use crate::support::durations::YEAR;
 use crate::support::external::with_program;
 use crate::support::invocation::command;
@@ -21,7 +22,6 @@ use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure, counted, exit};
 use groundhog_sim::protection;
 use std::sync::Mutex;
-use std::time::Instant;
 
 /// The maximum number of runs in a nightly run without `--random-runs`.
 const DEFAULT_NIGHTLY_RUNS: u64 = 10_000;
@@ -167,36 +167,56 @@ pub struct NightlyPhase<'a> {
 }
 
 impl NightlyPhase<'_> {
-    /// Executes this shard's runs, except those that `results` already has from an earlier round or attempt.
-    pub fn run(self, results: &Results<'_>, monitor: &Monitor) {
-        let Self { requested, first_seed, shard, jobs, deadline, comparer, adds_scripts, ends_at_finding } =
-            self;
-        let finished_runs = results.with_random(|tally| tally.runs);
+    /// The seeds of this shard, except those that `results` already has from an earlier phase or attempt.
+    pub fn seeds(&self, results: &Results<'_>) -> impl Iterator<Item = u64> + Clone + Send + use<> {
+        let Self { requested, first_seed, shard, adds_scripts, .. } = *self;
+        let used_seeds = results.with_random(|tally| tally.started());
         let added_runs = results.with_random(|tally| tally.added_scripts) * u64::from(shard.count);
         let default_runs = if adds_scripts { SEEDS_PER_DAY } else { DEFAULT_NIGHTLY_RUNS + added_runs };
         let indices =
-            (0..requested.unwrap_or(default_runs)).filter(|index| shard.contains_index(*index as usize));
-        let seeds = indices.skip(finished_runs as usize).map(|index| first_seed.wrapping_add(index));
+            (0..requested.unwrap_or(default_runs)).filter(move |index| shard.contains_index(*index as usize));
+        indices.skip(used_seeds as usize).map(move |index| first_seed.wrapping_add(index))
+    }
+
+    /// Executes the runs of all those seeds.
+    pub fn run(self, results: &Results<'_>, monitor: &Monitor) {
+        let began = Instant::now();
+        let seeds = self.seeds(results);
         // Only a requested number of runs can be left incomplete.
-        let remaining = requested.map(|_| seeds.clone().count() as u64);
+        let remaining = self.requested.map(|_| seeds.clone().count() as u64);
         results.with_random(|tally| tally.not_run = remaining.unwrap_or(0));
-        let on_forced_exit = &|| results.finish_early(monitor);
-        let Results { targets, bugs, .. } = *results;
         let progress = Progress::new(remaining, "runs with random settings");
+        let seeds =
+            seeds.take_while(|_| !(self.ends_at_finding && results.delivery_tally().has_unshrunk_finding()));
+        self.run_seeds(seeds, results, monitor, &|| {
+            progress.step(|| results.with_random(|tally| tally.failed_runs()));
+            results.announce_new_failures(&progress);
+            results.write_so_far();
+        });
+        progress.finish();
+        results.add_time_of_part(PHASE, began.elapsed());
+    }
+
+    /// Calls `on_result` for each run that it has added to `results`.
+    pub fn run_seeds(
+        &self,
+        seeds: impl Iterator<Item = u64> + Send,
+        results: &Results<'_>,
+        monitor: &Monitor,
+        on_result: &(dyn Fn() + Sync),
+    ) {
         let runs = RandomRuns {
-            targets,
-            bugs,
+            targets: results.targets,
+            bugs: results.bugs,
             older: results.older.as_ref(),
-            comparer,
-            only_scripts: adds_scripts,
-            jobs,
-            deadline,
+            comparer: self.comparer,
+            only_scripts: self.adds_scripts,
+            jobs: self.jobs,
+            deadline: self.deadline,
             monitor,
-            on_forced_exit,
+            on_forced_exit: &|| results.finish_early(monitor),
             command: |words| with_program(command(words)),
         };
-        let seeds =
-            seeds.take_while(|_| !(ends_at_finding && results.delivery_tally().has_unshrunk_finding()));
         runs.run(seeds, |seed, _repeat_command, verdict, reach| {
             if let Verdict::Violated(run) = &verdict {
                 results.triage(Phase::RandomSettings).record(&run.judgement, &run.plan, run.failure.clone());
@@ -204,12 +224,9 @@ impl NightlyPhase<'_> {
             results.with_random(|tally| {
                 tally.record(seed, verdict);
                 tally.reach.merge(reach);
-                tally.added_scripts += u64::from(adds_scripts);
+                tally.added_scripts += u64::from(self.adds_scripts);
             });
-            progress.step(|| results.with_random(|tally| tally.failed_runs()));
-            results.announce_new_failures(&progress);
-            results.write_so_far();
+            on_result();
         });
-        progress.finish();
     }
 }

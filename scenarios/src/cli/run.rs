@@ -19,6 +19,7 @@ use crate::runner::shrinking::Budget;
 use crate::support::Result;
 use crate::support::arguments::parse_nondeterminism;
 use crate::support::catalogue::{self, scenario_of};
+use crate::support::clock::Instant;
 use crate::support::durations::{YEAR, parse_real_time};
 use crate::support::external::with_program;
 use crate::support::invocation::{command, passed_options};
@@ -37,7 +38,7 @@ use groundhog_sim::run::Nondeterminism;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 #[derive(Args)]
 #[command(arg = crate::runner::options::shrink_for())]
@@ -285,7 +286,7 @@ pub fn main_with_survey(arguments: &Arguments, survey_budget: Option<u64>) -> Re
         // The survey has its own monitor, so that exceeding a limit ends only the survey.
         let survey_monitor = Monitor::new(arguments.limits);
         let stop = Arc::new(AtomicBool::new(false));
-        let end = Instant::now() + arguments.limits.max_run_time().min(YEAR);
+        let end = Instant::now() + arguments.limits.watchdog().time().min(YEAR);
         survey_monitor.enforce_limits(&on_forced_exit, || {
             survey_monitor.run_until(end, &stop, &on_forced_exit, || {
                 results.survey(seeds.first, budget, &arguments.require, &stop)

@@ -11,6 +11,7 @@ use crate::runner::self_test::{Case, Controls, SEARCH_SPACING, SelfTestConfig, t
 use crate::support::Result;
 use crate::support::arguments::parse_bug;
 use crate::support::catalogue::{SEEDS, scenario_of};
+use crate::support::clock::Instant;
 use crate::support::invocation::{command, passed_options};
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
@@ -22,7 +23,7 @@ use std::fmt::Write;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 #[derive(Args)]
 #[command(arg = crate::runner::options::shrink_for())]

@@ -19,6 +19,7 @@ pub mod options;
 pub mod random_settings;
 pub mod recording;
 pub mod results;
+pub mod rule;
 pub mod scratch_directory;
 pub mod seed_list;
 pub mod self_test;

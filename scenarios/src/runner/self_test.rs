@@ -9,6 +9,7 @@ use crate::runner::shrinking::{self, Budget};
 use crate::runner::triage::{Judgement, Triage};
 use crate::support::Result;
 use crate::support::catalogue::scenario_of;
+use crate::support::clock::Instant;
 use crate::support::external::with_program;
 use crate::support::invocation::command;
 use crate::support::targets::{self, Target};
@@ -25,7 +26,6 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Instant;
 
 /// How soon one invariant detected the bug in each search.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]

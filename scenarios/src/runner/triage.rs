@@ -1,6 +1,6 @@
 //! Collects the runs of a nightly run that violate an invariant, and tells new failures from known ones.
 //!
-//! A violation is *known* if the [`OlderBuild`] violates the same invariant on the same plan, and a run is known if
+//! A violation is *known* if the [`OlderBuild`] violates the same [`Rule`] on the same plan, and a run is known if
 //! all its violations are. Every phase passes each such run to [`Judgement::of`], and then to [`Triage::record`].
 
 use crate::runner::campaign::check::OlderBuild;
@@ -8,6 +8,7 @@ use crate::runner::campaign::signals;
 use crate::runner::deliveries::Comparer;
 use crate::runner::explanation::{mechanism, severity};
 use crate::runner::results::failures::{ShrinkResult, violation_failure};
+use crate::runner::rule::Rule;
 use groundhog_reports::Failure;
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Plan;
@@ -76,7 +77,7 @@ pub enum Novelty {
 #[derive(Clone)]
 pub struct Judgement {
     pub novelty: Novelty,
-    /// The first violation of each invariant, in order of time. Of a new run, only the new ones.
+    /// The first violation of each rule, in order of time. Of a new run, only the new ones.
     pub violations: Vec<Violation>,
     /// Whether the run was checked to its end and violated no outcome invariant, not even a known one.
     kept_outcomes: bool,
@@ -88,15 +89,16 @@ impl Judgement {
         outcome.violations.first()?;
         let mut violated = BTreeSet::new();
         let mut violations = outcome.violations.clone();
-        violations.retain(|violation| violated.insert(violation.invariant));
-        let kept_outcomes = outcome.cut.is_none() && mechanism::are_all(violated.iter().copied());
+        violations.retain(|violation| violated.insert(Rule::of(violation)));
+        let invariants = violations.iter().map(|violation| violation.invariant);
+        let kept_outcomes = outcome.cut.is_none() && mechanism::are_all(invariants);
         let novelty = match older.map(|older| older.violated(plan, outcome.events, max_polls)) {
             None => Novelty::NotCompared,
             Some(Err(_)) if signals::is_interrupted() => Novelty::Interrupted,
             Some(Err(why)) => Novelty::Unanswered(why),
-            Some(Ok(known)) if violated.iter().all(|invariant| known.contains(*invariant)) => Novelty::Known,
+            Some(Ok(known)) if violated.is_subset(&known) => Novelty::Known,
             Some(Ok(known)) => {
-                violations.retain(|violation| !known.contains(violation.invariant));
+                violations.retain(|violation| !known.contains(&Rule::of(violation)));
                 Novelty::New
             }
         };
@@ -129,12 +131,17 @@ impl Judgement {
     }
 }
 
-/// The runs of one phase whose most severe violation is of the same invariant. All are new, or all are known.
+/// The runs of one phase whose most severe violation is of the same rule. All are new, or all are known.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Bucket {
     pub phase: Phase,
     pub is_known: bool,
     pub invariant: &'static str,
+    #[serde(default)]
+    pub rule: Rule,
+    /// The rules that any of the runs violated. The shards of earlier releases have none.
+    #[serde(default)]
+    pub rules: BTreeSet<Rule>,
     pub runs: u64,
     /// The number of runs that violated each invariant.
     pub violated: BTreeMap<&'static str, u64>,
@@ -142,8 +149,8 @@ pub struct Bucket {
 }
 
 impl Bucket {
-    pub const fn key(&self) -> (Phase, bool, &'static str) {
-        (self.phase, self.is_known, self.invariant)
+    pub const fn key(&self) -> (Phase, bool, &'static str, &Rule) {
+        (self.phase, self.is_known, self.invariant, &self.rule)
     }
 
     pub fn folder_prefix(&self) -> String {
@@ -178,11 +185,11 @@ impl Example {
     }
 }
 
-/// The failing runs of all phases. Its size depends on the number of invariants, and not on that of runs.
+/// The failing runs of all phases. Its size depends on the number of rules, and not on that of runs.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(bound(deserialize = "'de: 'static"))]
 pub struct FailingRuns {
-    /// Sorted by key. New failures of new seeds are in the campaign's tally instead.
+    /// Sorted by key. New failures of new seeds are also in the campaign's tally.
     pub buckets: Vec<Bucket>,
     /// The invariants that some run violated only in this build.
     pub new_invariants: BTreeSet<&'static str>,
@@ -199,6 +206,7 @@ impl FailingRuns {
             Err(index) => return self.buckets.insert(index, bucket),
         };
         existing.runs += bucket.runs;
+        existing.rules.extend(bucket.rules);
         for (invariant, runs) in bucket.violated {
             *existing.violated.entry(invariant).or_default() += runs;
         }
@@ -246,22 +254,23 @@ impl Triage<'_> {
             Novelty::New => failing_runs.new_invariants.extend(judgement.invariants()),
             Novelty::Unanswered(why) => {
                 for invariant in judgement.invariants() {
-                    failing_runs.unanswered.entry(invariant).or_insert_with(|| why.clone());
+                    // The choice must not depend on the order in which runs finish.
+                    let kept = failing_runs.unanswered.entry(invariant).or_insert_with(|| why.clone());
+                    *kept = why.min(kept).clone();
                 }
             }
         }
         let is_known = judgement.is_known();
-        if self.phase == Phase::NewSeeds && !is_known {
-            if !judgement.kept_outcomes {
-                failing_runs.beyond_mechanism.extend(judgement.invariants());
-            }
-            return;
+        if self.phase == Phase::NewSeeds && !is_known && !judgement.kept_outcomes {
+            failing_runs.beyond_mechanism.extend(judgement.invariants());
         }
         let origin = (plan.seed, plan.scenario.clone());
         failing_runs.add(Bucket {
             phase: self.phase,
             is_known,
             invariant: judgement.worst().invariant,
+            rule: Rule::of(judgement.worst()),
+            rules: judgement.violations.iter().map(Rule::of).collect(),
             runs: 1,
             violated: judgement.invariants().map(|invariant| (invariant, 1)).collect(),
             example: Example { failure, origin, plan: Some(plan.to_json()), minimal: None, plan_path: None },

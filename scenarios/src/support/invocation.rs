@@ -3,12 +3,13 @@
 //! Failures and reports print a command that repeats them. These functions build it from the way in which
 //! this process was started.
 
+use crate::support::clock::Instant;
 use crate::support::print::escape::starts_command;
 use crate::support::secrets;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Command};
 use std::sync::{LazyLock, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// How cargo runs the command in the repository: the alias in .cargo/config.toml.
 const ALIAS: &str = "cargo groundhog";

@@ -3,6 +3,7 @@
 pub mod arguments;
 pub mod behaviours;
 pub mod catalogue;
+pub mod clock;
 pub mod durations;
 pub mod entries;
 pub mod external;

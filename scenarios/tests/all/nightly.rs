@@ -276,6 +276,11 @@ fn without_times(text: &str) -> String {
         "nightly run, in ",
     ];
     let mut text = text.to_owned();
+    // These run details consist of times.
+    if let Some(start) = text.find("<dt>Workers</dt>") {
+        let length = text[start..].find("</dl>").expect("the list ends");
+        text.replace_range(start..start + length, "");
+    }
     for marker in markers {
         let mut parts: Vec<&str> = text.split(marker).collect();
         for part in &mut parts[1..] {

@@ -48,12 +48,12 @@ fn a_bug_of_both_builds_is_known_in_every_output() {
     let options = format!("handler-rejects --seeds 2 --random-runs 4 --bug {NEW_BUG}");
     let first = nightly(folder, &format!("{options} --history history --commit first"));
     let text = assert_exit(&first, exit::SUCCESS, "KNOWN   registry/handled-once ");
-    assert!(
-        !text.contains("FAILED")
-            && text.contains("0 of 2 seeds passed; no new failure")
-            && !text.contains("hint"),
-        "{text}"
-    );
+    assert!(!text.contains("FAILED") && !text.contains("hint"), "{text}");
+    for phrase in
+        ["2 seeds: 2 with a known failure, 0 passed; no new failure", "Hardly tested: handler-rejects."]
+    {
+        assert!(single_spaced(&text).contains(phrase), "{text}");
+    }
     let keep = text.lines().find_map(|line| line.strip_prefix("  keep ")).expect("a command");
     assert_exit(&run_in_shell_at(folder, keep), exit::SUCCESS, "added");
     assert!(read(folder, "out/nightly/report.html").contains("<h2>KNOWN <code>registry/handled-once"));
@@ -84,7 +84,8 @@ fn a_second_bug_of_the_same_invariant_is_new_and_comes_first() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     write_older_without(folder, NEW_BUG);
-    let output = nightly(folder, &format!("registry-full --seeds 3 --bug {OLD_BUG} --bug {NEW_BUG}"));
+    let output =
+        nightly(folder, &format!("registry-full --seeds 3 --random-runs 6 --bug {OLD_BUG} --bug {NEW_BUG}"));
     let text = assert_exit(&output, exit::FAILED, "new because");
     assert!(text.rfind("FAILED   registry/") < text.find("KNOWN   registry/"), "{text}");
     // The minimal case shows the new bug, and not the old one.
@@ -97,6 +98,18 @@ fn a_second_bug_of_the_same_invariant_is_new_and_comes_first() {
     assert!(
         !stdout(&groundhog_in(folder, &["replay", "old.json"])).contains("FAILED   registry/handled-once")
     );
+}
+
+#[test]
+fn another_rule_of_a_known_invariant_is_new_and_names_the_last_good_commit() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let options = format!("handler-rejects --seeds 1 --bug {NEW_BUG} --history history --commit");
+    write_older_without(folder, OLD_BUG);
+    assert_exit(&nightly(folder, &format!("{options} good")), exit::SUCCESS, "KNOWN");
+    write_older(folder, &format!("'{THIS_BUILD}' \"$@\" | sed -u 's/ again / too late /g'"));
+    let text = assert_exit(&nightly(folder, &format!("{options} bad")), exit::FAILED, "new because");
+    assert!(text.lines().any(|line| line.starts_with("  last good") && line.ends_with(", good")), "{text}");
 }
 
 #[test]

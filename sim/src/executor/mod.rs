@@ -8,6 +8,7 @@
 mod on_madsim;
 #[cfg(not(madsim))]
 mod portable;
+pub mod progress;
 
 #[cfg(madsim)]
 use on_madsim as selected;

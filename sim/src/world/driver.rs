@@ -29,6 +29,7 @@ const NODES_PER_PRUNE_BATCH: usize = 100;
 pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -> Option<Cut> {
     let ready_tasks = shared.with(|world| Arc::clone(&world.tasks.ready));
     let batches_per_prune = shared.with(|world| world.nodes.len()).div_ceil(NODES_PER_PRUNE_BATCH);
+    let progress = executor::progress::of_this_thread();
     let mut batches: usize = 0;
     let mut entries_in_batch: u64 = 0;
     // What `Instant` and `SystemTime` show to node code, if the executor simulates them.
@@ -47,6 +48,7 @@ pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -
             }
             (world.now(), world.end.has_come)
         });
+        progress.store(now.0, Ordering::Relaxed);
         let is_batch_full = entries_in_batch >= ENTRIES_PER_BATCH;
         if is_batch_full && stop.load(Ordering::Relaxed) {
             // `process_instant` may have stopped early, and the tasks of an unfinished instant must not run.

@@ -8,6 +8,7 @@ use super::sweeps::unfinished_run;
 use crate::runner::campaign::pool;
 use crate::runner::corpus::RegressionCase;
 use crate::runner::triage::{Judgement, Phase};
+use crate::support::clock::Instant;
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
 use groundhog_reports::{Exit, Failure, Part, counted, exit};
@@ -20,7 +21,6 @@ use groundhog_sim::units::NodeId;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
 
 /// The name of the phase in the report.
 const CASE_SWEEPS: &str = "case sweeps";
@@ -102,7 +102,7 @@ impl Worker<'_> {
             let result = self.run_turn(*turn, cases, &remaining, &stop);
             (result, stop.load(Ordering::Relaxed))
         };
-        self.run_until(deadline, &stop, || {
+        self.run_part(CASE_SWEEPS, deadline, &stop, || {
             pool::run(
                 self.jobs(),
                 std::iter::from_fn(next_turn_with_work),

@@ -4,7 +4,7 @@
 //! after the last. It has no work if its row is already there, which happens when a run is resumed and all
 //! its saved rows had passed.
 
-use super::costs::{self, Item, Pace};
+use super::costs::{self, Item};
 use super::phases::{Turn, Worker};
 use crate::cli::self_test;
 use crate::runner::campaign::monitor::OnForcedExit;
@@ -13,13 +13,14 @@ use crate::runner::self_test::{Case, Controls, SEEDS_FOR_RAREST_BUG, SelfTestCon
 use crate::runner::slowdowns::{self, FixedSeeds, Measurements};
 use crate::runner::triage::Phase;
 use crate::support::arguments::parse_bug;
+use crate::support::clock::Instant;
 use crate::support::invocation::command;
 use crate::support::print::progress::Progress;
 use crate::support::simulate::RunSettings;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure, Part, exit, first_of};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The name of the self-test among the parts of a nightly report.
 const SELF_TEST_PART: &str = "injected bugs detected";
@@ -89,7 +90,7 @@ impl RegressionCases {
                 progress.step(/* failures */ || 0)
             })
         };
-        let results = worker.run_until(turn.deadline, &run_settings.stop, check);
+        let results = worker.run_part(corpus::PART, turn.deadline, &run_settings.stop, check);
         progress.finish();
         self.results.get_or_insert_default().add(results);
         self.spent += began.elapsed();
@@ -126,10 +127,10 @@ impl BaselineChecks {
         let shard_targets = worker.arguments.shard.select(&Vec::from_iter(0..targets.len()));
         let (seeds_by_target, missing) =
             slowdowns::baseline_seeds(targets, &shard_targets, &worker.baselines);
-        let item = |(index, _seeds): &FixedSeeds| {
+        let item = |(index, seeds): &FixedSeeds| {
             let target = &targets[*index];
             let events = worker.baselines.for_target(target).and_then(|baseline| baseline.number("events"));
-            Item { target: *index, name: target.scenario_name().to_owned(), events }
+            Item { target: *index, name: target.scenario_name().to_owned(), events, runs: seeds.len() as u64 }
         };
         let mut items: Vec<Item> = seeds_by_target.iter().map(item).collect();
         costs::sort_by_cost(&mut items);
@@ -147,8 +148,8 @@ impl BaselineChecks {
         &self.items
     }
 
-    pub fn run(&mut self, worker: &Worker<'_>, turn: Turn<'_>, pace: Pace) {
-        let items = pace.that_fit(turn.take(&mut self.waiting, |item| &item.name), turn.deadline);
+    pub fn run(&mut self, worker: &Worker<'_>, turn: Turn<'_>) {
+        let items = worker.pace().that_fit(turn.take(&mut self.waiting, |item| &item.name), turn.deadline);
         let seeds_of =
             |item: &Item| self.seeds_by_target.iter().find(|(target, _)| *target == item.target).cloned();
         let seeds: Vec<_> = items.iter().filter_map(seeds_of).collect();
@@ -161,7 +162,7 @@ impl BaselineChecks {
         let measure =
             || slowdowns::measure(targets, &seeds, worker.jobs(), &run_settings, worker.monitor, triage);
         let Measurements { finished, trends, violating, failures } =
-            worker.run_until(turn.deadline, &run_settings.stop, measure);
+            worker.run_part(slowdowns::PART, turn.deadline, &run_settings.stop, measure);
         self.measurements.finished.extend(finished);
         self.measurements.trends.extend(trends);
         self.measurements.violating.extend(violating);
@@ -169,9 +170,9 @@ impl BaselineChecks {
     }
 
     /// Adds the phase's row to the report, and estimates the time that all baselines need.
-    pub fn report(self, worker: &Worker<'_>, pace: Pace) -> Option<Duration> {
+    pub fn report(self, worker: &Worker<'_>) -> Option<Duration> {
         let Self { items, missing, measurements, .. } = self;
-        let estimate = pace.time_for(&items);
+        let estimate = worker.pace().time_for(&items);
         if items.is_empty() && missing.is_none() {
             return estimate;
         }
@@ -239,7 +240,8 @@ impl SelfTest {
         let began = Instant::now();
         let on_forced_exit = || worker.results.finish_early(worker.monitor);
         let config = self_test_config(worker, &on_forced_exit);
-        match worker.run_until(turn.deadline, &config.stop, || self_test::check_all(&bugs, &config, |_| {})) {
+        let check = || self_test::check_all(&bugs, &config, |_| {});
+        match worker.run_part(SELF_TEST_PART, turn.deadline, &config.stop, check) {
             Ok(results) => self.results.extend(results),
             Err(error) => self.error = Some(error.to_string()),
         }

@@ -2,7 +2,8 @@
 //!
 //! The cost of a scenario is the number of simulated events in its baseline.
 
-use std::time::{Duration, Instant};
+use crate::support::clock::Instant;
+use std::time::Duration;
 
 /// A scenario's work in one phase.
 #[derive(Clone)]
@@ -12,6 +13,8 @@ pub struct Item {
     pub name: String,
     /// The number of events in its baseline's runs, if it has one.
     pub events: Option<u64>,
+    /// The number of runs that have these events.
+    pub runs: u64,
 }
 
 /// Work with fewer events takes a few seconds at most, so starting it never wastes much time.
@@ -29,12 +32,12 @@ pub fn sort_by_cost(items: &mut [Item]) {
     items.sort_by_key(|item| item.events.unwrap_or(u64::MAX));
 }
 
-/// The speed of this machine, as the real time that a number of simulated events took. It is measured while
-/// the nightly run tries one seed of each scenario that is not long.
+/// The speed of this machine, as the time that a number of simulated events took on one of its `jobs` workers.
 #[derive(Clone, Copy, Default)]
 pub struct Pace {
     pub time: Duration,
     pub events: u64,
+    pub jobs: usize,
 }
 
 impl Pace {
@@ -53,7 +56,15 @@ impl Pace {
 
     /// The expected time of `items`, unless no event has been measured yet.
     pub fn time_for<'i>(self, items: impl IntoIterator<Item = &'i Item>) -> Option<Duration> {
-        let events: u128 = items.into_iter().filter_map(|item| item.events).map(u128::from).sum();
+        let mut all_events = 0;
+        let mut longest_run = 0;
+        for item in items {
+            let events = u128::from(item.events.unwrap_or(0));
+            all_events += events;
+            longest_run = longest_run.max(events / u128::from(item.runs.max(1)));
+        }
+        // One run cannot use several workers.
+        let events = longest_run.max(all_events / self.jobs as u128);
         let expected_ns = (events * self.time.as_nanos()).checked_div(self.events.into())?;
         Some(Duration::from_nanos(expected_ns.try_into().unwrap_or(u64::MAX)))
     }
@@ -64,7 +75,7 @@ mod tests {
     use super::*;
 
     fn item(name: &str, events: Option<u64>) -> Item {
-        Item { target: 0, name: name.to_owned(), events }
+        Item { target: 0, name: name.to_owned(), events, runs: 1 }
     }
 
     #[test]
@@ -76,8 +87,8 @@ mod tests {
 
     #[test]
     fn a_long_item_starts_only_if_it_can_finish() {
-        // At 100,000 events per second, "week" takes 70 seconds.
-        let pace = Pace { time: Duration::from_secs(10), events: 1_000_000 };
+        // At 100,000 events per second, "week" takes 70 seconds, however many workers there are.
+        let pace = Pace { time: Duration::from_secs(10), events: 1_000_000, jobs: 32 };
         let week = item("week", Some(7_000_000));
         assert!(pace.allows(&week, Duration::from_secs(70)));
         assert!(!pace.allows(&week, Duration::from_secs(69)));

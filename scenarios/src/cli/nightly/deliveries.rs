@@ -2,13 +2,15 @@
 //!
 //! Its runs are checked and counted like those of the later phases, which continue after them.
 
+use super::jobs::Queue;
 use super::phases::Worker;
 use crate::cli::random_settings::NightlyPhase;
 use crate::runner::deliveries::Comparer;
 use crate::runner::random_settings::allows_scripts;
+use crate::support::clock::Instant;
 use crate::support::external;
 use crate::support::print::progress::Progress;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// With `--seeds` there is no time to divide. One more run for every four then takes a fifth of the total.
 const COMPARED_ONE_IN: u64 = 4;
@@ -58,16 +60,9 @@ impl Worker<'_> {
         }
     }
 
-    /// Leaves out the long scenarios, of which one seed could take all the time, unless there are no others.
     fn compare_new_seeds(&self, deadline: Instant, comparer: Option<Comparer<'_>>) {
-        let is_long = Vec::from_iter(self.all_items().iter().map(|item| item.is_long()));
-        let are_all_long = !is_long.contains(&false);
-        let runs = self.spec.runs(self.arguments.shard);
-        let runs =
-            runs.filter(|run @ (_, target)| (are_all_long || !is_long[*target]) && self.is_pending(run));
-        let progress = Progress::new(/* total */ None, "compared seeds");
-        self.run_seeds(runs, deadline, &progress, comparer);
-        progress.finish();
+        let queue = Queue::new(self, std::iter::empty()).with_later_seeds(self);
+        self.run_jobs(queue, deadline, &Progress::new(/* total */ None, "compared seeds"), comparer);
     }
 
     pub fn shrink_plans_that_deliver_less(&self, deadline: Instant) {

@@ -2,7 +2,6 @@
 
 use super::{Arguments, time_limit};
 use crate::runner::backlog::Backlog;
-use crate::runner::baselines::Baselines;
 use crate::runner::options::check_seed_range;
 use crate::runner::results::history_file::History;
 use crate::runner::seed_list::{self, NightlySpec, SEEDS_PER_DAY};
@@ -49,13 +48,17 @@ fn read_list(file: &Path) -> Result<List> {
 }
 
 fn derive_list(arguments: &Arguments, now_s: u64) -> Result<List> {
-    let mut shares = unweighted_shares(arguments)?;
+    let targets = seed_list::select(&arguments.scenarios)?;
+    let mut shares = shares_of(arguments, &targets);
     let history = arguments.history.as_deref().map(History::read).transpose()?.unwrap_or_default();
     // Without a time limit nothing is skipped, so the backlog does not matter.
     let backlog = if arguments.seeds.is_some() { Backlog::default() } else { history.backlog() };
     let sweep_turn = history.next_sweep_turn().filter(|_| arguments.seeds.is_none());
     let past_runs = history.into_runs();
-    if !runs_every_seed(arguments) {
+    if arguments.seeds.is_none() {
+        shares = seed_list::weighted_by_failures(&targets, &past_runs);
+    } else if !runs_every_seed(arguments) {
+        // These are built-in scenarios, whose arguments are their names.
         shares = seed_list::weighted_by_history(shares, &past_runs);
     }
     if let Some(seeds) = arguments.seeds {
@@ -106,19 +109,11 @@ const fn runs_every_seed(arguments: &Arguments) -> bool {
     arguments.seeds.is_some() && !arguments.scenarios.is_empty()
 }
 
-/// Each scenario's seeds per thousand, before the history adjusts them.
-pub fn unweighted_shares(arguments: &Arguments) -> Result<Vec<(String, u64)>> {
-    let targets = seed_list::select(&arguments.scenarios)?;
-    let share =
-        |target: &Target| if runs_every_seed(arguments) { FULL_SHARE } else { target.seeds_per_thousand() };
-    let shares = targets.iter().map(|target| (target.argument.clone(), share(target))).collect();
-    if arguments.seeds.is_some() {
-        return Ok(shares);
-    }
-    // Under a time limit, expensive scenarios get fewer seeds, so that the time is shared evenly.
-    let baselines = Baselines::load(arguments.baselines.as_deref())?;
-    let events: Vec<_> = targets.iter().map(|target| baselines.events_per_seed(target)).collect();
-    Ok(seed_list::weighted_by_cost(shares, &events))
+/// Each scenario's share, before the history adjusts it.
+pub fn shares_of(arguments: &Arguments, targets: &[Target]) -> Vec<(String, u64)> {
+    let is_even = arguments.seeds.is_none() || runs_every_seed(arguments);
+    let share = |target: &Target| if is_even { FULL_SHARE } else { target.seeds_per_thousand() };
+    targets.iter().map(|target| (target.argument.clone(), share(target))).collect()
 }
 
 /// The git commit that is checked out in the working directory.

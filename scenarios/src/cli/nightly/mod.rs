@@ -12,11 +12,13 @@ mod checks;
 mod costs;
 mod deliveries;
 mod isolation;
+mod jobs;
 mod list;
 mod named_checks;
 mod phases;
 mod real_costs;
 mod resume;
+mod schedule;
 mod seeds;
 mod sweeps;
 
@@ -81,8 +83,8 @@ pub struct Arguments {
     /// Enable an injected bug in all new seeds, to test failure reporting; repeatable
     #[arg(long, value_name = "ID", value_parser = parse_bug)]
     bug: Vec<Bug>,
-    /// Append the results to this history file and write a trend report. Recent failures and costs in the history
-    /// determine each scenario's share of the seeds.
+    /// Append the results to this history file and write a trend report. A scenario that failed recently
+    /// gets a larger share of the run.
     #[arg(long, value_name = "FILE", conflicts_with = "shard")]
     history: Option<PathBuf>,
     /// A folder of baselines to check for slowdowns, which take precedence over the built-in ones.
@@ -168,7 +170,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 
     let work = select_shard_work(arguments, &targets)?;
 
-    let watchdog = arguments.limits.max_run_time();
+    let watchdog = arguments.limits.run_time;
     let older = arguments.older.as_deref().map(|program| OlderBuild::new(program, watchdog)).transpose()?;
 
     let monitor = Monitor::listen(arguments.limits)?;
@@ -186,6 +188,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     results.delivery_tally().builds.extend(results.older.as_ref().map(OlderBuild::name));
     // An interrupted seed that found nothing is not counted, because a resumed run repeats it.
     results.tally().is_resumable = true;
+    let time_left = time.saturating_sub(run_to_resume.as_ref().map_or(Duration::ZERO, |saved| saved.ran));
     if let Some(saved) = run_to_resume {
         text::err("note: resuming an interrupted nightly run\n");
         results.resume(saved, &arguments.out);
@@ -197,7 +200,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let worker = Worker {
         arguments,
         spec,
-        time_limit: time,
+        time_limit: time_left,
         baselines,
         backlog,
         first_sweep_turn,

@@ -2,11 +2,12 @@
 
 use super::checks::{record_skipped, time_for_all};
 use super::phases::{Turn, Worker};
+use crate::support::clock::Instant;
 use crate::support::print::progress::Progress;
 use groundhog_reports::{Exit, Failure, Part, exit};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The check was stopped before it had a verdict.
 pub struct Stopped;
@@ -69,7 +70,7 @@ impl NamedChecks {
         let began = Instant::now();
         let stop: Arc<AtomicBool> = Arc::default();
         let progress = Progress::new(Some(names.len() as u64), self.phase.name);
-        worker.run_until(turn.deadline, &stop, || {
+        worker.run_part(self.phase.name, turn.deadline, &stop, || {
             for name in names {
                 let is_stopped = stop.load(Ordering::Relaxed);
                 let result = if is_stopped { Err(Stopped) } else { (self.phase.check)(name, worker, &stop) };

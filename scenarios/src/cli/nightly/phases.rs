@@ -8,7 +8,7 @@
 //! those that use new seeds in `seeds.rs` and `deliveries.rs`.
 
 use super::checks::{BaselineChecks, RegressionCases, SELF_TEST, SelfTest};
-use super::costs::{Item, Pace};
+use super::costs::Item;
 use super::isolation::{self, ISOLATION};
 use super::named_checks::NamedChecks;
 use super::real_costs::{self, REAL_COSTS};
@@ -17,15 +17,18 @@ use super::sweeps::{self, SWEEPS};
 use super::{Arguments, ShardWork};
 use crate::runner::backlog::Backlog;
 use crate::runner::baselines::Baselines;
-use crate::runner::campaign::monitor::Monitor;
+use crate::runner::campaign::monitor::{Monitor, run_with_watcher};
 use crate::runner::corpus;
 use crate::runner::results::Results;
 use crate::runner::seed_list::NightlySpec;
 use crate::runner::slowdowns;
+use crate::support::clock::Instant;
 use crate::support::durations::YEAR;
+use crate::support::print::text;
 use crate::support::simulate::RunSettings;
-use std::sync::atomic::AtomicBool;
-use std::time::{Duration, Instant};
+use groundhog_reports::{one_line, real};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 // The end of each phase, in thousandths of the time limit. The time after `SEEDS_END` is reserved for
 // finishing runs and writing reports.
@@ -36,6 +39,12 @@ const BASELINES_END: u32 = 700;
 const SELF_TEST_END: u32 = 870;
 const SEEDS_END: u32 = 970;
 const RUN_END: u32 = 1_000;
+
+/// A long nightly run reserves no more than this.
+const LONGEST_RESERVE: Duration = Duration::from_secs(60);
+
+/// How long after the time limit the command exits, even if some work ignores the request to stop.
+const OVERRUN: Duration = Duration::from_secs(15);
 
 /// The lengths of the comparison with an older build and of the case sweeps, in thousandths of the time limit.
 const COMPARISON_SHARE: u32 = 200;
@@ -81,7 +90,7 @@ fn backlog_turns(backlog: &Backlog) -> Vec<(&str, Vec<&str>, u32)> {
 pub struct Worker<'a> {
     pub arguments: &'a Arguments,
     pub spec: NightlySpec,
-    /// The time limit. It is ignored if the run has a fixed number of seeds.
+    /// The time limit, or what a resumed run has left of it. It is ignored if the run has a fixed number of seeds.
     pub time_limit: Duration,
     pub baselines: Baselines,
     pub backlog: Backlog,
@@ -93,6 +102,37 @@ pub struct Worker<'a> {
 impl Worker<'_> {
     /// Runs all phases.
     pub(super) fn run(&self, work: ShardWork) {
+        let end = self.deadline(RUN_END);
+        let are_checks_over = AtomicBool::new(false);
+        let on_overrun = || {
+            if let Some((name, time)) = self.results.oldest_job() {
+                let name = one_line(&name);
+                text::err(format_args!(
+                    "warning: {name} ran for {}, and did not stop at the time limit\n",
+                    real(time)
+                ));
+            }
+            if are_checks_over.load(Ordering::Relaxed) {
+                self.record_scenarios_without_seed();
+                self.results.finish(self.monitor.reason().as_ref())
+            } else {
+                self.results.finish_early(self.monitor)
+            }
+        };
+        run_with_watcher(
+            OVERRUN,
+            || Instant::now() >= end,
+            &on_overrun,
+            || {
+                self.run_checks(work);
+                are_checks_over.store(true, Ordering::Relaxed);
+                self.run_seeds_and_explain_failures(end);
+            },
+        );
+    }
+
+    /// Runs the phases before the last new seeds.
+    fn run_checks(&self, work: ShardWork) {
         let ShardWork {
             corpus,
             swept_cases,
@@ -109,13 +149,13 @@ impl Worker<'_> {
         let mut real_costs = NamedChecks::new(self, real_costs::PHASE, measured_protections);
 
         let checks_end = self.deadline(SELF_TEST_END);
-        let mut pace = self.pace_for_backlog(baselines.items());
+        self.measure_pace_for_backlog(baselines.items());
         for (phase, names, end_per_mille) in backlog_turns(&self.backlog) {
             let turn = Turn { names: Some(&names), deadline: self.deadline(end_per_mille) };
             match phase {
                 corpus::PART => cases.run(self, turn),
-                FIRST_SEEDS => self.run_skipped_first_seeds(turn, &mut pace),
-                slowdowns::PART => baselines.run(self, turn, pace),
+                FIRST_SEEDS => self.run_skipped_first_seeds(turn),
+                slowdowns::PART => baselines.run(self, turn),
                 SELF_TEST => self_test.run(self, turn),
                 ISOLATION => isolation.run(self, turn),
                 SWEEPS => sweeps.run(self, turn),
@@ -126,19 +166,19 @@ impl Worker<'_> {
         }
 
         let backlog_end = Instant::now().min(checks_end);
-        let time_left = checks_end - backlog_end;
+        let time_left = checks_end.saturating_duration_since(backlog_end);
         let deadline = |per_mille: u32| backlog_end + time_left * per_mille / SELF_TEST_END;
         cases.run(self, Turn::of_the_rest(deadline(CORPUS_END)));
         let corpus_time = cases.report(self);
-        self.run_short_first_seeds(deadline(FIRST_SEEDS_END), &mut pace);
+        self.run_short_first_seeds(deadline(FIRST_SEEDS_END));
         let mut baselines_end = deadline(BASELINES_END);
         if self.has_comparison_phase() {
             let half_of_the_rest = || checks_end.saturating_duration_since(Instant::now()) / 2;
             self.compare_deliveries(half_of_the_rest().min(self.time_limit * COMPARISON_SHARE / RUN_END));
             baselines_end = baselines_end.max(Instant::now() + half_of_the_rest());
         }
-        baselines.run(self, Turn::of_the_rest(baselines_end), pace);
-        let baselines_time = baselines.report(self, pace);
+        baselines.run(self, Turn::of_the_rest(baselines_end));
+        let baselines_time = baselines.report(self);
         self_test.run(self, Turn::of_the_rest(checks_end));
         let self_test_time = self_test.report(self);
         // Isolation, the sweeps and the real costs share the time of the self-test.
@@ -149,7 +189,7 @@ impl Worker<'_> {
         real_costs.run(self, Turn::of_the_rest(checks_end));
         let shared_time =
             [self_test_time, isolation_time, sweeps_time, real_costs.report(self)].into_iter().sum();
-        if let Some(estimate) = self.full_run_time(corpus_time, baselines_time, shared_time, pace) {
+        if let Some(estimate) = self.full_run_time(corpus_time, baselines_time, shared_time) {
             self.results.set_full_run_time(estimate);
         }
         // Without a time limit, there is no share to take.
@@ -159,31 +199,36 @@ impl Worker<'_> {
             let half_of_the_rest = self.deadline(SEEDS_END).saturating_duration_since(now) / 2;
             self.sweep_cases(&swept_cases, self.first_sweep_turn, now + share.min(half_of_the_rest));
         }
-        // This call does nothing without `--random-runs`. In that case `run_new_seeds` runs any random
-        // settings, between its batches of seeds.
         self.run_requested_random_settings(self.deadline(RUN_END));
-        self.run_new_seeds(self.deadline(SEEDS_END), pace);
+    }
+
+    fn run_seeds_and_explain_failures(&self, end: Instant) {
+        let seeds_end = self.deadline(SEEDS_END).max(end - LONGEST_RESERVE.min(self.time_limit));
+        let budget = self.arguments.jobs.budget();
+        if self.spec.seeds.is_none() {
+            self.shrink_failures(seeds_end, &budget);
+        }
+        self.run_new_seeds(seeds_end);
+        self.shrink_failures(end, &budget);
         if self.spec.seeds.is_some() {
-            self.shrink_plans_that_deliver_less(self.deadline(RUN_END));
+            self.shrink_plans_that_deliver_less(end);
         }
         self.results.keep_backlog_order_of(&self.backlog);
         let run_settings = RunSettings::default();
-        self.run_until(self.deadline(RUN_END), &run_settings.stop, || {
+        self.run_until(end, &run_settings.stop, || {
             self.results.write_failure_reports(&run_settings, self.monitor)
         });
     }
 
     /// Measures the machine's speed on a few first seeds, if the backlog has a long scenario. It would
     /// otherwise start even if it cannot finish.
-    fn pace_for_backlog(&self, baselines: &[Item]) -> Pace {
+    fn measure_pace_for_backlog(&self, baselines: &[Item]) {
         let has_long_item = |phase: &str, items: &[Item]| {
             items.iter().any(|item| item.is_long() && self.backlog.contains(phase, &item.name))
         };
-        let mut pace = Pace::default();
         if has_long_item(slowdowns::PART, baselines) || has_long_item(FIRST_SEEDS, &self.first_seed_items()) {
-            self.run_short_first_seeds(self.deadline(PACE_END), &mut pace);
+            self.run_short_first_seeds(self.deadline(PACE_END));
         }
-        pace
     }
 
     /// Estimates the time limit with which every phase would meet its deadline. A phase that has finished
@@ -193,7 +238,6 @@ impl Worker<'_> {
         corpus: Option<Duration>,
         baselines: Option<Duration>,
         self_test: Option<Duration>,
-        pace: Pace,
     ) -> Option<Duration> {
         // Phases that were cut short by a stop say nothing about their speed.
         if self.monitor.is_stopped() {
@@ -201,6 +245,7 @@ impl Worker<'_> {
         }
         let (long_seeds, first_seeds): (Vec<_>, Vec<_>) =
             self.first_seed_items().into_iter().partition(Item::is_long);
+        let pace = self.pace();
         let phases = [
             (corpus?, CORPUS_END),
             (pace.time_for(&first_seeds)?, FIRST_SEEDS_END),
@@ -235,6 +280,20 @@ impl Worker<'_> {
     /// to force the process to exit, it first writes the results so far.
     pub fn run_until<T>(&self, deadline: Instant, stop: &AtomicBool, work: impl FnOnce() -> T) -> T {
         self.monitor.run_until(deadline, stop, &|| self.results.finish_early(self.monitor), work)
+    }
+
+    /// Like [`Self::run_until`], and adds the time to that of `part` in the report.
+    pub fn run_part<T>(
+        &self,
+        part: &str,
+        deadline: Instant,
+        stop: &AtomicBool,
+        work: impl FnOnce() -> T,
+    ) -> T {
+        let began = Instant::now();
+        let result = self.run_until(deadline, stop, work);
+        self.results.add_time_of_part(part, began.elapsed());
+        result
     }
 }
 

@@ -4,11 +4,11 @@
 //! In every function, `time` is the run's time limit.
 
 use super::Arguments;
-use super::list::unweighted_shares;
+use super::list::shares_of;
 use crate::runner::campaign::executable;
 use crate::runner::results::run_identity::ShardSet;
 use crate::runner::results::saved::Saved;
-use crate::runner::seed_list::{NightlySpec, Shard};
+use crate::runner::seed_list::{self, NightlySpec, Shard};
 use crate::support::external::with_program;
 use crate::support::invocation::{command, passed_options};
 use crate::support::print::text;
@@ -95,7 +95,8 @@ fn whole_run_command(arguments: &Arguments, spec: &NightlySpec, time: Duration) 
     let base_command =
         command(["nightly"].into_iter().chain(scenarios).chain([option, &value, "--from", &from]));
     // Repeat `--history` only if it changed the shares, which an empty one does not.
-    let is_weighted = unweighted_shares(arguments).is_ok_and(|shares| shares != spec.shares);
+    let targets = seed_list::select(&arguments.scenarios);
+    let is_weighted = targets.is_ok_and(|targets| shares_of(arguments, &targets) != spec.shares);
     let options: &[&str] = if is_weighted { &["bug", "corpus", "history"] } else { &["bug", "corpus"] };
     with_program(
         base_command + &passed_options(options) + &passed_options(&["baselines", "random-runs", "with"]),

@@ -7,6 +7,7 @@ use crate::runner::campaign::monitor::{Monitor, Reason};
 use crate::runner::campaign::tally::{Tally, TargetResults};
 use crate::runner::campaign::{Campaign, needs_check_without_madsim};
 use crate::runner::results::{causes, failures};
+use crate::support::clock::Instant;
 use crate::support::external::with_program;
 use crate::support::invocation::{command, current_command_line, passed_options, quote};
 use crate::support::print::progress::{Playback, Progress};
@@ -25,7 +26,6 @@ use groundhog_sim::plan::keys::TRAFFIC;
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
 
 /// The options of `size` that `run` needs to repeat a trial.
 const RUN_OPTIONS: [&str; 6] = ["set", "bug", "swarm", "max-polls", "max-memory", "watchdog"];

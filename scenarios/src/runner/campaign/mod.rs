@@ -9,6 +9,7 @@
 
 pub mod check;
 pub mod executable;
+mod execution;
 mod first_contact;
 pub mod monitor;
 pub mod pool;
@@ -16,9 +17,12 @@ pub mod series;
 pub mod signals;
 pub mod tally;
 
+pub use execution::Execution;
+
 use crate::runner::diagnosis;
 use crate::runner::recording::{Recording, simulate_or_record};
-use crate::runner::triage::{Judgement, Novelty, Triage};
+use crate::runner::triage::Triage;
+use crate::support::clock::Instant;
 use crate::support::external;
 use crate::support::registration::REGISTERED;
 use crate::support::simulate::{RunSettings, simulate_unchecked};
@@ -31,11 +35,9 @@ use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::RunError;
 use monitor::{Monitor, Reason};
-use std::any::Any;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
-use tally::{RunSummary, Tally};
+use tally::Tally;
 
 /// The default number of parallel runs.
 pub fn cores() -> usize {
@@ -65,19 +67,10 @@ fn stop_cause(monitor: &Monitor) -> Cut {
     match monitor.reason() {
         Some(Reason::Memory { limit_bytes, .. }) => Cut::Memory { limit_bytes },
         Some(Reason::RunTime { limit, .. }) => {
-            Cut::Watchdog { limit_ms: u64::try_from(limit.as_millis()).unwrap_or(u64::MAX) }
+            Cut::Watchdog { limit_ms: u64::try_from(limit.time().as_millis()).unwrap_or(u64::MAX) }
         }
         _ => Cut::Interrupted,
     }
-}
-
-/// Reports a panic outside the simulation, such as in a protection's plan generator, as the failure of one
-/// seed.
-fn panic_failure(scenario: &str, seed: u64, panic: &(dyn Any + Send)) -> Failure {
-    let formatted = panic.downcast_ref::<String>().map(String::as_str);
-    let message = formatted.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no message");
-    let description = format!("seed {seed} of {scenario} panicked outside the simulation: {message}");
-    Failure::new(Exit::Incomplete, "groundhog itself", description)
 }
 
 /// Whether one run must be checked for determinism because the build lacks madsim, the executor that
@@ -133,73 +126,18 @@ impl Campaign {
         triage: Option<(Triage<'_>, Repeat<'_>)>,
         progress: impl Fn() + Sync,
     ) -> bool {
-        let cut_short = AtomicBool::new(false);
-        // Whether a stop was requested. If so, records that it prevented a run.
-        let must_skip_run = || {
-            let is_stopped = self.run_settings.stop.load(Ordering::Relaxed);
-            cut_short.fetch_or(is_stopped, Ordering::Relaxed);
-            is_stopped
-        };
-        let keep_run = tally.lock().is_ok_and(|tally| tally.keep_single_run);
-        let work = |worker, &(seed, target): &(u64, usize)| {
-            catch_unwind(AssertUnwindSafe(|| {
-                if must_skip_run() {
-                    return None;
-                }
-                let plan = self.targets[target].plan(seed, &self.bugs);
-                let (result, recording) = self.run_monitored(worker, target, &plan, monitor, &cut_short)?;
-                let judgement = match (triage, &result) {
-                    (Some((triage, _)), Ok((outcome, _))) => {
-                        if let Some(comparer) = triage.comparer {
-                            comparer.offer(&plan, outcome, &self.run_settings);
-                        }
-                        Judgement::of(triage.older, &plan, outcome, self.run_settings.max_polls)
-                    }
-                    _ => None,
-                };
-                if judgement.as_ref().is_some_and(|judgement| judgement.novelty == Novelty::Interrupted) {
-                    return None;
-                }
-                let judged = judgement.map(|judgement| (judgement, plan.clone()));
-                let scoped_metrics = &self.targets[target].scoped_metrics;
-                // A fixed plan has its own seed, which can differ from `seed`.
-                Some((plan.seed, RunSummary::new(plan, result, recording, keep_run, scoped_metrics), judged))
-            }))
-        };
+        let execution = Execution::new(self, tally, monitor, triage);
         let is_decided = || tally.lock().is_ok_and(|tally| needs_no_more_seeds(&tally));
         pool::run(
             self.jobs,
-            runs.take_while(|_| !must_skip_run() && !is_decided()),
-            work,
-            |(seed, target), result| {
-                let mut tally = tally.lock().expect("the tally's holders do not panic");
-                match result {
-                    // Which later seeds have finished depends on the number of cores, so none counts.
-                    _ if has_first_violation(&tally) => {}
-                    Ok(Some((plan_seed, mut summary, judged))) => {
-                        if let (Some((triage, repeat)), Some((judgement, plan)), Ok(summary)) =
-                            (triage, judged, &mut summary)
-                        {
-                            triage.record(&judgement, &plan, judgement.failure(repeat(target, plan_seed)));
-                            summary.keep_new_causes(&judgement);
-                        }
-                        tally.add_summary(target, plan_seed, summary);
-                    }
-                    // The run was skipped or discarded, so leave its seed for a resumed campaign.
-                    Ok(None) => tally.by_target[target].postpone(seed),
-                    Err(panic) => {
-                        let failure = panic_failure(self.targets[target].scenario_name(), seed, &*panic);
-                        tally.by_target[target].fail(seed, failure);
-                    }
-                }
-                if has_first_violation(&tally) {
-                    self.run_settings.stop.store(true, Ordering::Relaxed);
-                }
-                drop(tally);
+            runs.take_while(|_| !execution.must_skip_run() && !is_decided()),
+            |worker, run| execution.execute(worker, *run),
+            |run, executed| {
+                execution.record(run, executed);
                 progress();
             },
         );
-        cut_short.into_inner()
+        execution.is_cut_short()
     }
 
     /// For each target, how many of every 1,000 seeds it runs. A single target runs every seed.
@@ -224,11 +162,12 @@ impl Campaign {
         let mut run_settings = self.run_settings.clone();
         run_settings.keeps_messages |= !self.targets[target].scoped_metrics.is_empty();
         let run = || simulate_or_record(plan, &run_settings);
+        let began = Instant::now();
         let (mut result, recording) = match monitor.track_run(worker, target, plan.seed, run) {
             Ok((outcome, recording)) => {
                 // The check repeats the run, so it has a real-time limit of its own.
                 let check = || self.check_determinism(target, plan, outcome);
-                (monitor.track_run(worker, target, plan.seed, check), recording)
+                (monitor.track_repetition(worker, target, plan.seed, began.elapsed(), check), recording)
             }
             Err(error) => (Err(Box::new(self.run_failure(target, plan, &error))), None),
         };

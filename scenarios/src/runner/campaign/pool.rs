@@ -76,7 +76,7 @@ pub fn run<J: Send, T: Send>(
 /// Calls `run_worker` once for each worker. Worker 0 uses the calling thread.
 ///
 /// It is not generic, so that the code that starts a thread is compiled once instead of once for each caller.
-fn run_workers(workers: usize, run_worker: &(dyn Fn(usize) + Sync)) {
+pub fn run_workers(workers: usize, run_worker: &(dyn Fn(usize) + Sync)) {
     std::thread::scope(|scope| {
         for worker in 1..workers {
             scope.spawn(move || run_worker(worker));

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The results of one target.
 #[derive(Clone, Serialize, Deserialize)]
@@ -24,6 +25,9 @@ use std::sync::Arc;
 pub struct TargetResults {
     /// The totals over all seeds, with the first violation of each invariant.
     pub totals: Totals,
+    /// The real time of those runs, with their checks. Earlier releases did not save it.
+    #[serde(default)]
+    pub time: Duration,
     /// The seed after the highest one that has finished.
     pub next_seed: u64,
     /// Seeds that were in progress when the campaign stopped. Later seeds may have finished before them.
@@ -92,8 +96,13 @@ impl RunSummary {
         self.totals.causes.clear();
         if judgement.is_new() {
             let mut broken = self.totals.broken.clone();
-            broken.retain(|invariant, _| judgement.invariants().any(|new| new == *invariant));
+            broken.retain(|invariant, violations| {
+                let first_new = judgement.violations.iter().find(|new| new.invariant == *invariant);
+                first_new.inspect(|new| violations.first.clone_from(new)).is_some()
+            });
             self.totals.causes.insert(judgement.violations[0].invariant, Cause { seeds: 1, broken });
+        } else {
+            self.totals.record_known_failure();
         }
     }
 }
@@ -116,6 +125,7 @@ impl Tally {
     pub fn new<'n>(scenarios: impl Iterator<Item = &'n str>, keep_single_run: bool) -> Self {
         let results = |scenario| TargetResults {
             totals: Totals::new(scenario),
+            time: Duration::ZERO,
             next_seed: 0,
             postponed: BTreeSet::new(),
             fingerprints: Sha256::new_with_prefix(b"groundhog campaign\0"),
@@ -133,7 +143,7 @@ impl Tally {
         }
     }
 
-    /// Adds one run. The runs of one target must come in order of seed.
+    /// Adds one run. Only the fingerprint depends on the order of the runs.
     pub fn add(&mut self, target: usize, plan: Plan, run_result: RunResult) {
         let seed = plan.seed;
         self.add_summary(target, seed, RunSummary::new(plan, run_result, None, self.keep_single_run, &[]));
@@ -159,12 +169,12 @@ impl Tally {
         scope::add_totals(&mut results.scoped, summary.scoped);
         results.fingerprints.update(seed.to_le_bytes());
         results.fingerprints.update(summary.fingerprint);
-        if let Some(difference) = summary.difference {
-            results.differs.get_or_insert((seed, difference));
-        }
+        keep_lowest_seed(&mut results.differs, summary.difference.map(|difference| (seed, difference)));
         if let Some(recording) = &summary.recording {
             for invariant in recording.explanations.keys() {
-                results.first_violations.entry(invariant).or_insert((seed, Arc::clone(recording)));
+                if results.first_violations.get(invariant).is_none_or(|(first_seed, _)| seed < *first_seed) {
+                    results.first_violations.insert(invariant, (seed, Arc::clone(recording)));
+                }
             }
         }
         if summary.run.is_some() {
@@ -225,7 +235,7 @@ impl TargetResults {
     /// Records a seed that produced no outcome.
     pub fn fail(&mut self, seed: u64, failure: Failure) {
         self.mark_done(seed);
-        self.failed.get_or_insert((seed, failure));
+        keep_lowest_seed(&mut self.failed, Some((seed, failure)));
     }
 
     /// Records a seed that was scheduled but did not finish, so that a resumed campaign runs it.
@@ -240,9 +250,7 @@ impl TargetResults {
 
     /// Merges the results of other seeds of the same target, from another shard or an earlier attempt.
     pub fn add(&mut self, other: Self) {
-        fn keep_lowest_seed(kept: &mut Option<(u64, Failure)>, other: Option<(u64, Failure)>) {
-            *kept = kept.take().into_iter().chain(other).min_by_key(|(seed, _)| *seed);
-        }
+        self.time += other.time;
         self.totals.add(other.totals);
         scope::add_totals(&mut self.scoped, other.scoped);
         self.next_seed = self.next_seed.max(other.next_seed);
@@ -255,4 +263,8 @@ impl TargetResults {
     pub fn fingerprint(&self) -> [u8; 32] {
         self.fingerprints.clone().finalize().into()
     }
+}
+
+fn keep_lowest_seed(kept: &mut Option<(u64, Failure)>, other: Option<(u64, Failure)>) {
+    *kept = kept.take().into_iter().chain(other).min_by_key(|(seed, _)| *seed);
 }

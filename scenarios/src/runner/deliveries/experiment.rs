@@ -4,6 +4,7 @@
 //! counts only if every task order in one build is clearly worse than every order in the other.
 
 use crate::runner::campaign::check::OlderBuild;
+use crate::support::clock::Instant;
 use crate::support::simulate::{RunSettings, simulate_unchecked};
 use crate::support::targets::reordered;
 use groundhog_reports::{count, counted};
@@ -14,7 +15,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Chance separates two samples of this size in at most one of 12,870 noisy plans, even without a minimum difference.
 pub const ORDERS: u64 = 8;

@@ -25,6 +25,7 @@ use crate::runner::deliveries::Comparer;
 use crate::runner::explanation::explained;
 use crate::runner::recording::simulate_or_record;
 use crate::runner::triage::{Judgement, Novelty};
+use crate::support::clock::Instant;
 use crate::support::registration::REGISTERED;
 use crate::support::scenario_file::Setting;
 use crate::support::simulate::{RunSettings, run_options};
@@ -36,7 +37,7 @@ use groundhog_sim::plan::{Dice, Plan, Scenario};
 use groundhog_sim::run::{RunError, run_sabotaged};
 use script::RandomScript;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The name under which reports list these runs, which are one phase of a nightly run.
 pub const PHASE: &str = "random settings";

@@ -96,11 +96,19 @@ pub struct RandomTally {
     /// The runs that a nightly run has added for its comparison with the older build.
     #[serde(default)]
     pub added_scripts: u64,
+    /// The runs among the new seeds that have not ended, or were stopped. Later runs may have finished.
+    #[serde(default)]
+    pub unfinished: u64,
     #[serde(default)]
     pub reach: Reach,
 }
 
 impl RandomTally {
+    /// The number of seeds that have been used.
+    pub const fn started(&self) -> u64 {
+        self.runs + self.unfinished
+    }
+
     /// Counts one run.
     pub fn record(&mut self, seed: u64, verdict: Verdict) {
         self.runs += 1;
@@ -138,6 +146,7 @@ impl RandomTally {
     pub fn merge(&mut self, other: Self) {
         self.runs += other.runs;
         self.not_run += other.not_run;
+        self.unfinished += other.unfinished;
         self.passed += other.passed;
         self.caught_saboteurs += other.caught_saboteurs;
         self.missed_saboteurs.extend(other.missed_saboteurs);

@@ -5,10 +5,10 @@ use crate::runner::campaign::monitor::OnForcedExit;
 use crate::runner::campaign::signals;
 use crate::runner::deliveries::{DeliveryTally, Finding};
 use crate::runner::shrinking::Budget;
+use crate::support::clock::Instant;
 use groundhog_reports::{Failure, ReportError, write_files};
 use std::path::Path;
 use std::sync::MutexGuard;
-use std::time::Instant;
 
 impl Results<'_> {
     pub fn delivery_tally(&self) -> MutexGuard<'_, DeliveryTally> {

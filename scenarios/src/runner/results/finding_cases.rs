@@ -1,5 +1,6 @@
 //! Shrinks and saves the examples of findings. `minimal_cases.rs` does that for the new failures of new seeds.
 
+use super::causes::Cause;
 use super::failures::{ShrinkResult, case_name, replay_command};
 use super::findings::Finding;
 use super::{Results, State};
@@ -8,11 +9,11 @@ use crate::runner::campaign::signals;
 use crate::runner::shrinking::{Budget, Criterion, FirstRun, ShrunkPlan, shrink_from};
 use crate::runner::triage::{Bucket, Example, Judgement, Phase};
 use crate::support::Result;
+use crate::support::clock::Instant;
 use crate::support::simulate::{RunSettings, simulate};
 use groundhog_reports::write_files;
 use groundhog_sim::plan::Plan;
 use std::path::{Path, PathBuf};
-use std::time::Instant;
 
 /// The number of examples of a known finding that are shrunk and then compared again. A large plan can show a new
 /// bug beside the known one.
@@ -35,6 +36,12 @@ impl Results<'_> {
             // Save the progress. The final write reports any error.
             let _ = self.write(State::Running);
         }
+    }
+
+    /// Whether [`Self::shrink_causes`] or [`Self::shrink_findings`] has work.
+    pub fn has_unshrunk_failure(&self) -> bool {
+        let is_unshrunk = |cause: &Cause| self.other_results().minimal(cause).is_none();
+        self.causes().iter().any(is_unshrunk) || self.next_to_shrink().is_some()
     }
 
     fn next_to_shrink(&self) -> Option<Bucket> {
@@ -62,12 +69,13 @@ impl Results<'_> {
     ) -> Result<ShrinkResult> {
         let plan = plan_of(&bucket.example)?;
         let excluded = if bucket.is_known { None } else { self.older.as_ref() };
+        let rule = (!bucket.is_known && self.has_several_findings(bucket.invariant)).then_some(&bucket.rule);
         let first_run = FirstRun { fingerprint: None, recording: None };
         let shrunk = shrink_from(
             &plan,
             bucket.invariant,
             first_run,
-            Criterion::Violation { excluded },
+            Criterion::Violation { rule, excluded },
             budget,
             on_forced_exit,
         )?;

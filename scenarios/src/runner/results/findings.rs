@@ -1,7 +1,7 @@
 //! Groups the violations of all phases, so that one bug is reported once.
 //!
-//! Like the seeds of a [`Cause`], failing runs belong to one *finding* if they violate a common invariant, such as
-//! the first. New and known runs never share a finding.
+//! Failing runs belong to one *finding* if they violate a common [`Rule`]. New and known runs never share a finding.
+//! A [`Cause`] joins its seeds by their invariants, and belongs to the finding of the one seed that it shows.
 
 use super::causes::Cause;
 use super::failures::{ShrinkResult, add_other_violations, keep_command, replay_command};
@@ -9,6 +9,7 @@ use super::{OtherResults, Results, overlap};
 use crate::runner::campaign::tally::Tally;
 use crate::runner::explanation::mechanism::MECHANISM_ONLY;
 use crate::runner::explanation::{SAME_CAUSE, severity};
+use crate::runner::rule::Rule;
 use crate::runner::triage::{Bucket, Example, FailingRuns, Phase};
 use groundhog_reports::{Failure, counted};
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,7 +18,9 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Default)]
 pub(super) struct Finding<'r> {
     pub causes: Vec<&'r Cause>,
+    /// Those of new seeds are left out if a cause shows them.
     pub buckets: Vec<&'r Bucket>,
+    runs: BTreeMap<Phase, u64>,
 }
 
 impl<'r> Finding<'r> {
@@ -33,17 +36,35 @@ impl<'r> Finding<'r> {
     fn group(causes: &'r [Cause], buckets: impl Iterator<Item = &'r Bucket>) -> Vec<Self> {
         let of_causes = causes.iter().map(|cause| Self { causes: vec![cause], ..Self::default() });
         let of_buckets = buckets.map(|bucket| Self { buckets: vec![bucket], ..Self::default() });
-        let join = |parts: Vec<Self>| {
-            let mut causes = Vec::from_iter(parts.iter().flat_map(|part| &part.causes).copied());
-            let mut buckets = Vec::from_iter(parts.iter().flat_map(|part| &part.buckets).copied());
-            causes.sort_by_cached_key(|cause| severity(cause.invariant));
-            buckets.sort_by_cached_key(|bucket| severity(bucket.invariant));
-            Self { causes, buckets }
+        let parts = Vec::from_iter(of_causes.chain(of_buckets));
+        let groups = if parts.iter().any(|part| part.rules().is_empty()) {
+            overlap::groups(parts, Self::invariants)
+        } else {
+            overlap::groups(parts, Self::rules)
         };
-        overlap::groups(of_causes.chain(of_buckets).collect(), Self::invariants)
-            .into_iter()
-            .map(join)
-            .collect()
+        groups.into_iter().map(Self::join).collect()
+    }
+
+    fn join(parts: Vec<Self>) -> Self {
+        let mut causes = Vec::from_iter(parts.iter().flat_map(|part| &part.causes).copied());
+        let mut buckets = Vec::from_iter(parts.iter().flat_map(|part| &part.buckets).copied());
+        causes.sort_by_cached_key(|cause| severity(cause.invariant));
+        buckets.sort_by_cached_key(|bucket| severity(bucket.invariant));
+        let mut runs = BTreeMap::new();
+        for bucket in &buckets {
+            *runs.entry(bucket.phase).or_default() += bucket.runs;
+        }
+        if !causes.is_empty() {
+            runs.entry(Phase::NewSeeds)
+                .or_insert_with(|| causes.iter().map(|cause| cause.failing_runs).sum());
+            buckets.retain(|bucket| bucket.phase != Phase::NewSeeds);
+        }
+        Self { causes, buckets, runs }
+    }
+
+    fn rules(&self) -> BTreeSet<Rule> {
+        let of_causes = self.causes.iter().map(|cause| Rule::of(&cause.violation));
+        of_causes.chain(self.buckets.iter().flat_map(|bucket| bucket.rules.iter().cloned())).collect()
     }
 
     fn invariants(&self) -> BTreeSet<&'static str> {
@@ -65,12 +86,7 @@ impl<'r> Finding<'r> {
 
     /// Such as `4 new seeds, 2 regression cases`.
     fn describe_runs(&self) -> String {
-        let mut by_phase = BTreeMap::<Phase, u64>::new();
-        let of_causes = self.causes.iter().map(|cause| (Phase::NewSeeds, cause.failing_runs));
-        for (phase, runs) in of_causes.chain(self.buckets.iter().map(|bucket| (bucket.phase, bucket.runs))) {
-            *by_phase.entry(phase).or_default() += runs;
-        }
-        Vec::from_iter(by_phase.into_iter().map(|(phase, runs)| counted(runs, phase.noun()))).join(", ")
+        Vec::from_iter(self.runs.iter().map(|(phase, runs)| counted(*runs, phase.noun()))).join(", ")
     }
 
     /// Describes the finding by the example of `bucket`, or by its minimal case.
@@ -134,6 +150,14 @@ impl Results<'_> {
         Finding::new_ones(causes, &failing_runs).into_iter().map(describe).collect()
     }
 
+    /// Whether shrinking must keep the rule, because another rule of `invariant` is another finding.
+    pub(super) fn has_several_findings(&self, invariant: &str) -> bool {
+        let causes = self.causes();
+        let failing_runs = self.failing_runs();
+        let findings = Finding::new_ones(&causes, &failing_runs);
+        findings.iter().filter(|finding| finding.invariants().contains(invariant)).count() > 1
+    }
+
     pub fn has_known_failure(&self) -> bool {
         self.failing_runs().buckets.iter().any(|bucket| bucket.is_known)
     }
@@ -151,8 +175,45 @@ fn add_comparison(failure: Failure, failing_runs: &FailingRuns) -> Failure {
     let invariant = failure.what.as_str();
     let mut reasons = Vec::new();
     if failing_runs.new_invariants.contains(invariant) {
-        reasons.push("the older build does not violate this invariant on the same plan");
+        reasons.push("the older build does not violate this rule on the same plan");
     }
     reasons.extend(failing_runs.unanswered.get(invariant).map(String::as_str));
     if reasons.is_empty() { failure } else { failure.detail("new because", reasons.join("\n")) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use groundhog_reports::Exit;
+
+    #[test]
+    fn runs_are_one_finding_only_if_they_share_a_rule() {
+        let mut failing_runs = FailingRuns::default();
+        for descriptions in [&["kept 1"][..], &["lost 2", "kept 3"], &["refused 4"]] {
+            let rules =
+                Vec::from_iter(descriptions.iter().map(|description| Rule::new("model", description)));
+            let failure = Failure::new(Exit::Broken, "model", descriptions[0]);
+            failing_runs.add(Bucket {
+                phase: Phase::NewSeeds,
+                is_known: false,
+                invariant: "model",
+                rule: rules[0].clone(),
+                rules: rules.into_iter().collect(),
+                runs: 1,
+                violated: [("model", 1)].into(),
+                example: Example {
+                    failure,
+                    origin: Default::default(),
+                    plan: None,
+                    minimal: None,
+                    plan_path: None,
+                },
+            });
+        }
+        let findings = Finding::new_ones(&[], &failing_runs);
+        assert_eq!(
+            Vec::from_iter(findings.iter().map(Finding::describe_runs)),
+            ["2 new seeds", "1 new seed"]
+        );
+    }
 }

@@ -6,7 +6,7 @@ use crate::runner::exit::{WriteErrors, is_within};
 use crate::runner::explanation::KNOWN_SINCE;
 use crate::runner::shrinking::folder_of;
 use crate::support::Result;
-use groundhog_reports::history::{NightlyRun, RecordedFailure};
+use groundhog_reports::history::{FailurePeriod, NightlyRun, RecordedFailure};
 use groundhog_reports::{Failure, exit, write_nights_with_known};
 use std::path::{Path, PathBuf};
 
@@ -51,12 +51,20 @@ impl Results<'_> {
         self.history_with_this_run(contents).into_runs()
     }
 
-    /// Adds to each known failure when the history first had it.
-    pub(super) fn add_known_since(&self, contents: &mut ReportContents) {
-        if contents.known.is_empty() || self.history.is_none() {
+    /// Adds to each new failure the last good commit, and to each known one when the history first had it.
+    pub(super) fn add_commits(&self, contents: &mut ReportContents) {
+        let has_failure = exit(&contents.failures).is_failed() || !contents.known.is_empty();
+        if !has_failure || self.history.is_none() {
             return;
         }
         let history = self.history_with_this_run(contents);
+        let nights = history.clone().into_runs();
+        for failure in contents.failures.iter_mut().filter(|failure| failure.exit.is_failed()) {
+            let period = FailurePeriod::find(&nights, &self.recorded(failure).what);
+            if let Some(good) = period.and_then(|period| period.without) {
+                failure.details.push(("last good", good.date_and_commit()));
+            }
+        }
         let periods = history.known_periods();
         for failure in &mut contents.known {
             let name = self.recorded(failure).what;
@@ -129,7 +137,7 @@ impl Results<'_> {
         let after_scenarios =
             self.tally().by_target.iter().map(|results| results.next_seed).max().unwrap_or(0);
         let other_results = self.other_results();
-        let next_seed = self.next_unused_seed(after_scenarios, other_results.random.runs);
+        let next_seed = self.next_unused_seed(after_scenarios, other_results.random.started());
         let real_time = other_results.run_time();
         let nightly_run = NightlyRun {
             at: jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),

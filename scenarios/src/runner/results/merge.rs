@@ -61,6 +61,7 @@ impl Results<'_> {
         other_results.add_failures(saved.failures);
         other_results.detected_after.extend(saved.detected_after);
         other_results.trend_metrics.extend(saved.trend_metrics);
+        other_results.times.merge(saved.times);
         other_results.random.merge(saved.random);
         other_results.backlog.merge(saved.backlog);
         // The slowest shard decides, so that no turn is left out.

@@ -5,8 +5,9 @@ use super::failures::ShrinkResult;
 use super::{Results, State};
 use crate::runner::campaign::monitor::OnForcedExit;
 use crate::runner::campaign::signals;
+use crate::runner::rule::Rule;
 use crate::runner::shrinking::{Budget, Criterion, FirstRun, shrink_from};
-use std::time::Instant;
+use crate::support::clock::Instant;
 
 /// The maximum number of causes to shrink if there is no deadline.
 const MAX_SHRUNK: usize = 5;
@@ -41,11 +42,12 @@ impl Results<'_> {
                 Err(error) => ShrinkResult::No(error.to_string()),
                 Ok(folder) => {
                     let budget = Budget { time: budget.time.min(available_time), ..*budget };
+                    let rule = self.has_several_findings(cause.invariant).then(|| Rule::of(&cause.violation));
                     let shrunk = shrink_from(
                         &plan,
                         cause.invariant,
                         first_run,
-                        Criterion::Violation { excluded: self.older.as_ref() },
+                        Criterion::Violation { rule: rule.as_ref(), excluded: self.older.as_ref() },
                         &budget,
                         on_forced_exit,
                     );

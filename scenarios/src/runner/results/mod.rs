@@ -28,6 +28,7 @@ pub mod run_identity;
 pub mod saved;
 mod statistics;
 mod survey;
+mod times;
 mod unfinished;
 mod unmatched;
 
@@ -45,6 +46,7 @@ use crate::runner::explanation::Explanation;
 use crate::runner::random_settings::RandomTally;
 use crate::runner::recording::Recording;
 use crate::runner::triage::{FailingRuns, Phase, Triage};
+use crate::support::clock::Instant;
 use crate::support::invocation::{current_command_line, elapsed};
 use crate::support::simulate::Invariants;
 use crate::support::targets::{Source, Target};
@@ -62,7 +64,8 @@ use saved::{MinimalCases, TrendMetrics};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use times::Times;
 
 /// Options for the printed summary.
 #[derive(clap::Args, Clone, Copy, Default)]
@@ -150,6 +153,7 @@ pub struct OtherResults {
     /// After how many seeds each injected bug was detected.
     detected_after: BTreeMap<String, u64>,
     trend_metrics: TrendMetrics,
+    times: Times,
     /// For merged shards, the real time of the slowest.
     run_time: Option<Duration>,
     /// The time that the command had spent before it was resumed.
@@ -240,6 +244,12 @@ impl<'a> Results<'a> {
 
     pub fn tally(&self) -> MutexGuard<'_, Tally> {
         self.tally.lock().expect("the tally's holders do not panic")
+    }
+
+    /// The failed runs among the seeds and the random settings.
+    pub fn failed_runs(&self) -> u64 {
+        let failed_seeds = self.tally().failed_runs();
+        failed_seeds + self.with_random(|tally| tally.failed_runs())
     }
 
     /// Locks the results other than the seed tally.

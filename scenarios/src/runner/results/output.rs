@@ -10,6 +10,7 @@ use crate::runner::campaign::monitor::{Monitor, Reason};
 use crate::runner::exit::print_known_failures;
 use crate::runner::exit::{folder_timestamp, print_with_featured_diagram};
 use crate::support::Result;
+use crate::support::clock::Instant;
 use crate::support::file_names::stem_among;
 use crate::support::print::{github, text};
 use crate::support::targets::Target;
@@ -17,7 +18,7 @@ use groundhog_reports::{Additions, Exit, PLAN, Report, RunFolder, exit, write_fi
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The interval between summary writes if only the number of failing seeds has changed.
 const SUMMARY_INTERVAL: Duration = Duration::from_secs(5);
@@ -117,6 +118,11 @@ impl Results<'_> {
         let requirements = self.other_results().requirements.clone();
         let shrunk_invariants = self.shrunk_invariants();
         let mut additions = Additions::default();
+        let (scenario_times, part_times) = self.measured_times(&contents);
+        additions.scenario_times = &scenario_times;
+        additions.part_times = &part_times;
+        let details = self.describe_jobs();
+        additions.details = &details;
         additions.shrunk_invariants = &shrunk_invariants;
         additions.timelines = &timelines;
         additions.nights = &nights;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-/// Groups items that violate a common invariant, directly or through other items. Keeps the order within a
+/// Groups items that violate a common invariant or rule, directly or through other items. Keeps the order within a
 /// group, and orders the groups by their first item.
-pub fn groups<T>(items: Vec<T>, invariants: impl Fn(&T) -> BTreeSet<&'static str>) -> Vec<Vec<T>> {
-    let violated: Vec<_> = items.iter().map(invariants).collect();
+pub fn groups<T, V: Ord>(items: Vec<T>, violated_by: impl Fn(&T) -> BTreeSet<V>) -> Vec<Vec<T>> {
+    let violated: Vec<_> = items.iter().map(violated_by).collect();
     // Each item's group is identified by its leader, the index of the group's first item. If two items
     // overlap, the group with the later leader joins the other.
     let mut leaders: Vec<usize> = (0..items.len()).collect();

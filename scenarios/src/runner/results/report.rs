@@ -270,7 +270,7 @@ impl Results<'_> {
         drop(other_results);
         parts.extend(self.delivery_tally().part());
         let mut contents = ReportContents { scenarios, parts, failures, known: self.known_failures() };
-        self.add_known_since(&mut contents);
+        self.add_commits(&mut contents);
         contents
     }
 

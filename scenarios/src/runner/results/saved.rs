@@ -5,12 +5,14 @@
 
 use super::failures::ShrinkResult;
 use super::run_identity::{SAME_RUN_WINDOW, ShardSet};
+use super::times::Times;
 use super::{Results, State};
 use crate::runner::backlog::Backlog;
 use crate::runner::campaign::monitor::Reason;
 use crate::runner::campaign::tally::TargetResults;
 use crate::runner::deliveries::DeliveryTally;
 use crate::runner::random_settings::RandomTally;
+use crate::runner::rule::Rule;
 use crate::runner::triage::{Bucket, Example, FailingRuns, Phase};
 use crate::support::Result;
 use crate::support::error_with_path;
@@ -38,7 +40,7 @@ pub struct Saved {
     #[serde(rename = "share")]
     pub shard_set: ShardSet,
     /// The real time spent so far, including the time before the run was resumed.
-    pub(super) ran: Duration,
+    pub ran: Duration,
     #[serde(rename = "lanes")]
     pub(super) by_target: Vec<TargetResults>,
     pub(super) parts: Vec<Part>,
@@ -60,6 +62,8 @@ pub struct Saved {
     pub(super) failing_runs: Option<FailingRuns>,
     #[serde(default)]
     pub(super) deliveries: DeliveryTally,
+    #[serde(default)]
+    pub(super) times: Times,
     /// The work that the run had no time for.
     #[serde(default)]
     pub backlog: Backlog,
@@ -80,6 +84,8 @@ impl Saved {
                     phase: Phase::RandomSettings,
                     is_known: false,
                     invariant,
+                    rule: Rule::default(),
+                    rules: [].into(),
                     runs: 1,
                     violated: [(invariant, 1)].into(),
                     example: Example {
@@ -149,6 +155,7 @@ impl Results<'_> {
             random: other_results.random.clone(),
             failing_runs: Some(self.failing_runs().clone()),
             deliveries,
+            times: other_results.times.clone(),
             backlog: other_results.backlog.clone(),
             next_sweep_turn: other_results.next_sweep_turn,
         };

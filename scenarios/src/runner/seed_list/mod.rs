@@ -9,7 +9,7 @@ mod shares;
 
 pub use selection::select;
 pub use shard::{Shard, parse_shard};
-pub use shares::{weighted_by_cost, weighted_by_history};
+pub use shares::{weighted_by_failures, weighted_by_history};
 
 use crate::runner::backlog::Backlog;
 use crate::runner::campaign::series;
@@ -26,7 +26,7 @@ pub struct NightlySpec {
     pub first_seed: u64,
     /// The number of seeds, or `None` if only time limits them.
     pub seeds: Option<u64>,
-    /// Each scenario, and its number of seeds per thousand.
+    /// Each scenario, and its number of seeds per thousand. Under a time limit, its weight in sharing the time.
     pub shares: Vec<(String, u64)>,
     /// The injected bugs that are enabled in every run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -92,6 +92,12 @@ impl NightlySpec {
             }
         }
         targets::with_swarm(targets, true)
+    }
+
+    /// The seeds of one scenario and shard that follow the first, under a time limit.
+    pub fn later_seeds(&self, scenario: usize, shard: Shard) -> impl Iterator<Item = u64> + Send + use<> {
+        let seeds = (self.first_seed..=u64::MAX).enumerate().skip(1);
+        seeds.filter(move |(index, _)| shard.contains_index(scenario + index)).map(|(_, seed)| seed)
     }
 
     /// The runs of one shard, each as a seed and the index of a scenario in `shares`.
@@ -199,7 +205,8 @@ mod tests {
             sorted.sort_unstable();
             assert_eq!(shards, sorted, "{count} shards");
         }
-        let endless: Vec<_> = spec(None).runs(ONLY_SHARD).take(whole.len()).collect();
-        assert_eq!(endless, whole, "a time-limited run starts with the same seeds");
+        let later_seeds =
+            |number| Vec::from_iter(spec(None).later_seeds(1, Shard { number, count: 2 }).take(2));
+        assert_eq!([1, 2].map(later_seeds), [[6, 8], [7, 9]]);
     }
 }

@@ -1,11 +1,10 @@
-//! Divides the time of a nightly run between its scenarios.
+//! Adjusts the scenarios' shares of a nightly run to its history.
 //!
-//! Shares are lowered for expensive scenarios, and raised for those that failed recently. Cost is measured in
-//! events.
-//!
-//! With a history, a share follows from the scenario's *weight*: its seeds per million events, multiplied by
-//! `FAILURE_WEIGHT` if it failed recently. A cheap scenario therefore has a high weight.
+//! Under a time limit, a share is one of the time, and depends only on recent failures. With a number of seeds, it
+//! follows from the scenario's *weight*: its seeds per million events, multiplied by `FAILURE_WEIGHT` if it failed
+//! recently. A cheap scenario therefore has a high weight.
 
+use crate::support::targets::Target;
 use groundhog_reports::history;
 
 /// The number of recent runs that affect the weights.
@@ -22,8 +21,7 @@ pub fn weighted_by_history(
     mut shares: Vec<(String, u64)>,
     nights: &[history::NightlyRun],
 ) -> Vec<(String, u64)> {
-    let recent = &nights[nights.len().saturating_sub(RECENT_RUNS)..];
-    let weight = |name: &str| recent_weight(name, recent);
+    let weight = |name: &str| recent_weight(name, nights);
     let mut weights: Vec<u64> = shares.iter().filter_map(|(name, _)| weight(name)).collect();
     weights.sort_unstable();
     let median = weights.get(weights.len() / 2).copied().unwrap_or(1);
@@ -36,32 +34,30 @@ pub fn weighted_by_history(
     shares
 }
 
-/// A scenario's seeds per million events in the `recent` runs, times `FAILURE_WEIGHT` if a seed failed.
+/// A scenario's seeds per million events in the recent runs, times `FAILURE_WEIGHT` if a seed failed.
 /// Returns `None` if those runs have no events of the scenario.
-fn recent_weight(name: &str, recent: &[history::NightlyRun]) -> Option<u64> {
-    let recent_results = || recent.iter().filter_map(|night| night.scenarios.get(name));
-    let seeds = recent_results().map(|results| results.seeds).fold(0, u64::saturating_add);
-    let events = recent_results().map(|results| results.events).fold(0, u64::saturating_add);
-    let factor = if recent_results().any(|results| results.failed > 0) { FAILURE_WEIGHT } else { 1 };
-    (events > 0).then(|| (seeds.saturating_mul(factor * 1_000_000) / events).max(1))
+fn recent_weight(name: &str, nights: &[history::NightlyRun]) -> Option<u64> {
+    let seeds = recent_results(name, nights).map(|results| results.seeds).fold(0, u64::saturating_add);
+    let events = recent_results(name, nights).map(|results| results.events).fold(0, u64::saturating_add);
+    (events > 0).then(|| (seeds.saturating_mul(failure_factor(name, nights) * 1_000_000) / events).max(1))
 }
 
-/// Lowers the share of each scenario whose seeds have more events than the median, so that all get similar
-/// amounts of time. `events_per_seed` has one entry for each share, which is `None` if the cost is unknown.
-pub fn weighted_by_cost(
-    mut shares: Vec<(String, u64)>,
-    events_per_seed: &[Option<u64>],
-) -> Vec<(String, u64)> {
-    let mut known_costs: Vec<u64> = events_per_seed.iter().flatten().copied().collect();
-    known_costs.sort_unstable();
-    let Some(median) = known_costs.get(known_costs.len() / 2) else { return shares };
-    for ((_, share), events) in shares.iter_mut().zip(events_per_seed) {
-        // At this share, 1,000 seeds have as many events as those of the median scenario.
-        if let Some(fair_share) = events.and_then(|events| median.saturating_mul(1_000).checked_div(events)) {
-            *share = fair_share.max(MIN_SHARE).min(*share);
-        }
-    }
-    shares
+fn recent_results<'h>(
+    name: &'h str,
+    nights: &'h [history::NightlyRun],
+) -> impl Iterator<Item = &'h history::ScenarioResults> {
+    nights.iter().rev().take(RECENT_RUNS).filter_map(move |night| night.scenarios.get(name))
+}
+
+fn failure_factor(name: &str, nights: &[history::NightlyRun]) -> u64 {
+    if recent_results(name, nights).any(|results| results.failed > 0) { FAILURE_WEIGHT } else { 1 }
+}
+
+/// The shares of the time. The largest is 1,000.
+pub fn weighted_by_failures(targets: &[Target], nights: &[history::NightlyRun]) -> Vec<(String, u64)> {
+    let factor = |target: &Target| failure_factor(target.scenario_name(), nights);
+    let largest = targets.iter().map(factor).max().unwrap_or(1);
+    targets.iter().map(|target| (target.argument.clone(), 1_000 * factor(target) / largest)).collect()
 }
 
 #[cfg(test)]
@@ -101,13 +97,15 @@ mod tests {
     }
 
     #[test]
-    fn expensive_scenarios_take_fewer_seeds_before_there_is_a_history() {
-        let shares = [100, 1_000, 1_000, 1_000, 1_000, 70].map(|share| (String::new(), share));
-        // The events per seed of the same six scenarios. The cost of the last is unknown.
-        let events = [Some(1), Some(5), Some(10), Some(40), Some(1_000_000), None];
-        let shares: Vec<u64> =
-            weighted_by_cost(shares.into(), &events).into_iter().map(|(_, share)| share).collect();
-        // The median is 10 events per seed, so 40 events give a quarter of the seeds. No share is raised.
-        assert_eq!(shares, [100, 1_000, 1_000, 250, MIN_SHARE, 70]);
+    fn the_history_of_a_scenario_file_is_found_by_its_name() {
+        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/catalogue/retry-storm.toml");
+        let targets = super::super::select(&["handler-rejects".to_owned(), file.to_owned()]).unwrap();
+        let failed = history::ScenarioResults { failed: 1, ..Default::default() };
+        let night = history::NightlyRun {
+            scenarios: [("retry-storm".to_owned(), failed)].into(),
+            ..Default::default()
+        };
+        let expected = [("handler-rejects".to_owned(), 250), (file.to_owned(), 1_000)];
+        assert_eq!(weighted_by_failures(&targets, &[night]), expected);
     }
 }

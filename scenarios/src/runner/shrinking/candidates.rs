@@ -5,6 +5,8 @@
 
 use crate::runner::campaign::check::OlderBuild;
 use crate::runner::campaign::pool;
+use crate::runner::rule::Rule;
+use crate::support::clock::Instant;
 use crate::support::simulate::{RunSettings, run_options, simulate};
 use groundhog_sim::explore::shrink::{CandidateResult, OutOfTime, Plans, Runner, Size};
 use groundhog_sim::invariants::InvariantSelection;
@@ -13,7 +15,6 @@ use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunError, run};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Instant;
 
 /// A candidate's poll budget per event of the original run. It is orders of magnitude more than a run needs.
 const POLLS_PER_EVENT: u64 = 100;
@@ -43,21 +44,26 @@ pub struct CandidateRunner<'a> {
 /// What makes a candidate fail.
 #[derive(Clone, Copy)]
 pub enum Criterion<'a> {
-    /// It violates the invariant, but not in the build `excluded`, where that would show another bug.
-    Violation { excluded: Option<&'a OlderBuild> },
+    /// It violates the invariant, and `rule` if there is one. The build `excluded` does not violate the same rule,
+    /// because that would show another bug.
+    Violation { rule: Option<&'a Rule>, excluded: Option<&'a OlderBuild> },
     /// `holds` is true of its run with all invariants. The shrinker sees that as a violation of `name` at the end.
     Other { name: &'static str, holds: &'a (dyn Fn(&Plan, &Outcome, &RunSettings) -> bool + Sync) },
 }
 
 impl Criterion<'_> {
-    pub const VIOLATION: Self = Self::Violation { excluded: None };
+    pub const VIOLATION: Self = Self::Violation { rule: None, excluded: None };
 
     fn run(self, invariant: &str, plan: &Plan, run_settings: &RunSettings) -> Result<Outcome, RunError> {
         let Self::Other { name, holds } = self else {
             let mut options = run_options(run_settings, None);
             options.ledger.invariants = InvariantSelection::Ids([invariant.to_owned()].into());
             options.ledger.unhashed = run_settings.unhashed;
-            return run(plan, options);
+            let mut outcome = run(plan, options)?;
+            if let Self::Violation { rule: Some(rule), .. } = self {
+                outcome.violations.retain(|violation| Rule::of(violation) == *rule);
+            }
+            return Ok(outcome);
         };
         let mut outcome = simulate(plan, run_settings)?;
         if holds(plan, &outcome, run_settings) {
@@ -80,11 +86,12 @@ impl CandidateRunner<'_> {
         let max_polls = self.candidate_polls;
         let run_settings = RunSettings { max_polls, unhashed, ..RunSettings::stopped_by(&self.stop) };
         let mut outcome = self.criterion.run(invariant, plan, &run_settings);
-        if let (Criterion::Violation { excluded: Some(older) }, Ok(outcome)) = (self.criterion, &mut outcome)
+        if let (Criterion::Violation { excluded: Some(older), .. }, Ok(outcome)) =
+            (self.criterion, &mut outcome)
             && !outcome.violations.is_empty()
-            && older.violated(plan, outcome.events, max_polls).is_ok_and(|known| known.contains(invariant))
+            && let Ok(known) = older.violated(plan, outcome.events, max_polls)
         {
-            outcome.violations.clear();
+            outcome.violations.retain(|violation| !known.contains(&Rule::of(violation)));
         }
         // An interrupted run has no usable result.
         match outcome.map(|outcome| CandidateResult::of(&outcome, invariant)) {

@@ -14,6 +14,7 @@ use crate::runner::campaign::monitor::{OnForcedExit, run_with_watcher};
 use crate::runner::campaign::{check, signals};
 use crate::runner::external_shrinking::{self, Reproduction};
 use crate::runner::recording::Recording;
+use crate::support::clock::Instant;
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
 use crate::support::simulate::RunSettings;
@@ -23,7 +24,7 @@ use groundhog_sim::plan::Plan;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The default time limit for shrinking one failure.
 const DEFAULT_TIME: Duration = Duration::from_secs(60);

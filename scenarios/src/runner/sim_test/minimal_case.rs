@@ -5,6 +5,7 @@ use super::{SimTest, SimTestError};
 use crate::runner::explanation::{Explanation, MINIMAL_CASE, describe_violation};
 use crate::runner::shrinking::{self, CandidateRunner, Criterion};
 use crate::runner::violation_output::take_case;
+use crate::support::clock::Instant;
 use crate::support::simulate::{RunSettings, simulate};
 use groundhog_reports::{Exit, Failure, file_stem, hex, write_files};
 use groundhog_sim::explore::shrink::{ShrinkError, Shrunk, shrink};
@@ -13,7 +14,7 @@ use groundhog_sim::plan::Plan;
 use groundhog_sim::run::POLL_BUDGET;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Keeps `Duration::MAX` from overflowing the deadline.
 const MAX_SHRINK_TIME: Duration = Duration::from_hours(365 * 24);

@@ -141,6 +141,13 @@ impl Progress {
         })
     }
 
+    /// Names a step that takes long, or with `None` stops doing so. Logs even if no step completes.
+    pub fn name_long_step(&self, step: Option<String>, failed: impl FnOnce() -> u64) {
+        self.bar.set_message(step.clone().unwrap_or_default());
+        *self.activity.lock().expect("the lock's holders do not panic") = step;
+        self.log_if_due(failed);
+    }
+
     fn log_if_due(&self, failed: impl FnOnce() -> u64) {
         // The bar is hidden if standard error is not a terminal.
         if self.bar.is_hidden() && self.is_log_due() {

@@ -11,14 +11,6 @@ use groundhog_sim::plan::{Draw, Key, Notation, Scenario};
 use groundhog_sim::traffic::log::{Log, MAX_SENDERS, scaled};
 use groundhog_sim::traffic::{MAX_MESSAGES, has_traffic_section};
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
-
-static MOST_MESSAGES: AtomicU64 = AtomicU64::new(0);
-
-/// The messages of the longest run of a log among the scenarios that have been loaded.
-pub fn most_logged_messages() -> u64 {
-    MOST_MESSAGES.load(Ordering::Relaxed)
-}
 
 pub(super) fn apply(
     reader: &Reader<'_>,
@@ -113,7 +105,6 @@ fn set_load(scenario: &mut Scenario, log: &Log) -> Result<(), String> {
             simulated(max_ms),
         ));
     }
-    MOST_MESSAGES.fetch_max(all_messages, Ordering::Relaxed);
     fix(scenario, &TRAFFIC.warmup_ms, warmup_ms);
     fix(scenario, &TRAFFIC.duration_ms, duration_ms);
     Ok(())

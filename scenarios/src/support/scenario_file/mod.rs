@@ -15,7 +15,6 @@ mod tests;
 mod values;
 
 pub use combinations::conflict;
-pub use log::most_logged_messages;
 pub use reader::{ScenarioError, Setting, nearest};
 
 use crate::support::registration::documented_protections;
@@ -83,7 +82,7 @@ pub fn top_level_keys() -> [(&'static str, &'static str, String); 10] {
         ),
         (
             "seeds_per_thousand",
-            "How many of every 1,000 seeds this scenario runs if several scenarios run together.",
+            "How many of every 1,000 seeds this scenario runs if several scenarios run together. `nightly --for` measures the cost instead.",
             range(SEEDS_PER_THOUSAND) + ", default 1000",
         ),
     ]

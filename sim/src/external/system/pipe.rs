@@ -76,27 +76,35 @@ impl Pipe {
     }
 }
 
-/// A limit on real time. `Instant` is simulated during a run, so this reads the kernel's clock. On some
-/// platforms that call is simulated too. The deadline therefore also passes once the waits that timed out add
-/// up to the limit.
+/// Callers wait for only a few milliseconds at a time, so a longer step means that this process was suspended.
+const LONGEST_STEP: Duration = Duration::from_secs(1);
+
+/// A limit on real time, which [`read_ready`] uses up. Time in which this process was suspended does not count.
 pub struct Deadline {
-    /// When the limit expires, on the kernel's monotonic clock.
-    end: Duration,
-    /// The limit minus all waits in [`read_ready`] that timed out.
-    wait_left: Duration,
+    time_left: Duration,
+    /// When `time_left` was last lowered. `Instant` is simulated during a run, so this is the kernel's clock.
+    updated_at: Duration,
 }
 
 impl Deadline {
     pub fn after(limit: Duration) -> Self {
-        Self { end: real_time().saturating_add(limit), wait_left: limit }
+        Self { time_left: limit, updated_at: real_time() }
     }
 
-    pub fn has_passed(&self) -> bool {
-        self.time_left().is_zero()
+    pub const fn has_passed(&self) -> bool {
+        self.time_left.is_zero()
     }
 
-    pub fn time_left(&self) -> Duration {
-        self.wait_left.min(self.end.saturating_sub(real_time()))
+    pub const fn time_left(&self) -> Duration {
+        self.time_left
+    }
+
+    /// On some platforms the kernel's clock is simulated too, so the time that was `waited` always counts.
+    fn advance_to(&mut self, now: Duration, waited: Duration) {
+        let step = now.saturating_sub(self.updated_at);
+        let counted = if step > LONGEST_STEP { waited } else { step.max(waited) };
+        self.time_left = self.time_left.saturating_sub(counted);
+        self.updated_at = now;
     }
 }
 
@@ -110,11 +118,11 @@ pub fn read_ready(pipes: [&mut Pipe; 3], deadline: &mut Deadline, wait: Duration
     let open: Vec<&mut Pipe> = pipes.into_iter().filter(|pipe| pipe.reader.is_some()).collect();
     let mut polled: Vec<PollFd<'_>> =
         open.iter().flat_map(|pipe| &pipe.reader).map(|reader| PollFd::new(reader, PollFlags::IN)).collect();
-    let wait = deadline.wait_left.min(wait);
+    let wait = deadline.time_left.min(wait);
     let timeout = Timespec::try_from(wait).map_err(io::Error::other)?;
     let ready_count = rustix::io::retry_on_intr(|| poll(&mut polled, Some(&timeout)))?;
+    deadline.advance_to(real_time(), if ready_count == 0 { wait } else { Duration::ZERO });
     if ready_count == 0 {
-        deadline.wait_left -= wait;
         return Ok(false);
     }
     let ready: Vec<bool> = polled.iter().map(|polled| !polled.revents().is_empty()).collect();
@@ -124,4 +132,17 @@ pub fn read_ready(pipes: [&mut Pipe; 3], deadline: &mut Deadline, wait: Duration
         }
     }
     Ok(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_suspension_does_not_use_up_a_deadline() {
+        let mut deadline = Deadline { time_left: 2 * LONGEST_STEP, updated_at: Duration::ZERO };
+        deadline.advance_to(35 * LONGEST_STEP, Duration::ZERO);
+        deadline.advance_to(36 * LONGEST_STEP, Duration::ZERO);
+        assert_eq!(deadline.time_left(), LONGEST_STEP);
+    }
 }

@@ -14,6 +14,7 @@ use crate::cli::size::experiment::{Experiment, Values};
 use crate::cli::size::runs::{Runner, out_of_time_failure};
 use crate::cli::size::{long_run, other_limit};
 use crate::runner::campaign::tally::TargetResults;
+use crate::support::clock::Instant;
 use crate::support::sizing::early_end;
 use crate::support::sizing::metrics::Metrics;
 use crate::support::sizing::search::{self, Boundary, Oracle, Outlook, Phase, Reading, WorstCase};
@@ -23,7 +24,6 @@ use groundhog_reports::{Exit, Failure, simulated};
 use groundhog_sim::metrics::Tolerance;
 use groundhog_sim::plan::cycles::Load;
 use std::ops::Range;
-use std::time::Instant;
 
 /// The maximum number of seeds that one trial runs at once. Their results stay in memory until all have ended.
 const MAX_SEEDS_AT_ONCE: u64 = 256;

@@ -7,6 +7,8 @@ use super::child::{ChildOutput, ChildResult, child_command, plan_line, read_reco
 use crate::compat::plan_for_version;
 use crate::runner::campaign::monitor::POLL_INTERVAL;
 use crate::runner::campaign::signals;
+use crate::runner::rule::Rule;
+use crate::support::clock::Instant;
 use crate::support::simulate::RunSettings;
 use groundhog_sim::external::spawn_in_own_group;
 use groundhog_sim::plan::Plan;
@@ -17,7 +19,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The time limit of a run is this, plus a millisecond for each event that the plan has in this build.
 const BASE_TIME: Duration = Duration::from_secs(20);
@@ -38,13 +40,13 @@ pub struct OlderBuild {
     program: PathBuf,
     /// The first line that `--version` has printed.
     version: String,
-    watchdog: Duration,
+    watchdog: Option<Duration>,
     hangs: AtomicU32,
 }
 
 impl OlderBuild {
     /// Fails if `program` cannot be started.
-    pub fn new(program: &Path, watchdog: Duration) -> Result<Self, String> {
+    pub fn new(program: &Path, watchdog: Option<Duration>) -> Result<Self, String> {
         let version =
             read_version(program).map_err(|error| format!("--with {}: {error}", program.display()))?;
         Ok(Self { program: program.to_owned(), version, watchdog, hangs: AtomicU32::new(0) })
@@ -65,11 +67,11 @@ impl OlderBuild {
         plan_for_version(plan, &self.version)
     }
 
-    /// The invariants that `plan` violates in the older build, or the reason why that is unknown. `events` is the
+    /// The rules that `plan` violates in the older build, or the reason why that is unknown. `events` is the
     /// size of the run in this build.
-    pub fn violated(&self, plan: &Plan, events: u64, max_polls: u64) -> Result<BTreeSet<String>, String> {
+    pub fn violated(&self, plan: &Plan, events: u64, max_polls: u64) -> Result<BTreeSet<Rule>, String> {
         match self.values(plan, events, &RunSettings { max_polls, ..RunSettings::default() }) {
-            Ok(values) => Ok(violated_invariants(&values)),
+            Ok(values) => Ok(violations(&values).map(|(invariant, saw)| Rule::new(invariant, saw)).collect()),
             Err(why) => Err(format!("{} {why}", self.program.display())),
         }
     }
@@ -83,7 +85,7 @@ impl OlderBuild {
         run_settings: &RunSettings,
     ) -> Result<Values, String> {
         let values = self.values(plan, events, run_settings)?;
-        if let Some(invariant) = violated_invariants(&values).first() {
+        if let Some((invariant, _)) = violations(&values).min() {
             return Err(format!("violates {invariant}"));
         }
         if values.get("why it was cut").is_none_or(|cut| cut != "null") {
@@ -96,7 +98,7 @@ impl OlderBuild {
         if self.hangs.load(Ordering::Relaxed) >= MAX_HANGS {
             return Err(format!("was not started again after it hung {MAX_HANGS} times"));
         }
-        let limit = self.watchdog.min(BASE_TIME + Duration::from_millis(events));
+        let limit = self.watchdog.unwrap_or(Duration::MAX).min(BASE_TIME + Duration::from_millis(events));
         self.run(plan, run_settings, limit).unwrap_or_else(|error| Err(format!("failed to run: {error}")))
     }
 
@@ -161,10 +163,12 @@ fn read_version(program: &Path) -> io::Result<String> {
     Ok(first_line.ok().flatten().unwrap_or_default())
 }
 
-/// Reads the keys `violation N invariant`.
-fn violated_invariants(values: &Values) -> BTreeSet<String> {
-    let names_invariant = |key: &str| key.starts_with("violation ") && key.ends_with(" invariant");
-    values.iter().filter(|(key, _)| names_invariant(key)).map(|(_, invariant)| invariant.clone()).collect()
+/// The invariant and the description of each violation.
+fn violations(values: &Values) -> impl Iterator<Item = (&String, &String)> {
+    (0_usize..).map_while(|index| {
+        let field = |name: &str| values.get(&format!("violation {index} {name}"));
+        field("invariant").zip(field("saw"))
+    })
 }
 
 /// The thread is never joined, because a descendant of the process may keep a pipe open.

@@ -2,7 +2,6 @@
 
 use crate::support::durations::parse_real_time;
 use crate::support::print::text;
-use crate::support::scenario_file::most_logged_messages;
 use clap::Args;
 use clap::builder::TypedValueParser;
 use rustix::process::{Resource, getrlimit};
@@ -18,11 +17,22 @@ const DEFAULT_MEMORY_BYTES: u64 = 4_096 * MIB;
 /// aborts the process.
 const ADDRESS_SPACE_FACTOR: u64 = 4;
 
-/// The default of `--watchdog`.
-const DEFAULT_RUN_TIME: Duration = Duration::from_secs(300);
+/// The default of `--watchdog`. How long a healthy run takes depends on the machine, so only a hang is limited.
+const DEFAULT_WATCHDOG: Watchdog = Watchdog::WithoutProgress(Duration::from_secs(300));
 
-/// A run of a traffic log gets the default time for each this many messages.
-const MESSAGES_PER_RUN_TIME: u64 = 250_000;
+/// A limit on the real time of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Watchdog {
+    WholeRun(Duration),
+    WithoutProgress(Duration),
+}
+
+impl Watchdog {
+    pub const fn time(self) -> Duration {
+        let (Self::WholeRun(time) | Self::WithoutProgress(time)) = self;
+        time
+    }
+}
 
 /// The limits that a monitor watches.
 #[derive(Args, Clone, Copy, Debug)]
@@ -32,7 +42,7 @@ pub struct Limits {
     /// Memory limit of the process, in MiB [default: 4096, and at most a quarter of `ulimit -v`]
     #[arg(long = "max-memory", value_name = "MIB", value_parser = mebibytes_parser())]
     pub memory_bytes: Option<u64>,
-    /// Real-time limit for one run, excluding plan generation [default: 5m, for each 250,000 messages of a log]
+    /// Real-time limit for one run, excluding plan generation [default: 5m without progress]
     #[arg(long = "watchdog", value_name = "TIME", value_parser = parse_real_time)]
     pub run_time: Option<Duration>,
 }
@@ -45,13 +55,8 @@ pub fn mebibytes_parser() -> impl TypedValueParser<Value = u64> {
 impl Limits {
     pub const NONE: Self = Self { run_time: Some(Duration::MAX), memory_bytes: Some(u64::MAX) };
 
-    pub fn max_run_time(self) -> Duration {
-        self.run_time_for(most_logged_messages())
-    }
-
-    fn run_time_for(self, logged_messages: u64) -> Duration {
-        let factor = logged_messages.div_ceil(MESSAGES_PER_RUN_TIME).max(1);
-        self.run_time.unwrap_or(DEFAULT_RUN_TIME * factor as u32)
+    pub fn watchdog(self) -> Watchdog {
+        self.run_time.map_or(DEFAULT_WATCHDOG, Watchdog::WholeRun)
     }
 
     /// The memory limit in bytes.
@@ -113,14 +118,6 @@ mod tests {
         assert_eq!(limit_mib(&[]), 512);
         assert_eq!(limit_mib(&["--max-memory", "4095"]), 4_095);
         assert_eq!(limit_mib(&["--max-memory", "4096"]), 4_096);
-    }
-
-    #[test]
-    fn only_the_default_time_limit_grows_with_a_log() {
-        let minutes = |options, messages| parse(options).run_time_for(messages).as_secs() / 60;
-        assert_eq!(minutes(&[], 0), 5);
-        assert_eq!(minutes(&[], 5_000_000), 100);
-        assert_eq!(minutes(&["--watchdog", "5m"], 5_000_000), 5);
     }
 
     #[test]

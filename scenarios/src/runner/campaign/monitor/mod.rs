@@ -7,20 +7,25 @@
 mod limits;
 mod watcher;
 
-pub use limits::{Limits, mebibytes_parser};
+pub use limits::{Limits, Watchdog, mebibytes_parser};
 pub(super) use watcher::POLL_INTERVAL;
 pub use watcher::{OnForcedExit, run_with_watcher};
 
 use super::signals;
+use crate::support::clock::{self, Instant};
 use groundhog_reports::count;
+use groundhog_sim::executor::progress;
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// How long work may continue after a stop request.
 const GRACE: Duration = Duration::from_secs(2);
+
+/// How many times as long as a run its repetition in another process may take, beyond the usual limit.
+const SLOWEST_REPETITION: u32 = 4;
 
 /// Why all runs must stop.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,7 +33,7 @@ pub enum Reason {
     /// Ctrl-C, or another of the signals in [`super::signals`].
     Interrupted,
     /// A run exceeded its real-time limit. `phase` describes what the run of an external program was doing.
-    RunTime { target: usize, seed: u64, limit: Duration, phase: Option<String> },
+    RunTime { target: usize, seed: u64, limit: Watchdog, phase: Option<String> },
     /// The process exceeded its memory limit.
     Memory { bytes: u64, limit_bytes: u64 },
     /// A run ignored a stop request.
@@ -47,13 +52,15 @@ impl Reason {
             Self::Interrupted => ("interrupted", format!("after {progress}")),
             Self::RunTime { target, seed, limit, phase } => {
                 let scenario = scenario_name(*target);
-                let limit_ms = limit.as_millis();
+                let limit_ms = limit.time().as_millis();
+                let (problem, remedy) = match limit {
+                    Watchdog::WholeRun(_) => ("took more than", "raise"),
+                    Watchdog::WithoutProgress(_) => ("made no progress for", "set a longer"),
+                };
                 let phase = phase.as_ref().map(|phase| format!("{phase}, or ")).unwrap_or_default();
                 (
                     "real time",
-                    format!(
-                        "seed {seed} of {scenario} took more than {limit_ms} ms; {phase}raise --watchdog"
-                    ),
+                    format!("seed {seed} of {scenario} {problem} {limit_ms} ms; {phase}{remedy} --watchdog"),
                 )
             }
             Self::Stuck => ("real time", "a run did not respond to the stop request".to_owned()),
@@ -69,7 +76,21 @@ impl Reason {
 struct ActiveRun {
     target: usize,
     seed: u64,
-    started: Instant,
+    /// When the watchdog's time began.
+    since: Instant,
+    progress: Arc<AtomicU64>,
+    seen_progress: u64,
+}
+
+impl ActiveRun {
+    fn exceeds(&mut self, watchdog: Watchdog, now: Instant) -> bool {
+        let progress = self.progress.load(Ordering::Relaxed);
+        if matches!(watchdog, Watchdog::WithoutProgress(_)) && progress != self.seen_progress {
+            self.seen_progress = progress;
+            self.since = now;
+        }
+        now.saturating_duration_since(self.since) >= watchdog.time()
+    }
 }
 
 /// Tracks the runs in progress, and stops them on a signal or an exceeded limit.
@@ -94,14 +115,34 @@ impl Monitor {
     /// If the system refuses a thread or a signal handler, or cannot enforce the memory limit.
     pub fn listen(limits: Limits) -> std::io::Result<Self> {
         limits.check_enforceable(resident_bytes().is_some())?;
-        signals::listen().map(|()| Self::new(limits.within_address_space()))
+        signals::listen()?;
+        clock::watch_for_suspensions().map(|()| Self::new(limits.within_address_space()))
     }
 
     /// Calls `run`, and registers it meanwhile as the worker's current run. An enclosing
     /// [`Self::enforce_limits`] applies the real-time limit to it.
     pub fn track_run<T>(&self, worker: usize, target: usize, seed: u64, run: impl FnOnce() -> T) -> T {
+        self.track_repetition(worker, target, seed, Duration::ZERO, run)
+    }
+
+    /// Like [`Self::track_run`], for another process, whose progress is unknown. It repeats a run that took
+    /// `first_time`.
+    pub fn track_repetition<T>(
+        &self,
+        worker: usize,
+        target: usize,
+        seed: u64,
+        first_time: Duration,
+        run: impl FnOnce() -> T,
+    ) -> T {
+        let since = match self.limits.watchdog() {
+            Watchdog::WholeRun(_) => Instant::now(),
+            Watchdog::WithoutProgress(_) => Instant::now() + first_time * SLOWEST_REPETITION,
+        };
+        let progress = progress::of_this_thread();
+        let seen_progress = progress.load(Ordering::Relaxed);
         let runs = || self.runs.lock().expect("watching does not panic");
-        runs().insert(worker, ActiveRun { target, seed, started: Instant::now() });
+        runs().insert(worker, ActiveRun { target, seed, since, progress, seen_progress });
         // A run that panics must not stay registered and later seem to exceed its time limit.
         let result = catch_unwind(AssertUnwindSafe(run));
         runs().remove(&worker);
@@ -156,10 +197,11 @@ impl Monitor {
         if is_interrupted {
             return Some(Reason::Interrupted);
         }
-        let limit = self.limits.max_run_time();
+        let limit = self.limits.watchdog();
         let limit_bytes = self.limits.max_memory_bytes();
-        let runs = self.runs.lock().expect("watching does not panic");
-        if let Some(run) = runs.values().find(|run| run.started.elapsed() >= limit) {
+        let mut runs = self.runs.lock().expect("watching does not panic");
+        let now = Instant::now();
+        if let Some(run) = runs.values_mut().find_map(|run| run.exceeds(limit, now).then_some(run)) {
             let phase = groundhog_sim::external::describe_progress(run.seed);
             return Some(Reason::RunTime { target: run.target, seed: run.seed, limit, phase });
         }
@@ -186,8 +228,29 @@ mod tests {
         monitor.track_run(worker, target, seed, || assert!(monitor.poll_stop() && monitor.is_stopped()));
         assert_eq!(
             monitor.reason(),
-            Some(Reason::RunTime { target, seed, limit: Duration::ZERO, phase: None })
+            Some(Reason::RunTime { target, seed, limit: Watchdog::WholeRun(Duration::ZERO), phase: None })
         );
+    }
+
+    #[test]
+    fn progress_restarts_only_the_default_watchdog() {
+        let limit = Duration::from_secs(1);
+        for (watchdog, is_restarted) in
+            [(Watchdog::WithoutProgress(limit), true), (Watchdog::WholeRun(limit), false)]
+        {
+            let since = Instant::now();
+            let mut run =
+                ActiveRun { target: 0, seed: 0, since, progress: Arc::new(1.into()), seen_progress: 0 };
+            assert_eq!(run.exceeds(watchdog, since + limit), !is_restarted);
+            assert!(run.exceeds(watchdog, since + 2 * limit));
+        }
+    }
+
+    #[test]
+    fn a_run_shows_its_progress_to_the_thread_that_started_it() {
+        let plan = crate::support::targets::find("handler-rejects", &[]).unwrap()[0].plan(0, &[]);
+        crate::support::simulate::simulate(&plan, &Default::default()).unwrap();
+        assert!(progress::of_this_thread().load(Ordering::Relaxed) > 0);
     }
 
     #[test]

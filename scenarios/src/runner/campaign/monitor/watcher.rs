@@ -2,10 +2,11 @@
 //! work ignores the stop request, the watcher reports the partial results and exits the process.
 
 use crate::runner::campaign::signals;
+use crate::support::clock::Instant;
 use groundhog_reports::Exit;
 use std::sync::Mutex;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The interval at which stop conditions are polled.
 pub const POLL_INTERVAL: Duration = Duration::from_millis(20);

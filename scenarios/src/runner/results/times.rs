@@ -1,0 +1,103 @@
+//! Measures where the real time of a command goes.
+
+use super::Results;
+use super::report::ReportContents;
+use crate::support::clock::Instant;
+use groundhog_reports::real;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+const SLOWEST_JOBS: usize = 5;
+
+/// A *job* is a new seed of a nightly run, or other work that takes its place on a worker.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct Times {
+    by_part: BTreeMap<String, Duration>,
+    /// The time that the workers spent on jobs, and the time that they had for them.
+    busy: Duration,
+    available: Duration,
+    /// The longest first, each with its name.
+    slowest: Vec<(Duration, String)>,
+    /// By worker.
+    #[serde(skip)]
+    running: BTreeMap<usize, (Instant, String)>,
+}
+
+impl Times {
+    fn add_job(&mut self, time: Duration, name: String) {
+        let index = self.slowest.partition_point(|(other_time, _)| *other_time >= time);
+        self.slowest.insert(index, (time, name));
+        self.slowest.truncate(SLOWEST_JOBS);
+    }
+
+    /// Adds the times of another shard, or of an earlier attempt.
+    pub(super) fn merge(&mut self, other: Self) {
+        for (part, time) in other.by_part {
+            *self.by_part.entry(part).or_default() += time;
+        }
+        self.busy += other.busy;
+        self.available += other.available;
+        other.slowest.into_iter().for_each(|(time, name)| self.add_job(time, name));
+    }
+}
+
+impl Results<'_> {
+    pub fn add_time_of_part(&self, part: &str, time: Duration) {
+        *self.other_results().times.by_part.entry(part.to_owned()).or_default() += time;
+    }
+
+    /// Calls `job`, and returns the time that it took. A job that is stopped counts too.
+    pub fn time_job(&self, worker: usize, name: String, job: impl FnOnce()) -> Duration {
+        let began = Instant::now();
+        self.other_results().times.running.insert(worker, (began, name.clone()));
+        job();
+        let time = began.elapsed();
+        let times = &mut self.other_results().times;
+        times.running.remove(&worker);
+        times.add_job(time, name);
+        time
+    }
+
+    pub fn add_time_of_workers(&self, busy: Duration, available: Duration) {
+        let times = &mut self.other_results().times;
+        times.busy += busy;
+        times.available += available;
+    }
+
+    /// The name of the job that has been running longest, and for how long.
+    pub fn oldest_job(&self) -> Option<(String, Duration)> {
+        let other_results = self.other_results();
+        let (began, name) = other_results.times.running.values().min()?;
+        Some((name.clone(), began.elapsed()))
+    }
+
+    /// The time of each scenario and of each part.
+    pub(super) fn measured_times(&self, contents: &ReportContents) -> (Vec<Duration>, Vec<Duration>) {
+        let tally = self.tally();
+        let time_of = |name: &str| {
+            let results = tally.by_target.iter().find(|results| results.totals.scenario == name);
+            results.map(|results| results.time).unwrap_or_default()
+        };
+        let by_part = &self.other_results().times.by_part;
+        (
+            contents.scenarios.iter().map(|scenario| time_of(&scenario.totals.scenario)).collect(),
+            contents.parts.iter().map(|part| by_part.get(part.what).copied().unwrap_or_default()).collect(),
+        )
+    }
+
+    /// How busy the workers were, and the slowest jobs, if there were any.
+    pub(super) fn describe_jobs(&self) -> Vec<(&'static str, String)> {
+        let times = &self.other_results().times;
+        let mut details = Vec::new();
+        if let Some(percent) = (100 * times.busy.as_nanos()).checked_div(times.available.as_nanos()) {
+            details.push(("Workers", format!("busy for {percent}% of the time of new seeds")));
+        }
+        let slowest =
+            Vec::from_iter(times.slowest.iter().map(|(time, name)| format!("{name} ({})", real(*time))));
+        if !slowest.is_empty() {
+            details.push(("Slowest runs", slowest.join(", ")));
+        }
+        details
+    }
+}
