@@ -249,7 +249,17 @@ pub fn block(failures: &[Failure], width: usize, colour: bool) -> String {
     let has_violation = exit(failures) >= Exit::Broken;
     // Stable, so that equally bad ones keep their order.
     sorted.sort_by_key(|failure| (has_violation && failure.exit == Exit::Slow, failure.exit));
-    sorted.into_iter().map(|failure| failure.render(width, colour)).collect()
+    let mut text = String::new();
+    for (index, &failure) in sorted.iter().enumerate() {
+        // One command repeats all missed requirements, so only the last of them shows it.
+        let is_repeated_by = |next: &&Failure| next.exit == Exit::Slow && next.repeat == failure.repeat;
+        if failure.exit == Exit::Slow && sorted.get(index + 1).is_some_and(is_repeated_by) {
+            text += &Failure { repeat: None, ..failure.clone() }.render(width, colour);
+        } else {
+            text += &failure.render(width, colour);
+        }
+    }
+    text
 }
 
 /// Renders failures that an older build has too.

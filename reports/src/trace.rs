@@ -13,7 +13,7 @@ use crate::plot::to_f64;
 use groundhog_engine::host::observe::CommitEvent;
 use groundhog_sim::ledger::event::Event;
 use groundhog_sim::ledger::observer::Line;
-use groundhog_sim::metrics::MessageLog;
+use groundhog_sim::metrics::{FailureKind, MessageLog};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{NodeId, SimTime};
@@ -191,7 +191,10 @@ impl Trace {
         for record in log.records() {
             let changes = changes.entry(record.to).or_default();
             *changes.entry(record.offered_at).or_default() += 1;
-            *changes.entry(record.ended_at).or_default() -= 1;
+            // The record of a message that is still waiting ends with the run, but its wait does not.
+            if record.failure.as_ref().is_none_or(|failure| failure.kind != FailureKind::Waiting) {
+                *changes.entry(record.ended_at).or_default() -= 1;
+            }
         }
         for (node, changes) in changes {
             let mut backlog = 0;

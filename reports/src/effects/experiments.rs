@@ -1,12 +1,13 @@
 //! Puts the results of the runs without a kind of fault into words.
 
-use super::label;
+use super::{format_range, label, range_of};
 use crate::format::count;
 use crate::overview::format_period;
 use crate::totals::Totals;
 use groundhog_sim::figures::Shape;
 use groundhog_sim::metrics::{
-    CUSTODY_STALL, Delays, FaultEffect, LOCKOUT, REMOVAL_PREFIX, Removal, SHORTENED_SUFFIX,
+    CUSTODY_STALL, Delays, EFFECT_PREFIX, FaultEffect, LOCKOUT, REMOVAL_PREFIX, Removal, SHORTENED_SUFFIX,
+    TimeRange,
 };
 
 impl Totals {
@@ -37,12 +38,14 @@ pub(super) fn disagreement(totals: &Totals, kind: &str, effect: &FaultEffect) ->
         clauses.push(describe_delays(removal.slower, "later"));
     }
     if removal.sooner_ns > 0 {
-        let bound = if removal.is_lower_bound { "at least " } else { "" };
-        clauses.push(format!(
-            "{} is {bound}{} shorter",
-            shortened_recovery(totals, kind),
-            format_period(removal.sooner_ns)
-        ));
+        let range = range_of(totals, &format!("{EFFECT_PREFIX}{kind}.recovery-by-experiment"));
+        let time = match (range.filter(TimeRange::is_wide), removal.is_lower_bound) {
+            (Some(range), true) => format!("at least {}", format_period(range.at_least_ns)),
+            (Some(range), false) => format_range(range),
+            (None, true) => format!("at least {}", format_period(removal.sooner_ns)),
+            (None, false) => format_period(removal.sooner_ns),
+        };
+        clauses.push(format!("{} is {time} shorter", shortened_recovery(totals, kind)));
     }
     let last = clauses.pop()?;
     Some(if clauses.is_empty() { last } else { format!("{}, and {last}", clauses.join(", ")) })

@@ -41,6 +41,7 @@ pub(crate) struct Effect {
     pub kind: &'static str,
     measured: FaultEffect,
     is_recovery_lower_bound: bool,
+    recovery_range: Option<TimeRange>,
     removal: Option<Removal>,
     /// What changes without it, if that is not what was traced to it.
     disagreement: Option<String>,
@@ -149,17 +150,35 @@ impl Effect {
     }
 
     fn recovery(&self) -> String {
-        format_recovery(self.measured.recovery_ns, self.is_recovery_lower_bound)
+        format_recovery(self.measured.recovery_ns, self.recovery_range, self.is_recovery_lower_bound)
     }
 }
 
-fn format_recovery(ns: u64, is_lower_bound: bool) -> String {
+/// A wide `range` replaces `ns`, which can be anywhere in it.
+fn format_recovery(ns: u64, range: Option<TimeRange>, is_lower_bound: bool) -> String {
+    let ns = match range.filter(TimeRange::is_wide) {
+        Some(range) if is_lower_bound => range.at_least_ns,
+        Some(range) => return format_range(range),
+        None => ns,
+    };
     match (ns, is_lower_bound) {
         (0, true) => "not seen".to_owned(),
         (0, false) => "at once".to_owned(),
         (_, true) => format!("over {}", format_period(ns)),
         (_, false) => format_period(ns),
     }
+}
+
+fn format_range(range: TimeRange) -> String {
+    match range.at_least_ns {
+        0 => format!("up to {}", format_period(range.at_most_ns)),
+        ns => format!("{} to {}", format_period(ns), format_period(range.at_most_ns)),
+    }
+}
+
+/// The range of the time that requirements call `metric`, if the runs were probed.
+fn range_of(totals: &Totals, metric: &str) -> Option<TimeRange> {
+    TimeRange::read(&totals.figures.get(format!("{RANGE_PREFIX}{metric}").as_str())?.figure)
 }
 
 fn is_lower_bound(totals: &Totals, metric: &str) -> bool {
@@ -179,10 +198,12 @@ pub(crate) fn effects(totals: &Totals) -> Vec<Effect> {
     let mut effects = Vec::from_iter(measured.map(|(kind, measured)| {
         // Results of earlier releases list no lower bounds.
         let is_unlisted = measured.unrecovered > 0 && !totals.figures.contains_key(LOWER_BOUNDS);
-        let is_listed = is_lower_bound(totals, &format!("{EFFECT_PREFIX}{kind}.recovery"));
+        let recovery = format!("{EFFECT_PREFIX}{kind}.recovery");
+        let is_recovery_lower_bound = is_unlisted || is_lower_bound(totals, &recovery);
+        let recovery_range = range_of(totals, &recovery);
         let removal = totals.removal(kind);
         let disagreement = experiments::disagreement(totals, kind, &measured);
-        Effect { kind, measured, is_recovery_lower_bound: is_listed || is_unlisted, removal, disagreement }
+        Effect { kind, measured, is_recovery_lower_bound, recovery_range, removal, disagreement }
     }));
     effects.sort_by_key(|Effect { kind, measured, .. }| {
         (Reverse((measured.undelivered() + measured.duplicated, measured.delayed)), *kind)
@@ -249,12 +270,12 @@ pub(crate) fn lines(totals: &Totals, effects: &[Effect]) -> Vec<(String, String)
         }
         lines.push((label(kind), remarks.join("; ")));
     }
-    if let Some(kinds) = kinds_with(totals, effects, |range| range.is_probed && !range.is_never_served) {
+    if let Some(kinds) = kinds_with(effects, |range| range.is_probed && !range.is_never_served) {
         let remark =
             format!("a second run timed the recovery from the {kinds}, by repeating failed messages");
         lines.push(("probed".to_owned(), remark));
     }
-    if let Some(kinds) = kinds_with(totals, effects, |range| range.is_never_served) {
+    if let Some(kinds) = kinds_with(effects, |range| range.is_never_served) {
         lines.push((
             UNSERVED.to_owned(),
             format!("after the {kinds}, a sender was still not served when its probes ended"),
@@ -267,13 +288,9 @@ pub(crate) fn lines(totals: &Totals, effects: &[Effect]) -> Vec<(String, String)
 }
 
 /// Names the kinds with a cost whose recoveries `is_wanted` selects.
-fn kinds_with(totals: &Totals, effects: &[Effect], is_wanted: fn(TimeRange) -> bool) -> Option<String> {
-    let range = |kind: &str| {
-        let id = format!("{RANGE_PREFIX}{EFFECT_PREFIX}{kind}.recovery");
-        TimeRange::read(&totals.figures.get(id.as_str())?.figure)
-    };
+fn kinds_with(effects: &[Effect], is_wanted: fn(TimeRange) -> bool) -> Option<String> {
     let wanted =
-        effects.iter().filter(|effect| effect.has_cost() && range(effect.kind).is_some_and(is_wanted));
+        effects.iter().filter(|effect| effect.has_cost() && effect.recovery_range.is_some_and(is_wanted));
     let kinds = Vec::from_iter(wanted.map(|effect| label(effect.kind)));
     (!kinds.is_empty()).then(|| kinds.join(" and the "))
 }
@@ -352,7 +369,8 @@ fn rest_remark(totals: &Totals) -> Option<String> {
 
 fn lockout_remark(totals: &Totals) -> Option<String> {
     let ns = lockout_ns(&totals.figures.get(LOCKOUT)?.figure).filter(|ns| *ns > 0)?;
-    let time = format_recovery(ns, is_lower_bound(totals, &format!("{LOCKOUT}.longest")));
+    let metric = format!("{LOCKOUT}.longest");
+    let time = format_recovery(ns, range_of(totals, &metric), is_lower_bound(totals, &metric));
     Some(format!("refusals that are traced to no fault kept a sender out for {time}"))
 }
 

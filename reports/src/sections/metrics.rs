@@ -12,7 +12,7 @@ use groundhog_sim::latency::{LADDER, Latency, percentile};
 use groundhog_sim::metrics::{
     BACKLOG_TROUGHS, FAULT_SIZES, FOOTPRINT, FaultEffect, LARGEST_FLOOD, LOCKOUT, LOWER_BOUNDS, MET_TRAFFIC,
     OTHER_CAUSES, OUTCOMES, RANGE_PREFIX, REASONS, RECOVERY, REMOVAL_PREFIX, RISING_GAUGES, STEADY_LATENCY,
-    UNMET_ENTRIES, WARMUP, WARMUP_REFUSALS, lockout_ns,
+    UNDELIVERED_CLASSES, UNMET_ENTRIES, WARMUP, WARMUP_REFUSALS, lockout_ns,
 };
 use groundhog_sim::program::Survey;
 use hdrhistogram::Histogram;
@@ -104,9 +104,10 @@ fn limit_row(total: &FigureTotal, used: LimitUse, seeds: u64) -> Vec<StyledCell>
 }
 
 /// Metrics that only carry data for other parts of Groundhog, and are never shown as tables.
-const INTERNAL_METRICS: [&str; 11] = [
+const INTERNAL_METRICS: [&str; 12] = [
     OUTCOMES,
     REASONS,
+    UNDELIVERED_CLASSES,
     UNMET_ENTRIES,
     LARGEST_FLOOD,
     LOWER_BOUNDS,

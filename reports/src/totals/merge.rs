@@ -4,7 +4,9 @@
 
 use super::{CutTotal, DeviationUse, FigureTotal, InvariantViolations, MAX_FINGERPRINTS, Totals};
 use groundhog_sim::figures::{ByName, Shape, Span, add_row};
-use groundhog_sim::metrics::{EFFECT_PREFIX, RANGE_PREFIX, REASONS, REMOVAL_PREFIX, SETTING};
+use groundhog_sim::metrics::{
+    EFFECT_PREFIX, RANGE_PREFIX, REASONS, REMOVAL_PREFIX, SETTING, UNDELIVERED_CLASSES,
+};
 use groundhog_sim::plan::Crypto;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -73,7 +75,7 @@ impl Totals {
     fn move_optional_figures_last(&mut self) {
         // All other metrics have the key `None`, so the stable sort keeps their order.
         self.figures.sort_by_cached_key(|id, total| {
-            let is_cost = [EFFECT_PREFIX, REMOVAL_PREFIX, RANGE_PREFIX, REASONS]
+            let is_cost = [EFFECT_PREFIX, REMOVAL_PREFIX, RANGE_PREFIX, REASONS, UNDELIVERED_CLASSES]
                 .iter()
                 .any(|prefix| id.starts_with(prefix));
             (total.figure.unit == SETTING || is_cost).then_some(*id)

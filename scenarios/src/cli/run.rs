@@ -234,6 +234,7 @@ pub fn main_with_survey(arguments: &Arguments, survey_budget: Option<u64>) -> Re
         summary_options,
         ..Results::new(&campaign.targets, &campaign.bugs, &repeat, is_single_run)
     };
+    results.tally().requirements.clone_from(&arguments.require);
     // Write an interim summary now. It is updated as runs finish.
     results.write_so_far();
     let progress = start_progress(&campaign, seeds, is_single_run);
@@ -309,7 +310,7 @@ pub fn main_with_survey(arguments: &Arguments, survey_budget: Option<u64>) -> Re
     if !summary_options.json && matches!(exit, Exit::Passed | Exit::Slow) {
         for requirement in met_requirements {
             let indent = "met ".len();
-            text::out(&format!("met {}\n", text::wrapped(&requirement, text::width() - indent, indent)));
+            text::out(&format!("met {}\n", text::wrapped(&requirement, text::width(), indent)));
         }
     }
     if !summary_options.json && exit == Exit::Passed {

@@ -103,7 +103,7 @@ fn a_report_leads_with_its_requirements_and_draws_them() {
     let read = |name: &str| std::fs::read_to_string(folder.path().join("out").join(name)).unwrap();
     let report = read("report.html");
     let (header, _) = report.split_once("<nav").unwrap();
-    for text in ["1 requirement missed", "p99 is infinite", "goodput is", "p99 of delivered"] {
+    for text in ["1 requirement missed", ">infinite (", "goodput&gt;10/s", "p99 of delivered"] {
         assert_eq!(header.matches(text).count(), 1, "{text}");
     }
     assert!(!report.contains("(uncorrected)"));

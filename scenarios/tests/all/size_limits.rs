@@ -142,7 +142,7 @@ fn a_known_counter_that_never_rose_is_zero() {
     folder.assert_prints(
         "run s.toml --seed 0 --require exits<10 --require drained.backlog==0",
         SUCCESS,
-        "exits is 0",
+        "exits<10: 0",
     );
     folder.assert_prints("run s.toml --seed 0 --require exitz<10", ERROR, "the nearest is `exits`");
 }

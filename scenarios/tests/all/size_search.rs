@@ -268,7 +268,7 @@ fn run_checks_requirements() {
         "run small.toml --require held-ids<=30 --require goodput>9/s",
         exit::SUCCESS,
     ));
-    assert!(met.contains("met held-ids<=30: held-ids is 30"), "{met}");
+    assert!(met.contains("met held-ids<=30: 30 ("), "{met}");
     let missed = stdout_json(&run_with_scenario(
         "run small.toml --seeds 2 --require held-ids<30 --json",
         exit::METRIC_MISSED,

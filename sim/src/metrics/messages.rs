@@ -10,7 +10,10 @@ use super::journey::{Failure, FailureKind, Journey, Setback};
 use super::record::{MessageLog, MessageRecord};
 use super::series::MessageSeries;
 use super::slices::Slices;
-use super::{OUTCOMES, REASONS, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, WARMUP, WARMUP_REFUSALS};
+use super::{
+    MAIL_CLASS, OUTCOMES, REASONS, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, UNDELIVERED_CLASSES, WARMUP,
+    WARMUP_REFUSALS,
+};
 use crate::figures::{Figure, Shape};
 use crate::latency::Latency;
 use crate::ledger::causes::{Causes, Trail};
@@ -108,7 +111,7 @@ impl Messages {
         let Trail { offered_at, sender: from, receiver: to, .. } = trail;
         if let Some(log) = &mut self.log {
             let record = MessageRecord { message, from, to, class, offered_at, ..MessageRecord::default() };
-            *log.records.get_or_default(message) = record;
+            *log.records.get_or_default(message) = MessageRecord { offered_class: class, ..record };
         }
         self.undelivered.remove(message);
         self.undelivered.get_or_insert_with(message, || Journey::new(trail));
@@ -208,8 +211,24 @@ impl Messages {
         self.undelivered.get_or_insert_with(message, || journey);
     }
 
-    /// Counts the messages that are undelivered at the end of the run.
-    pub fn conclude(&mut self, outcome: &mut Outcome) {
+    /// The metric [`UNDELIVERED_CLASSES`], if it tells more than the number of undelivered messages.
+    fn undelivered_by_class(&self, lanes: &[&'static str]) -> Option<Figure> {
+        let mut counts = BTreeMap::new();
+        for (_, Journey { trail, .. }) in self.undelivered.iter() {
+            *counts.entry(*lanes.get(usize::from(trail.lane.0))?).or_default() += 1;
+            if trail.is_mail {
+                *counts.entry(MAIL_CLASS).or_default() += 1;
+            }
+        }
+        let is_informative = lanes.len() > 1 && !counts.is_empty();
+        is_informative.then(|| Figure::new("Not delivered, by class", "messages", Shape::Counts(counts)))
+    }
+
+    /// Counts the messages that are undelivered at the end of the run. `lanes` names the class of each lane.
+    pub fn conclude(&mut self, outcome: &mut Outcome, lanes: &[&'static str]) {
+        if let Some(figure) = self.undelivered_by_class(lanes) {
+            outcome.figures.insert(UNDELIVERED_CLASSES, figure);
+        }
         let undelivered = std::mem::take(&mut self.undelivered);
         let mut losses = BTreeMap::new();
         let mut reasons = BTreeMap::new();

@@ -81,6 +81,10 @@ pub const OUTCOMES: &str = "groundhog-outcomes";
 /// Counts of the undelivered messages of the whole run, by the reason of their first failure.
 #[doc(hidden)]
 pub const REASONS: &str = "groundhog-reasons";
+/// Counts of the undelivered messages of the whole run, by their class. Mail counts under [`MAIL_CLASS`] too. Only a
+/// protection with several lanes has it.
+#[doc(hidden)]
+pub const UNDELIVERED_CLASSES: &str = "groundhog-undelivered-classes";
 /// The mail that a receiver has admitted, whether or not its application took it.
 #[doc(hidden)]
 pub const ADMITTED_MAIL: &str = "admitted-mail";
@@ -171,7 +175,7 @@ pub(crate) struct LostAnswer {
 pub struct Metrics {
     now: SimTime,
     slices: Slices,
-    lanes: &'static [&'static str],
+    pub(crate) lanes: &'static [&'static str],
     pub(crate) messages: Messages,
     /// The reasons for which a program refuses a copy in the normal course of a delivery.
     pub(crate) routine_reasons: Vec<&'static str>,

@@ -15,7 +15,10 @@ pub struct MessageRecord {
     pub message: MessageId,
     pub from: NodeId,
     pub to: NodeId,
+    /// [`MAIL_CLASS`](super::MAIL_CLASS) once carriers hold it.
     pub class: &'static str,
+    /// The class in which it was sent.
+    pub offered_class: &'static str,
     pub offered_at: SimTime,
     /// When it was delivered or its last copy failed, or else the end of the run.
     pub ended_at: SimTime,

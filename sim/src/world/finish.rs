@@ -24,7 +24,7 @@ impl World {
         let is_complete = cut.is_none() && !self.end.is_abandoned;
         let mut outcome = Outcome { cut, ..self.ledger.finish(self.timeline.now(), &view, is_complete) };
         if let Some(metrics) = self.metrics() {
-            metrics.messages.conclude(&mut outcome);
+            metrics.messages.conclude(&mut outcome, metrics.lanes);
             let causes = metrics.causes();
             outcome.fault_spans = causes.spans.of_planned_faults(causes.now);
         }

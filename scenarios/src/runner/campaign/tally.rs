@@ -7,7 +7,9 @@ use super::RunResult;
 use crate::runner::recording::Recording;
 use crate::runner::triage::Judgement;
 use crate::support::external;
+use crate::support::sizing::judgement::WorstSeeds;
 use crate::support::sizing::metrics::Metrics;
+use crate::support::sizing::requirement::Requirement;
 use crate::support::sizing::scope::{self, ScopedMetric, ScopedTotal};
 use groundhog_reports::{Cause, Failure, Totals};
 use groundhog_sim::outcome::{Cut, Outcome};
@@ -47,6 +49,9 @@ pub struct TargetResults {
     /// Only requirements have scopes, and the commands that save results take none.
     #[serde(skip)]
     scoped: Vec<ScopedTotal>,
+    /// For [`Tally::requirements`].
+    #[serde(skip)]
+    pub worst_seeds: WorstSeeds,
 }
 
 /// The part of a run that a tally needs. Workers prepare it in parallel, because the tally is updated under a
@@ -118,6 +123,8 @@ pub struct Tally {
     pub(super) keep_single_run: bool,
     /// Whether an interrupted run that found nothing is left for a resumed campaign instead of being counted.
     pub is_resumable: bool,
+    /// The requirements for which each target keeps its worst seed.
+    pub requirements: Vec<Requirement>,
 }
 
 impl Tally {
@@ -133,6 +140,7 @@ impl Tally {
             failed: None,
             first_violations: BTreeMap::new(),
             scoped: Vec::new(),
+            worst_seeds: WorstSeeds::default(),
         };
         Self {
             by_target: scenarios.map(results).collect(),
@@ -140,6 +148,7 @@ impl Tally {
             single_recording: None,
             keep_single_run,
             is_resumable: false,
+            requirements: Vec::new(),
         }
     }
 
@@ -165,6 +174,7 @@ impl Tally {
             return results.postpone(seed);
         }
         results.mark_done(seed);
+        results.worst_seeds.add(&self.requirements, seed, &summary.totals, &summary.scoped);
         results.totals.add(summary.totals);
         scope::add_totals(&mut results.scoped, summary.scoped);
         results.fingerprints.update(seed.to_le_bytes());
@@ -215,9 +225,7 @@ impl Tally {
 impl TargetResults {
     /// The metrics that requirements can name.
     pub fn metrics(&self) -> Metrics {
-        let mut metrics = Metrics::of(&self.totals);
-        self.scoped.iter().for_each(|total| metrics.add_scoped(total));
-        metrics
+        Metrics::with_scoped(&self.totals, &self.scoped)
     }
 
     /// Records that `seed` need not run again.

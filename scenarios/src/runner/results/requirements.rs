@@ -4,15 +4,15 @@
 use super::Results;
 use crate::runner::campaign::tally::TargetResults;
 use crate::support::print::text;
-use crate::support::sizing::column::{Column, Unit};
-use crate::support::sizing::metrics::{Metric, Metrics};
+use crate::support::sizing::column::{Aggregate, Unit};
+use crate::support::sizing::judgement::Judgement;
+use crate::support::sizing::metrics::Metrics;
 use crate::support::sizing::requirement::{Check, Requirement, Side};
 use crate::support::sizing::steady_state;
 use crate::support::targets::Target;
 use groundhog_reports::requirement::{Charted, RequirementResult};
 use groundhog_reports::{Exit, Failure, LADDER, Part, exit, one_line};
-use groundhog_sim::metrics::{EFFECT_PREFIX, RECOVERY};
-use groundhog_sim::program::{DirectVerdict, Survey};
+use groundhog_sim::program::DirectVerdict;
 
 impl Results<'_> {
     /// Whether a requirement does not fit the metrics so far, and no later seed can change that. Returns `None`
@@ -35,11 +35,11 @@ impl Results<'_> {
             return Vec::new();
         }
         // A scenario whose runs were stopped early has its own failure, and no metrics to judge.
-        let mut measured: Vec<(String, Metrics, &Target)> = Vec::new();
+        let mut measured: Vec<(TargetResults, Metrics, &Target)> = Vec::new();
         for (target_results, target) in self.tally().by_target.iter().zip(targets) {
             let totals = &target_results.totals;
             if totals.seeds > 0 && totals.cuts.is_empty() {
-                measured.push((totals.scenario.clone(), target_results.metrics(), target));
+                measured.push((target_results.clone(), target_results.metrics(), target));
             }
         }
         if measured.is_empty() {
@@ -48,7 +48,7 @@ impl Results<'_> {
         let samples: Vec<&Metrics> = measured.iter().map(|(_, metrics, _)| metrics).collect();
         let mut met = Vec::new();
         let mut failures = Vec::new();
-        for requirement in requirements {
+        for (index, requirement) in requirements.iter().enumerate() {
             let check = match requirement.resolve(&samples) {
                 Ok(check) => check,
                 Err(why) => {
@@ -56,20 +56,27 @@ impl Results<'_> {
                     continue;
                 }
             };
-            for (scenario, metrics, target) in &measured {
-                let mut remark = remark(&check.column, metrics).to_owned();
-                let mut holds = check.holds(metrics);
+            for (results, metrics, target) in &measured {
+                let scenario = &results.totals.scenario;
+                let seeds = results.totals.seeds;
+                let judgement = Judgement::of(&check, metrics, seeds);
+                let mut holds = judgement.is_met;
+                let mut observed = judgement.to_string();
                 if let Some(test) = self.other_results().direct_tests.get(&requirement.text) {
-                    remark = format!(" by the search; in a direct test, {}", test.description);
+                    observed = format!(
+                        "{} by the search; in a direct test, {}",
+                        judgement.observed, test.description
+                    );
                     holds = match test.verdict {
                         DirectVerdict::Held => holds || requirement.side() == Some(Side::Lower),
                         DirectVerdict::HeldWithReplays => holds,
                         DirectVerdict::Missed => false,
                     };
                 }
-                let mut value = check.describe_observed(metrics);
+                if seeds > 1 && !requirement.needs_survey() {
+                    observed += &worst_seed_clause(&check, &judgement, results.worst_seeds.get(index));
+                }
                 if let Some(doubt) = check.untraced_doubt(metrics) {
-                    value += " or more";
                     let warning = format!(
                         "warning: {} may not hold in {}: {doubt}",
                         requirement.text,
@@ -77,11 +84,12 @@ impl Results<'_> {
                     );
                     text::err(text::wrapped(&warning, text::width(), 0) + "\n");
                 }
-                let mut result =
-                    RequirementResult::new(scenario, &requirement.text, &format!("{value}{remark}"), holds);
+                let mut result = RequirementResult::new(scenario, &requirement.text, &observed, holds);
                 result.line = charted_quantity(&check).map(|quantity| (quantity, requirement.threshold));
                 self.other_results().requirements.push(result);
-                let observed = format!("{value} in {}{remark}", one_line(scenario));
+                if targets.len() > 1 {
+                    observed = format!("in {}, {observed}", one_line(scenario));
+                }
                 if holds {
                     met.push(format!("{}: {observed}", requirement.text));
                     warn_if_unsteady(target, &check, metrics);
@@ -100,28 +108,14 @@ impl Results<'_> {
     }
 }
 
-/// What a reader must know to interpret the value of a metric.
-fn remark(column: &Column, metrics: &Metrics) -> &'static str {
-    let has_cost = |effect: &str| {
-        let costs =
-            ["refused", "lost", "unsent", "waiting", "delayed"].map(|cost| format!("{effect}.{cost}"));
-        costs.iter().any(|cost| matches!(metrics.get(cost), Some(Metric::Count { count, .. }) if count > 0.0))
-    };
-    match column.name.split_once('.') {
-        _ if column.is_sparse(metrics) => " (fewer than ten samples are above it)",
-        _ if metrics.get(&column.name).is_none() => " (never counted)",
-        Some((Survey::METRIC, "packets" | "capacity")) if column.is_lower_bound(metrics) => {
-            " (the survey went no further; raise --survey-budget)"
+/// The clause that names the worst seed. It is empty if the mean shows that all seeds are alike.
+fn worst_seed_clause(check: &Check, combined: &Judgement, worst: Option<&(u64, Judgement)>) -> String {
+    match worst {
+        Some((seed, worst)) if worst.value != combined.value => {
+            format!(", worst {} in seed {seed}", worst.observed)
         }
-        Some((Survey::METRIC, "time" | "packets")) if !column.is_lower_bound(metrics) => {
-            " (the program's limit can be up to 10 % higher)"
-        }
-        _ if column.is_lower_bound(metrics) => " (its end was not seen)",
-        _ if column.name == RECOVERY => " (restarts only; effect-of-KIND.recovery covers senders)",
-        Some((effect, RECOVERY)) if effect.starts_with(EFFECT_PREFIX) && !has_cost(effect) => {
-            " (no message is traced to that fault, so no sender was probed for it)"
-        }
-        _ => "",
+        Some((seed, _)) if check.column.aggregate != Aggregate::Mean => format!(", worst in seed {seed}"),
+        _ => String::new(),
     }
 }
 

@@ -2,6 +2,14 @@
 
 use crate::support::scenario_file::Setting;
 
+/// The third dot of `0...5` would be read as a decimal point.
+pub(super) fn reject_three_dots(range: &str) -> Result<(), String> {
+    if range.contains("...") {
+        return Err("a range has two dots, not three".to_owned());
+    }
+    Ok(())
+}
+
 /// `KEY=LO..HI` or `KEY=a,b,c`. Values stay text until the scenario reader has checked them against the key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Axis {
@@ -14,6 +22,7 @@ pub struct Axis {
 impl Axis {
     /// Parses a range or a list.
     pub fn parse(text: &str) -> Result<Self, String> {
+        reject_three_dots(text)?;
         let is_range = text.contains("..");
         match Self::split(text, is_range) {
             Some(axis) if !is_range || axis.values.len() == 2 => Ok(axis),

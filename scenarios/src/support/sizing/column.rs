@@ -72,8 +72,12 @@ pub struct Selector {
 impl Selector {
     pub fn new(name: &str, unit: Option<Unit>) -> Result<Self, String> {
         // Reports call the rate of deliveries the throughput.
-        let name = if name == "throughput" { "goodput" } else { name };
-        let scoped = ScopedMetric::parse(name)?;
+        let name = if name.eq_ignore_ascii_case("throughput") { "goodput" } else { name };
+        let mut scoped = ScopedMetric::parse(name)?;
+        // A third-party protection may have a figure of its own with such a name.
+        if scoped.is_none() && REGISTERED.get().is_none() {
+            scoped = ScopedMetric::of_all_messages(name);
+        }
         if unit == Some(Unit::PerSecond) && scoped.as_ref().is_some_and(|metric| !metric.scope.has_end()) {
             return Err("a rate needs a period in its scope, such as at=16s..19s".to_owned());
         }
@@ -84,7 +88,7 @@ impl Selector {
     /// Parses `NAME`, `NAME%` or `NAME/s`.
     pub fn parse(text: &str) -> Result<Self, String> {
         let with_unit = |(suffix, unit)| Some((text.strip_suffix(suffix)?, Some(unit)));
-        let suffixes = [("%", Unit::Percent), ("/s", Unit::PerSecond)];
+        let suffixes = [("%", Unit::Percent), ("/s", Unit::PerSecond), ("/S", Unit::PerSecond)];
         let (name, unit) = suffixes.into_iter().find_map(with_unit).unwrap_or((text, None));
         Self::new(name, unit)
     }
@@ -103,14 +107,15 @@ impl Selector {
 
     /// Whether it is a time that only probes can be relied on to measure.
     pub fn is_recovery(&self) -> bool {
-        let Some((id, column)) = self.name.split_once('.') else { return false };
+        let name = self.name.to_ascii_lowercase();
+        let Some((id, column)) = name.split_once('.') else { return false };
         id == LOCKOUT || (id.starts_with(EFFECT_PREFIX) && column.starts_with("recovery"))
     }
 
     /// Whether another seed could measure this metric, although these runs lack it. That is so if it belongs to a
     /// figure that only some plans produce.
     pub fn may_appear_later(&self, runs: &[&Metrics]) -> bool {
-        let id = self.figure_id();
+        let id = &*self.figure_id();
         let is_known = |kind: &str| names::all_terms().iter().any(|term| term.name == kind);
         let is_optional =
             OPTIONAL_FIGURES.contains(&id) || id.strip_prefix(EFFECT_PREFIX).is_some_and(is_known);
@@ -119,13 +124,14 @@ impl Selector {
         is_absent && (is_optional || REGISTERED.get().is_some())
     }
 
-    pub fn figure_id(&self) -> &str {
-        self.name.split('.').next().unwrap_or_default()
+    /// In lower case, like the ids of all built-in figures.
+    pub fn figure_id(&self) -> String {
+        self.name.split('.').next().unwrap_or_default().to_ascii_lowercase()
     }
 
     /// Checks the name and the unit against what some runs measured.
     pub fn resolve(&self, runs: &[&Metrics]) -> Result<Column, String> {
-        let name = &self.name;
+        let name = &measured_spelling(&self.name, runs);
         if let Some(scoped) = &self.scoped {
             check_names_in_scope(scoped, runs)?;
         }
@@ -166,20 +172,35 @@ impl Selector {
     }
 }
 
+/// The letter case in which the runs have a metric. Only a third party can count one that they lack in upper case.
+fn measured_spelling(name: &str, runs: &[&Metrics]) -> String {
+    let mut measured = runs.iter().flat_map(|metrics| metrics.iter()).map(|(name, _)| name);
+    if runs.iter().any(|metrics| metrics.get(name).is_some()) {
+        name.to_owned()
+    } else if let Some(spelling) = measured.find(|other| other.eq_ignore_ascii_case(name)) {
+        spelling.to_owned()
+    } else if REGISTERED.get().is_some() {
+        name.to_owned()
+    } else {
+        name.to_ascii_lowercase()
+    }
+}
+
 /// Rejects a reason, a cause or a class that the protection does not have, which would count nothing.
 fn check_names_in_scope(metric: &ScopedMetric, runs: &[&Metrics]) -> Result<(), String> {
     let has_detail = matches!(metric.quantity, Quantity::Refused(Some(_)) | Quantity::Losses(_));
-    let is_counted =
-        |metrics: &&Metrics| metrics.get(&metric.base).is_some() || metrics.share(&metric.name()) > 0.0;
+    let base = measured_spelling(&metric.base, runs);
+    let is_counted = |metrics: &&Metrics| metrics.get(&base).is_some() || metrics.share(&metric.name()) > 0.0;
     if has_detail && !runs.iter().any(is_counted) {
-        zero_counter_or_error(&metric.base, runs)?;
+        zero_counter_or_error(&base, runs)?;
     }
     let Some(class) = &metric.scope.class else { return Ok(()) };
     let names = runs.iter().flat_map(|metrics| metrics.iter()).map(|(name, _)| name);
     let mut classes =
         BTreeSet::from_iter(names.filter_map(|name| name.strip_prefix("latency.")?.strip_suffix(".max")));
     let is_empty = runs.iter().all(|metrics| metrics.empty_scopes.contains(&metric.name()));
-    if is_empty && !classes.is_empty() && class != MAIL_CLASS && !classes.contains(class.as_str()) {
+    let is_known = class == MAIL_CLASS || classes.iter().any(|known| known.eq_ignore_ascii_case(class));
+    if is_empty && !classes.is_empty() && !is_known {
         classes.insert(MAIL_CLASS);
         return Err(format!("unknown class `{class}`: expected {}", Vec::from_iter(classes).join(", ")));
     }
@@ -336,8 +357,18 @@ impl Column {
     /// The bottom and the top of the range in which the true value is. Most values are exact.
     pub fn range(&self, metrics: &Metrics) -> Option<[f64; 2]> {
         let value = self.value(metrics)?;
+        if let Some(share) = self.simulated_share(metrics) {
+            // The rate over the whole period, and over the part of it that was simulated.
+            return Some([value * share, value]);
+        }
         let range = metrics.ranges.get(self.name.trim_end_matches("[0]"));
         Some(range.map_or([value; 2], |range| range.map(|ns| ns as f64)))
+    }
+
+    /// If it is a rate in a period that outlasts a run: the share of the period that was simulated.
+    pub fn simulated_share(&self, metrics: &Metrics) -> Option<f64> {
+        let share = metrics.simulated_shares.get(&self.name)?;
+        (self.unit == Unit::PerSecond).then_some(*share)
     }
 
     pub fn is_lower_bound(&self, metrics: &Metrics) -> bool {

@@ -7,6 +7,7 @@ pub mod column;
 pub mod confidence;
 pub mod early_end;
 pub mod evidence;
+pub mod judgement;
 pub mod levels;
 pub mod metrics;
 pub mod requirement;

@@ -6,7 +6,7 @@
 use super::column::{Aggregate, Column, Selector, Unit};
 use super::metrics::{BY_EXPERIMENT, Metrics};
 use super::scope::ScopedMetric;
-use groundhog_sim::metrics::{ConfirmedKinds, EFFECT_PREFIX, UTILISATION};
+use groundhog_sim::metrics::{ConfirmedKinds, EFFECT_PREFIX, TimeRange, UTILISATION};
 use groundhog_sim::program::RequiredMemory;
 use groundhog_sim::quantity::{self, Number, QuantityError};
 use std::cmp::Ordering::{self, Equal, Greater, Less};
@@ -39,6 +39,30 @@ fn threshold_unit(metric: &str, suffix: &str) -> Option<(Unit, i128)> {
     }
 }
 
+/// Parses what follows `operator`. The unit is `None` for a bare zero, which is the same in every unit.
+fn parse_threshold(metric: &str, operator: &str, written: &str) -> Result<(f64, Option<Unit>), String> {
+    let no_number = || format!("expected a number from 0 after `{operator}`");
+    // A time can have forms that are more than a number and a suffix.
+    let in_ns = quantity::parse_duration(written).map(|time| format!("{}ns", time.as_nanos()));
+    let (number, suffix) =
+        Number::split(in_ns.as_deref().unwrap_or(written)).map_err(|cause| match cause {
+            QuantityError::Comma => cause.to_string(),
+            _ => no_number(),
+        })?;
+    let number = number.to_f64();
+    let Some((unit, size)) = threshold_unit(&metric.to_ascii_lowercase(), suffix) else {
+        return Err(format!(
+            "unknown unit `{suffix}`: expected none, %, /s, a time such as ms, or a size such as MiB"
+        ));
+    };
+    let threshold = number * size as f64;
+    if threshold.is_sign_negative() || threshold.is_infinite() {
+        return Err(no_number());
+    }
+    let has_unit = number > 0.0 || unit != Unit::Number;
+    Ok((threshold, has_unit.then_some(unit)))
+}
+
 /// Gauges that fill up in healthy runs and refuse nothing when they do.
 const FULL_BY_DESIGN: [&str; 3] = ["seen-table", "busiest-store", "lease"];
 
@@ -63,7 +87,7 @@ pub struct Requirement {
     pub text: String,
     /// In the metric's selected unit, with times in nanoseconds.
     pub threshold: f64,
-    metric: Selector,
+    pub(super) metric: Selector,
     /// The orderings of a value relative to the threshold that meet the requirement.
     accepted: &'static [Ordering],
 }
@@ -78,7 +102,7 @@ impl Requirement {
         let is_packets = matches!(self.metric.unit, None | Some(Unit::Number));
         let least =
             if self.accepted.contains(&Equal) { self.threshold.ceil() } else { self.threshold.floor() + 1.0 };
-        match self.metric.name.trim_end_matches("[0]") {
+        match self.metric.name.to_ascii_lowercase().trim_end_matches("[0]") {
             _ if self.side() == Some(Side::Upper) => None,
             "remembers.time" if !is_packets => Some(RequiredMemory::TimeUs((least as u64).div_ceil(1_000))),
             "remembers.packets" if is_packets => Some(RequiredMemory::Packets(least as u64)),
@@ -126,28 +150,10 @@ impl Requirement {
         let (name, rest) = text.split_at(scope_end + offset);
         let (operator, accepted) =
             OPERATORS.into_iter().find(|(operator, _)| rest.starts_with(operator)).ok_or(EXPECTED)?;
-        let no_number = || format!("expected a number from 0 after `{operator}`");
-        let written = &rest[operator.len()..];
-        // A time can have forms that are more than a number and a suffix.
-        let in_ns = quantity::parse_duration(written).map(|time| format!("{}ns", time.as_nanos()));
-        let (number, suffix) =
-            Number::split(in_ns.as_deref().unwrap_or(written)).map_err(|cause| match cause {
-                QuantityError::Comma => cause.to_string(),
-                _ => no_number(),
-            })?;
-        let number = number.to_f64();
-        let Some((unit, size)) = threshold_unit(name, suffix) else {
-            return Err(format!(
-                "unknown unit `{suffix}`: expected none, %, /s, a time such as ms, or a size such as MiB"
-            ));
-        };
-        let threshold = number * size as f64;
-        if threshold.is_sign_negative() || threshold.is_infinite() {
-            return Err(no_number());
-        }
-        // A bare zero is the same in every unit, so it selects the metric's own unit.
-        let has_unit = number > 0.0 || unit != Unit::Number;
-        let unit = has_unit.then_some(unit);
+        let written = rest[operator.len()..].replace("/S", "/s");
+        // The suffix is first read as it was written, because `M` is a million and `m` a minute.
+        let (threshold, unit) = parse_threshold(name, operator, &written)
+            .or_else(|error| parse_threshold(name, operator, &written.to_ascii_lowercase()).or(Err(error)))?;
         let metric = Selector::new(name.trim(), unit)?;
         Ok(Self { text: text.to_owned(), threshold, metric, accepted })
     }
@@ -221,15 +227,18 @@ impl Check {
         Some(measured.map_or(traced, |measured| [0, 1].map(|end| measured[end].max(traced[end]))))
     }
 
-    /// The value of a column, or its range if the threshold is within that.
+    /// The value of a column, or its range if that is wide or contains the threshold.
     fn format(&self, column: &Column, metrics: &Metrics) -> String {
-        match column.range(metrics) {
-            Some([bottom, top])
-                if bottom < top
-                    && (bottom..=top).contains(&self.requirement.threshold)
-                    && !column.is_lower_bound(metrics) =>
-            {
-                format!("between {} and {}", column.unit.format(Some(bottom)), column.unit.format(Some(top)))
+        let Some([bottom, top]) = column.range(metrics).filter(|[bottom, top]| bottom < top) else {
+            return column.format(metrics);
+        };
+        let is_wide =
+            column.unit != Unit::Nanoseconds || TimeRange::between(bottom as u64, top as u64).is_wide();
+        let [bottom_text, top_text] = [bottom, top].map(|end| column.unit.format(Some(end)));
+        match column.is_lower_bound(metrics) {
+            true if is_wide => format!("over {bottom_text}"),
+            false if is_wide || (bottom..=top).contains(&self.requirement.threshold) => {
+                format!("between {bottom_text} and {top_text}")
             }
             _ => column.format(metrics),
         }
@@ -284,17 +293,26 @@ impl Check {
             None if self.column.has_empty_scope(metrics) => format!("the scope of {name} holds no message"),
             None => format!("{name} has no samples"),
             Some(value) if value.is_infinite() => format!("{name} is infinite (undelivered messages)"),
+            Some(_) => format!("{name} is {}", self.describe_value(metrics)),
+        }
+    }
+
+    /// The measured value without the name of its metric, such as `120 ms`.
+    pub fn describe_value(&self, metrics: &Metrics) -> String {
+        match self.column.value(metrics) {
+            None if self.column.has_empty_scope(metrics) => "the scope holds no message".to_owned(),
+            None => "no samples".to_owned(),
             Some(traced)
                 if let Some(column) = self.by_experiment(metrics)
                     && (column.value(metrics) > Some(traced) || column.is_lower_bound(metrics)) =>
             {
                 let measured = self.format(&column, metrics);
                 format!(
-                    "{name} is {} as traced, but {measured} by a run without that fault",
+                    "{} as traced, but {measured} by a run without that fault",
                     self.format(&self.column, metrics)
                 )
             }
-            Some(_) => format!("{name} is {}", self.format(&self.column, metrics)),
+            Some(_) => self.format(&self.column, metrics),
         }
     }
 
@@ -314,7 +332,16 @@ impl Check {
 
     /// Whether it limits a count of messages that did not arrive.
     pub fn limits_losses(&self) -> bool {
-        const LOSS_METRICS: [&str; 5] = ["refused", "refused-messages", "undelivered", "delivered", "losses"];
+        const LOSS_METRICS: [&str; 8] = [
+            "refused",
+            "refused-messages",
+            "undelivered",
+            "delivered",
+            "losses",
+            "lost",
+            "unsent",
+            "waiting",
+        ];
         LOSS_METRICS.contains(&self.column.name.split(['.', '{']).next().unwrap_or_default())
     }
 
@@ -385,6 +412,9 @@ mod tests {
             ("goodput==2k/s", 2e3, 2_048.0),
             ("footprint.bytes==2K", 2_048.0, 2e3),
             ("footprint.bytes>2KiB", 2_049.0, 2_048.0),
+            ("FOOTPRINT.BYTES==2K", 2_048.0, 2e3),
+            ("P99<100MS", 99_999_999.0, 1e8),
+            ("goodput==2M/S", 2e6, 2_097_152.0),
         ] {
             let requirement = Requirement::parse(text).expect("it is valid");
             assert!(requirement.accepts(accepted), "{text}");

@@ -2,9 +2,10 @@
 //!
 //! They are computed from the same records as `messages.csv`, which a run keeps only if it has such a metric.
 
+use super::axis::reject_three_dots;
 use groundhog_sim::latency::{LADDER, Latency};
 use groundhog_sim::metrics::{FailureKind, MessageLog, MessageRecord, REFUSED_MESSAGES};
-use groundhog_sim::quantity::parse_duration;
+use groundhog_sim::quantity::{Number, Unit, parse_duration};
 use groundhog_sim::units::{NodeId, SimTime};
 use hdrhistogram::Histogram;
 
@@ -13,6 +14,7 @@ use hdrhistogram::Histogram;
 pub struct Scope {
     from: Option<NodeId>,
     to: Option<NodeId>,
+    /// In lower case.
     pub class: Option<String>,
     /// The period of the offer. It includes its start, but not its end.
     start: SimTime,
@@ -20,7 +22,7 @@ pub struct Scope {
 }
 
 impl Scope {
-    /// Parses the text between the braces.
+    /// Parses the text between the braces, in lower case.
     fn parse(text: &str) -> Result<Self, String> {
         let mut scope = Self::default();
         let mut keys = Vec::new();
@@ -45,6 +47,7 @@ impl Scope {
     }
 
     fn parse_period(&mut self, text: &str) -> Result<(), String> {
+        reject_three_dots(text)?;
         let parse_time = |text: &str| match text.trim() {
             "" => Ok(None),
             "0" => Ok(Some(SimTime(0))),
@@ -54,8 +57,13 @@ impl Scope {
             },
         };
         let (start, end) = text.split_once("..").ok_or("expected a period, such as 16s..19s")?;
-        self.start = parse_time(start)?.unwrap_or_default();
         self.end = parse_time(end)?;
+        // In `16..19s`, the unit of the end applies to the start too.
+        let shared_unit = match (Number::split(start), Number::split(end)) {
+            (Ok((_, "")), Ok((_, unit))) if Unit::SECONDS.suffix_size(unit).is_ok() => unit,
+            _ => "",
+        };
+        self.start = parse_time(&format!("{start}{shared_unit}"))?.unwrap_or_default();
         if self.end.is_some_and(|end| end <= self.start) {
             return Err("the period must end after its start".to_owned());
         }
@@ -67,10 +75,19 @@ impl Scope {
         self.end.is_some()
     }
 
+    /// The length of its period, if that has an end.
+    pub fn length_ns(&self) -> Option<u64> {
+        Some(self.end?.0 - self.start.0)
+    }
+
     fn holds(&self, record: &MessageRecord) -> bool {
+        // Held mail is in two classes: `mail`, and the one in which it was sent.
+        let is_in_class = |class: &String| {
+            class.eq_ignore_ascii_case(record.class) || class.eq_ignore_ascii_case(record.offered_class)
+        };
         self.from.is_none_or(|from| from == record.from)
             && self.to.is_none_or(|to| to == record.to)
-            && self.class.as_ref().is_none_or(|class| class == record.class)
+            && self.class.as_ref().is_none_or(is_in_class)
             && self.start <= record.offered_at
             && self.end.is_none_or(|end| record.offered_at < end)
     }
@@ -90,6 +107,8 @@ pub enum Quantity {
     Undelivered,
     /// The refused messages, or those with this reason.
     Refused(Option<String>),
+    /// The messages with this outcome in `messages.csv`.
+    Outcome(FailureKind),
     /// The undelivered messages with this cause.
     Losses(String),
     Latency,
@@ -107,6 +126,9 @@ impl Quantity {
             "delivered" => Some(Self::Delivered),
             "undelivered" | "losses" => Some(Self::Undelivered),
             "refused" | REFUSED_MESSAGES => Some(Self::Refused(None)),
+            "lost" => Some(Self::Outcome(FailureKind::Lost)),
+            "unsent" => Some(Self::Outcome(FailureKind::Unsent)),
+            "waiting" => Some(Self::Outcome(FailureKind::Waiting)),
             "p95" | "max" => Some(Self::Latency),
             _ => LADDER.iter().any(|percentile| percentile.label == metric).then_some(Self::Latency),
         }
@@ -117,9 +139,10 @@ impl Quantity {
             (Self::Offered, _) | (Self::Delivered, None) | (Self::Undelivered, Some(_)) => true,
             (Self::Refused(reason), Some(failure)) => {
                 failure.kind == FailureKind::Refused
-                    && reason.as_ref().is_none_or(|reason| reason == failure.reason)
+                    && reason.as_ref().is_none_or(|reason| reason.eq_ignore_ascii_case(failure.reason))
             }
-            (Self::Losses(cause), Some(failure)) => cause == failure.loss,
+            (Self::Outcome(kind), Some(failure)) => *kind == failure.kind,
+            (Self::Losses(cause), Some(failure)) => cause.eq_ignore_ascii_case(failure.loss),
             _ => false,
         }
     }
@@ -141,16 +164,28 @@ impl ScopedMetric {
     pub fn parse(name: &str) -> Result<Option<Self>, String> {
         let Some((base, rest)) = name.split_once('{') else { return Ok(None) };
         let base = base.trim();
+        // A reason keeps its spelling, because `size` names a column after it.
+        let base = match base.split_once('.') {
+            Some((id, detail)) => format!("{}.{detail}", id.to_ascii_lowercase()),
+            None => base.to_ascii_lowercase(),
+        };
         let conditions = rest.strip_suffix('}').ok_or("expected `}` at the end of the scope")?;
-        let quantity = Quantity::of(base).ok_or_else(|| {
+        let quantity = Quantity::of(&base).ok_or_else(|| {
             format!(
-                "`{base}` is unknown or takes no scope; offered, delivered, undelivered, refused, refused-messages.REASON, \
-                 losses.CAUSE, max and percentiles such as p99 do"
+                "`{base}` is unknown or takes no scope; offered, delivered, undelivered, refused, lost, unsent, \
+                 waiting, refused-messages.REASON, losses.CAUSE, max and percentiles such as p99 do"
             )
         })?;
-        let scope = Scope::parse(conditions)?;
+        let scope = Scope::parse(&conditions.to_ascii_lowercase())?;
         let suffix = format!("{{{}}}", String::from_iter(conditions.split_whitespace()));
-        Ok(Some(Self { base: base.to_owned(), suffix, quantity, scope }))
+        Ok(Some(Self { base, suffix, quantity, scope }))
+    }
+
+    /// If only the records of messages count the metric `name`: that count for all messages.
+    pub fn of_all_messages(name: &str) -> Option<Self> {
+        let base = name.to_ascii_lowercase();
+        let quantity = Quantity::of(&base).filter(|quantity| matches!(quantity, Quantity::Outcome(_)))?;
+        Some(Self { base, suffix: String::new(), quantity, scope: Scope::default() })
     }
 
     pub fn name(&self) -> String {
@@ -164,11 +199,13 @@ impl ScopedMetric {
             metric: self.clone(),
             messages: 0,
             counted: 0,
+            undelivered: 0,
             period_ns: end.map_or(0, |end| end.min(run_end).0.saturating_sub(start.0)).into(),
             latencies: Latency::default().from_intended,
         };
         for record in log.records().filter(|record| self.scope.holds(record)) {
             total.messages += 1;
+            total.undelivered += u64::from(record.failure.is_some());
             total.counted += u64::from(self.quantity.counts(record));
             if self.quantity == Quantity::Latency && record.failure.is_none() {
                 let latency_ns = record.ended_at.0 - record.offered_at.0;
@@ -187,6 +224,8 @@ pub struct ScopedTotal {
     pub messages: u64,
     /// Those of them that the metric counts.
     pub counted: u64,
+    /// Those of them that never arrived.
+    pub undelivered: u64,
     /// The part of the period that was simulated, or 0 if the period has no end.
     pub period_ns: u128,
     /// Those of the delivered messages, if the metric is a latency.
@@ -202,6 +241,7 @@ pub fn add_totals(totals: &mut Vec<ScopedTotal>, others: Vec<ScopedTotal>) {
     for (total, other) in totals.iter_mut().zip(others) {
         total.messages += other.messages;
         total.counted += other.counted;
+        total.undelivered += other.undelivered;
         total.period_ns += other.period_ns;
         total.latencies.add(other.latencies).expect("the histogram resizes itself");
     }

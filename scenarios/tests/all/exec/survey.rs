@@ -47,7 +47,7 @@ fn each_limit_is_reported_without_failing_the_command() {
 fn a_result_can_be_required_and_replayed() {
     let project = project();
     let options = "-v --survey-budget 5 --require 'remembers.time>=1m' --require 'remembers.packets>=5'";
-    let text = project.assert_run(&exec(options, "expires"), exit::METRIC_MISSED, "remembers.time is 30");
+    let text = project.assert_run(&exec(options, "expires"), exit::METRIC_MISSED, "remembers.time>=1m 30");
     assert!(text.contains("met remembers.packets>=5"), "{text}");
     let without = exec("--no-survey --require 'remembers.time>=1m'", "expires");
     project.assert_run(&without, exit::ERROR, "needs the survey");

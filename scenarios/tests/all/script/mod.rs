@@ -10,6 +10,7 @@ mod node_state;
 mod random;
 mod recovery;
 mod repetitions;
+mod requirements;
 mod rest;
 mod scopes;
 

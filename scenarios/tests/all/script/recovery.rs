@@ -148,7 +148,7 @@ fn a_custody_stall() {
     single.assert(
         "run test.toml --require custody-stalls.longest<1d",
         exit::METRIC_MISSED,
-        "longest is over",
+        "longest<1d over",
     );
 }
 
@@ -180,6 +180,17 @@ fn the_time_of_a_later_fault_is_no_recovery() {
 }
 
 #[test]
+fn a_wide_range_is_printed_as_one_and_blames_no_other_fault() {
+    // A probe of the flood fails during the crash, and the next one follows long after the restart.
+    let crash = "do = 'process-crash', at_us = '20s', node = 0, down_us = '5s'";
+    let send = "do = 'send', at_us = '24.9s', node = 1, to = 0, count = 20, every_us = '10ms'";
+    let scenario = Scripted::new(SMALL_SHARES, &[FLOOD, RELAYED_SEND, crash, send]);
+    let text =
+        scenario.assert("run test.toml --require effect-of-crash.recovery<9s", exit::SUCCESS, "<9s: between");
+    assert!(text.contains(" ms to ") && !text.contains("shorter"), "{text}");
+}
+
+#[test]
 fn without_probes_a_recovery_is_a_lower_bound_and_nothing_else_differs() {
     let scenario = Scripted::new(SMALL_SHARES, &[FLOOD, RELAYED_SEND, UNHARMED]);
     let mut plan = scenario.plan("");
@@ -189,7 +200,11 @@ fn without_probes_a_recovery_is_a_lower_bound_and_nothing_else_differs() {
     assert_eq!((probed.fingerprint, probed.intended), (plain.fingerprint, 2));
     scenario.write("plan.json", &plan.to_json());
     scenario.assert("run plan.json", exit::SUCCESS, " over 2");
-    scenario.assert("run plan.json --require effect-of-flood.recovery<25s", exit::SUCCESS, "recovery is 23");
+    scenario.assert(
+        "run plan.json --require effect-of-flood.recovery<25s",
+        exit::SUCCESS,
+        "recovery<25s: 23",
+    );
 }
 
 #[test]
@@ -197,7 +212,7 @@ fn a_sender_that_never_recovers_meets_no_upper_limit() {
     let earlier = "do = 'send', at_us = '1s', node = 3, to = 0";
     let damage = "do = 'record-removed', at_us = '2s', node = 0, of = { origin = 3, destination = 0 }";
     let line = "run test.toml --require effect-of-record-removed.recovery<100d";
-    Scripted::new("", &[earlier, damage, SEND]).assert(line, exit::METRIC_MISSED, "recovery is over 2");
+    Scripted::new("", &[earlier, damage, SEND]).assert(line, exit::METRIC_MISSED, "recovery<100d over 2");
 }
 
 #[test]

@@ -75,7 +75,7 @@ fn recompute(metric: &str, rows: &[&BTreeMap<&str, &str>]) -> f64 {
 #[test]
 fn scoped_metrics_of_random_scripts_follow_from_their_messages() {
     const METRICS: [&str; 6] = ["offered", "delivered", "undelivered", "refused", "p50", "max"];
-    let value_pattern = Regex::new(r"(\w+\{\S+\}) is (infinite|[\d.]+(?: \S*s)?) ").unwrap();
+    let value_pattern = Regex::new(r"(\w+\{\S+\})>=0: (infinite|[\d.]+(?: \S*s)?) ").unwrap();
     let mut nonzero: BTreeMap<&str, u64> = BTreeMap::new();
     for seed in 0..100 {
         let dice = &mut Dice::new(seed, "scopes", 0);
@@ -105,7 +105,10 @@ fn scoped_metrics_of_random_scripts_follow_from_their_messages() {
             for metric in METRICS {
                 let name = name(metric, scope);
                 if rows.is_empty() {
-                    assert!(printed.contains(&format!("{name} holds no message")), "{line}: {printed}");
+                    assert!(
+                        printed.contains(&format!("{name}>=0 the scope holds no message")),
+                        "{line}: {printed}"
+                    );
                     continue;
                 }
                 let expected = recompute(metric, &rows);
@@ -127,11 +130,11 @@ fn scoped_metrics_of_random_scripts_follow_from_their_messages() {
 fn a_scope_is_judged_over_all_seeds_and_must_hold_a_message() {
     let scenario = partitioned("");
     for (requirement, code, expected) in [
-        ("undelivered{from=n0}==0", exit::SUCCESS, "is 0"),
-        ("undelivered{from=1}==0", exit::METRIC_MISSED, "is 5"),
-        ("losses.partition{from=1,at=130ms..}<50%", exit::METRIC_MISSED, "is 71.4%"),
-        ("delivered{at=..0.15s}>=60/s", exit::SUCCESS, "is 66.7/s"),
-        ("undelivered{from=3}==0", exit::METRIC_MISSED, "the scope of undelivered{from=3} holds no message"),
+        ("undelivered{from=n0}==0", exit::SUCCESS, "mean 0"),
+        ("undelivered{from=1}==0", exit::METRIC_MISSED, "mean 5"),
+        ("losses.partition{from=1,at=130ms..}<50%", exit::METRIC_MISSED, "mean 71.4%"),
+        ("delivered{at=..0.15s}>=60/s", exit::SUCCESS, "mean 66.7/s"),
+        ("undelivered{from=3}==0", exit::METRIC_MISSED, "the scope holds no message"),
         ("p99{who=1}<1s", exit::ERROR, "unknown key `who`"),
         ("p99{to=1,to=2}<1s", exit::ERROR, "`to` twice"),
         ("p99{to=all}<1s", exit::ERROR, "the number of one node"),
@@ -188,4 +191,15 @@ fn the_trace_has_the_gauges_of_each_node() {
     assert_eq!(readings_of_node_2("fullest-table", "streams"), [1, 0, 1]);
     assert!(readings_of_node_2("connection-slots", "slots").contains(&1));
     assert!(readings_of_node_2("backlog", "messages").starts_with(&[1, 2, 3, 4, 3]));
+}
+
+#[test]
+fn waiting_messages_stay_in_the_backlog_of_the_trace() {
+    let never_taken = "do = 'mail-taking', at_us = '10ms', node = 2";
+    let crash = "do = 'process-crash', at_us = '145ms', node = 2, down_us = '200ms'";
+    let scenario = Scripted::new("", &[SEND, never_taken, crash]);
+    scenario.assert("run test.toml --out out --require waiting==5", exit::SUCCESS, "5 at the end");
+    let trace: Value = serde_json::from_str(&scenario.read("out/trace.json")).unwrap();
+    let last = trace["traceEvents"].as_array().unwrap().iter().rfind(|event| event["name"] == "backlog");
+    assert_eq!(last.unwrap()["args"]["messages"], 5);
 }

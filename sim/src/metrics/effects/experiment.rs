@@ -221,7 +221,7 @@ impl Laboratory<'_> {
     fn remove(&mut self, kind: &str, mut removal: Removal, outcome: &mut Outcome) -> Option<Removal> {
         let mut plan = plan_without(self.plan, &[kind])?;
         let mut at_stake = self.results.recoveries.clone();
-        at_stake.retain(|recovery| recovery.kind != Some(kind) && recovery.ns > MIN_CHANGE_NS);
+        at_stake.retain(|recovery| recovery.kind != Some(kind) && recovery.range.at_least_ns > MIN_CHANGE_NS);
         if at_stake.is_empty() {
             plan.set_probes_recovery(false);
         }
@@ -242,7 +242,10 @@ impl Laboratory<'_> {
                 // The other kind strikes only after the removed one.
                 None => true,
                 Some(remaining) => {
+                    // If the ranges overlap, the two times may differ only in when a message was sent next.
+                    let certain_ns = range.at_least_ns.saturating_sub(remaining.range.at_most_ns);
                     !remaining.is_lower_bound
+                        && certain_ns > MIN_CHANGE_NS
                         && sooner_ns > MIN_CHANGE_NS.max(ns / CHANGE_DIVISOR)
                         && sooner_ns > self.noise(&|results| results.recovery_ns(kind))?
                 }

@@ -9,6 +9,10 @@ pub const RANGE_PREFIX: &str = "groundhog-range-of-";
 
 const COLUMNS: &[&str] = &["at-least", "at-most", "probed", "never-served"];
 
+/// Probes are accurate to a twentieth of a recovery, or to a few latencies of a message if that is more.
+const NARROW_DIVISOR: u64 = 20;
+const NARROW_NS: u64 = 10_000_000;
+
 /// What is known about the longest recovery of one or more runs. Only runs that probe their recoveries report it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -24,8 +28,14 @@ pub struct TimeRange {
 }
 
 impl TimeRange {
-    pub(super) fn between(at_least_ns: u64, at_most_ns: u64) -> Self {
+    /// A range that no probe has changed.
+    pub fn between(at_least_ns: u64, at_most_ns: u64) -> Self {
         Self { at_least_ns, at_most_ns: at_most_ns.max(at_least_ns), ..Self::default() }
+    }
+
+    /// Whether its ends differ by more than the error of probes, so that no single number can stand for it.
+    pub fn is_wide(&self) -> bool {
+        self.at_most_ns.saturating_sub(self.at_least_ns) > NARROW_NS.max(self.at_most_ns / NARROW_DIVISOR)
     }
 
     /// Reads a metric whose id begins with [`RANGE_PREFIX`].

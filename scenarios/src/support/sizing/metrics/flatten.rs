@@ -10,9 +10,9 @@ use groundhog_reports::Totals;
 use groundhog_sim::figures::{Cell, CellValue, Shape, add_row};
 use groundhog_sim::latency::Latency;
 use groundhog_sim::metrics::{
-    ADMITTED_MAIL, BACKLOG, BACKLOG_TROUGHS, EFFECT_PREFIX, ENDED_EARLY, LOWER_BOUNDS, MET_TRAFFIC, OUTCOMES,
-    QUARTERS, RANGE_PREFIX, RECOVERY, REFUSED_MESSAGES, RISING_GAUGES, Removal, SETTING, STEADY_LATENCY,
-    THROUGHPUT, TimeRange, WARMUP, WARMUP_REFUSALS,
+    ADMITTED_MAIL, BACKLOG, BACKLOG_TROUGHS, EFFECT_PREFIX, ENDED_EARLY, LOWER_BOUNDS, MAIL_CLASS,
+    MET_TRAFFIC, OUTCOMES, QUARTERS, RANGE_PREFIX, RECOVERY, REFUSED_MESSAGES, RISING_GAUGES, Removal,
+    SETTING, STEADY_LATENCY, THROUGHPUT, TimeRange, UNDELIVERED_CLASSES, WARMUP, WARMUP_REFUSALS,
 };
 use std::collections::BTreeMap;
 
@@ -141,14 +141,27 @@ impl Metrics {
         metrics
     }
 
-    /// Adds a metric with a scope, from the same seeds as the others.
-    pub fn add_scoped(&mut self, total: &ScopedTotal) {
-        let ScopedTotal { ref metric, messages, counted, period_ns, ref latencies } = *total;
+    /// Like [`Self::of`], with the metrics that have a scope. They must come from the same seeds.
+    pub fn with_scoped(totals: &Totals, scoped: &[ScopedTotal]) -> Self {
+        let mut metrics = Self::of(totals);
+        scoped.iter().for_each(|total| metrics.add_scoped(total));
+        metrics
+    }
+
+    fn add_scoped(&mut self, total: &ScopedTotal) {
+        let ScopedTotal { ref metric, messages, counted, undelivered, period_ns, ref latencies } = *total;
+        if let Some(length_ns) = metric.scope.length_ns()
+            && period_ns < u128::from(length_ns) * self.seeds as u128
+        {
+            self.simulated_shares.insert(metric.name(), period_ns as f64 / (length_ns as f64 * self.seeds));
+        }
+        if matches!(metric.quantity, Quantity::Outcome(_)) && undelivered > counted {
+            self.other_outcomes.insert(metric.name(), undelivered - counted);
+        }
         if messages == 0 {
             self.empty_scopes.push(metric.name());
         }
         if metric.quantity == Quantity::Latency {
-            let undelivered = messages - latencies.len();
             self.add_percentiles(&|label| format!("{label}{}", metric.suffix), latencies, undelivered);
         } else {
             let period = Period { seeds: self.seeds, messages, seconds: period_ns as f64 / 1e9 };
@@ -188,12 +201,8 @@ impl Metrics {
                 _ if id.starts_with(RESERVED_PREFIX) => {}
                 // These only echo the configuration.
                 _ if total.figure.unit == SETTING => {}
-                // These cover the measured time. They hold no latencies, so 0 is passed as `undelivered`.
-                REFUSED_MESSAGES | BACKLOG => self.add_figure(id, &total.figure.shape, measured, 0),
-                _ => {
-                    let undelivered = totals.intended.saturating_sub(totals.dispatched);
-                    self.add_figure(id, &total.figure.shape, whole_run, undelivered);
-                }
+                REFUSED_MESSAGES | BACKLOG => self.add_figure(id, &total.figure.shape, measured, totals),
+                _ => self.add_figure(id, &total.figure.shape, whole_run, totals),
             }
         }
     }
@@ -268,17 +277,22 @@ impl Metrics {
         }
     }
 
-    /// Adds the metrics of one figure. `undelivered` messages count as infinitely late in its latencies.
-    fn add_figure(&mut self, id: &'static str, shape: &Shape, period: Period, undelivered: u64) {
+    /// Adds the metrics of one figure of `totals`.
+    fn add_figure(&mut self, id: &'static str, shape: &Shape, period: Period, totals: &Totals) {
         match shape {
             Shape::Counts(counts) => self.add_counts(id, counts, period),
             Shape::Limit { used, .. } => self.add(id, Metric::Gauge(*used)),
             Shape::Table { columns, rows } => self.add_table(id, columns, rows, period),
             Shape::Latency(classes) => {
-                // The class of an undelivered message is not recorded, so it counts as late in every class
-                // that has samples.
+                let undelivered_in = |class: &str| count_in(totals, UNDELIVERED_CLASSES, class);
+                // Mail is also counted in the class in which it was sent.
+                let sent_classes = classes.keys().filter(|class| **class != MAIL_CLASS);
+                let classified: u64 = sent_classes.map(|class| undelivered_in(class)).sum();
+                let unclassified = totals.intended.saturating_sub(totals.dispatched + classified);
                 for (class, latency) in classes {
-                    let late = if latency.from_intended.is_empty() { 0 } else { undelivered };
+                    // An undelivered message of an unknown class counts as late in every class that has samples.
+                    let late = undelivered_in(class)
+                        + if latency.from_intended.is_empty() { 0 } else { unclassified };
                     self.add_percentiles(
                         &|label| format!("{id}.{class}.{label}"),
                         &latency.from_intended,

@@ -9,7 +9,7 @@ mod overload;
 mod percentiles;
 
 use groundhog_sim::figures::LimitUse;
-use groundhog_sim::metrics::FaultSize;
+use groundhog_sim::metrics::{BACKLOG, FaultSize, UTILISATION};
 use percentiles::PercentileSamples;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -61,6 +61,12 @@ pub struct Metrics {
     pub confirmed: BTreeSet<&'static str>,
     /// The names of the metrics whose scope holds no message.
     pub empty_scopes: Vec<String>,
+    /// For each metric whose scope has a period that outlasts a run, the share of the period that was simulated.
+    pub simulated_shares: BTreeMap<String, f64>,
+    /// For each metric that counts one outcome in a scope, the undelivered messages with another outcome.
+    pub other_outcomes: BTreeMap<String, u64>,
+    /// The number of messages behind each latency, including the undelivered ones.
+    latency_counts: BTreeMap<String, u64>,
     /// Whether a receiver admitted mail, which is service even if its application never took any.
     has_admitted_mail: bool,
     /// The samples of each percentile, by metric name.
@@ -96,6 +102,20 @@ impl Metrics {
             Some(Metric::Count { count, messages, .. }) if messages > 0.0 => count / messages,
             _ => 0.0,
         }
+    }
+
+    /// The number of messages that a metric covers, in all seeds together.
+    pub fn messages_covered(&self, name: &str) -> u64 {
+        let metric = self.get(name);
+        let is_of_measured_time =
+            matches!(metric, Some(Metric::Rate(_))) || name == BACKLOG || UTILISATION.contains(&name);
+        let per_seed = match metric {
+            _ if let Some(messages) = self.latency_counts.get(name) => return *messages,
+            _ if is_of_measured_time => return self.messages_covered("delivered"),
+            Some(Metric::Count { messages, .. }) => messages,
+            _ => self.messages,
+        };
+        (per_seed * self.seeds).round() as u64
     }
 
     /// Whether complete runs offered messages in their measured time, and neither delivered nor admitted any.

@@ -93,6 +93,7 @@ impl Metrics {
             let is_sparse = !is_max && !has_enough_samples();
             let name = metric_name(&name_of(label));
             self.add(&name, Metric::Time { ns, is_sparse });
+            self.latency_counts.insert(name.clone(), delivered.len() + undelivered);
             if let Some(top) = ns.filter(|ns| ns.is_finite()).map(|ns| ns as u64) {
                 self.ranges.insert(name.clone(), [delivered.lowest_equivalent(top), top]);
             }

@@ -1,0 +1,147 @@
+//! Judges a requirement for one seed or for several, and words the result as `run` prints it.
+
+use super::column::{Aggregate, Column, Unit};
+use super::metrics::{Metric, Metrics};
+use super::requirement::{Check, Requirement, Side};
+use super::scope::ScopedTotal;
+use groundhog_reports::{Totals, count, counted};
+use groundhog_sim::metrics::{EFFECT_PREFIX, RECOVERY};
+use groundhog_sim::program::Survey;
+
+const NEVER_COUNTED: &str = "never counted";
+
+/// What some runs have shown about one requirement. It is displayed as `3.2 ms (30 messages)`.
+#[derive(Clone, Debug)]
+pub struct Judgement {
+    pub is_met: bool,
+    /// What is compared with the threshold. `None` if there was nothing to measure, which is a miss.
+    pub value: Option<f64>,
+    /// The value for people, without the name of its metric.
+    pub observed: String,
+    /// What the value covers, and what a reader must know to interpret it.
+    pub notes: Vec<String>,
+}
+
+impl std::fmt::Display for Judgement {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str(&self.observed)?;
+        if self.notes.is_empty() { Ok(()) } else { write!(formatter, " ({})", self.notes.join("; ")) }
+    }
+}
+
+/// Judges each requirement for one seed. An error says that the seed has no such metric, or not in that unit.
+pub fn judge_seed(
+    requirements: &[Requirement],
+    totals: &Totals,
+    scoped: &[ScopedTotal],
+) -> Vec<Result<Judgement, String>> {
+    let metrics = Metrics::with_scoped(totals, scoped);
+    let judge = |requirement: &Requirement| match requirement.resolve(&[&metrics]) {
+        Ok(check) => Ok(Judgement::of(&check, &metrics, 1)),
+        Err(_) if requirement.metric.may_appear_later(&[&metrics]) => Ok(Judgement::of_absent(requirement)),
+        Err(why) => Err(why),
+    };
+    requirements.iter().map(judge).collect()
+}
+
+impl Judgement {
+    /// Judges the combined metrics of a number of `seeds`.
+    pub fn of(check: &Check, metrics: &Metrics, seeds: u64) -> Self {
+        let column = &check.column;
+        let value = check.value(metrics);
+        let mut observed = check.describe_value(metrics);
+        let mut notes = Vec::new();
+        // A survey makes its own runs.
+        if value.is_some() && !check.requirement.needs_survey() {
+            let mut covered = counted(metrics.messages_covered(&column.name), "message");
+            if seeds > 1 {
+                covered = format!("{} seeds, {covered}", count(seeds));
+                if column.aggregate == Aggregate::Mean {
+                    observed = format!("mean {observed}");
+                }
+            }
+            notes.push(covered);
+        }
+        if check.untraced_doubt(metrics).is_some() {
+            observed += " or more";
+        }
+        if let Some(others) = metrics.other_outcomes.get(&column.name) {
+            notes.push(format!("{} undelivered in other ways", count(*others)));
+        }
+        if value.is_some() {
+            notes.extend(remark(column, metrics).map(str::to_owned));
+        }
+        Self { is_met: check.holds(metrics), value, observed, notes }
+    }
+
+    /// For a seed without the fault or attack that a metric measures. A count is then zero, and a time has no samples.
+    fn of_absent(requirement: &Requirement) -> Self {
+        let notes = vec![NEVER_COUNTED.to_owned()];
+        if requirement.metric.unit == Some(Unit::Nanoseconds) {
+            return Self { is_met: false, value: None, observed: "no samples".to_owned(), notes };
+        }
+        Self { is_met: requirement.accepts(0.0), value: Some(0.0), observed: "0".to_owned(), notes }
+    }
+}
+
+/// What a reader must know to interpret the value of a metric.
+fn remark(column: &Column, metrics: &Metrics) -> Option<&'static str> {
+    let has_cost = |effect: &str| {
+        let costs =
+            ["refused", "lost", "unsent", "waiting", "delayed"].map(|cost| format!("{effect}.{cost}"));
+        costs.iter().any(|cost| matches!(metrics.get(cost), Some(Metric::Count { count, .. }) if count > 0.0))
+    };
+    Some(match column.name.split_once('.') {
+        _ if column.value(metrics).is_some_and(f64::is_infinite) => "some undelivered",
+        _ if column.is_sparse(metrics) => "few samples above it",
+        _ if metrics.get(&column.name).is_none() => NEVER_COUNTED,
+        _ if column.simulated_share(metrics).is_some() => "the period outlasts the run",
+        Some((Survey::METRIC, "packets" | "capacity")) if column.is_lower_bound(metrics) => {
+            "the survey went no further; raise --survey-budget"
+        }
+        Some((Survey::METRIC, "time" | "packets")) if !column.is_lower_bound(metrics) => {
+            "the program's limit can be up to 10 % higher"
+        }
+        _ if column.is_lower_bound(metrics) => "its end was not seen",
+        _ if column.name == RECOVERY => "restarts only; effect-of-KIND.recovery covers senders",
+        Some((effect, RECOVERY)) if effect.starts_with(EFFECT_PREFIX) && !has_cost(effect) => {
+            "no message is traced to that fault, so no sender was probed for it"
+        }
+        _ => return None,
+    })
+}
+
+/// For each requirement of a list, the seed that misses it most or meets it least.
+#[derive(Clone, Debug, Default)]
+pub struct WorstSeeds(Vec<Option<(u64, Judgement)>>);
+
+impl WorstSeeds {
+    /// Adds one seed. Of equally bad seeds, the first is kept.
+    pub fn add(&mut self, requirements: &[Requirement], seed: u64, totals: &Totals, scoped: &[ScopedTotal]) {
+        if requirements.is_empty() {
+            return;
+        }
+        self.0.resize(requirements.len(), None);
+        let judgements = judge_seed(requirements, totals, scoped);
+        for ((requirement, judgement), worst) in requirements.iter().zip(judgements).zip(&mut self.0) {
+            // Only all seeds together can show that a metric is unknown or has nothing to measure.
+            let Ok(judgement @ Judgement { value: Some(_), .. }) = judgement else { continue };
+            let badness = |judgement: &Judgement| {
+                let distance = judgement.value.map(|value| match requirement.side() {
+                    Some(Side::Upper) => value,
+                    Some(Side::Lower) => -value,
+                    None => (value - requirement.threshold).abs(),
+                });
+                (!judgement.is_met, distance)
+            };
+            if worst.as_ref().is_none_or(|(_, worst)| badness(&judgement) > badness(worst)) {
+                *worst = Some((seed, judgement));
+            }
+        }
+    }
+
+    /// The worst seed for the requirement with this index.
+    pub fn get(&self, index: usize) -> Option<&(u64, Judgement)> {
+        self.0.get(index)?.as_ref()
+    }
+}
