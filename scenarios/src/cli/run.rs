@@ -125,6 +125,8 @@ impl Arguments {
         }
         let is_single_run = self.is_single_run(&targets);
         for target in &mut targets {
+            target.note_unchecked_question(&self.require);
+            target.check_requirements(if is_single_run { &self.require } else { &[] });
             target.scoped_metrics = Requirement::scoped_metrics(&self.require);
             target.confirmed_kinds = Requirement::kinds_to_confirm(&self.require);
             target.confirmed_kinds.has_others = is_single_run && (self.out.is_some() || target.has_script());
@@ -296,7 +298,8 @@ pub fn main_with_survey(arguments: &Arguments, survey_budget: Option<u64>) -> Re
         stop_reason = survey_monitor.reason().filter(|reason| *reason == Reason::Interrupted);
     }
 
-    let met_requirements = results.check_requirements(&arguments.require, &campaign.targets);
+    let mut met_requirements = results.check_requirements(&arguments.require, &campaign.targets);
+    met_requirements.extend(results.describe_met_scenario_requirements());
     if stop_reason.is_none() && arguments.should_shrink(&campaign.targets) {
         // The shrinker handles interrupts itself.
         let budget = Budget { max_polls: arguments.polls.max_polls, ..arguments.jobs.budget() };

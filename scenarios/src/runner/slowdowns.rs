@@ -96,6 +96,7 @@ fn run_seeds(
         .iter()
         .map(|target| Target {
             swarm: false,
+            checks_requirements: false,
             ed25519_one_in: None,
             small_limit_seeds: None,
             ..target.clone()

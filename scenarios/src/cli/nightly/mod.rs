@@ -125,9 +125,10 @@ pub fn repeat_command(target: &Target, seed: u64, bugs: &[Bug]) -> String {
     let bug_options: Vec<&str> = bugs.iter().flat_map(|bug| ["--bug", bug.id()]).collect();
     let settings = target.settings_of_seed(seed);
     let set_options: Vec<&str> = settings.iter().flat_map(|setting| ["--set", setting]).collect();
+    let swarm_option = target.is_swarm_seed(seed).then_some("--swarm");
     let seed = seed.to_string();
-    let run: [&str; 5] = ["run", &target.argument, "--seed", &seed, "--swarm"];
-    let run = command(run.into_iter().chain(bug_options).chain(set_options));
+    let run: [&str; 4] = ["run", &target.argument, "--seed", &seed];
+    let run = command(run.into_iter().chain(swarm_option).chain(bug_options).chain(set_options));
     with_program(run + &passed_options(&["max-memory", "watchdog"]))
 }
 
@@ -155,6 +156,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let targets = spec.targets()?;
     let bugs = spec.bugs.iter().map(|id| parse_bug(id)).collect::<Result<Vec<_>, _>>()?;
     check_bugs_apply(&bugs, &targets)?;
+    targets.iter().for_each(|target| target.note_unchecked_question(&[]));
     let baselines = Baselines::load(arguments.baselines.as_deref())?;
     // Skipped work is recorded in two places: the history, from which the seed list has copied it, and the
     // previous results in the output folder.

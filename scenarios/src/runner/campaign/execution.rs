@@ -1,6 +1,7 @@
 //! Executes single runs of a campaign, and adds them to its tally.
 
 use super::monitor::Monitor;
+use super::required::{Required, Standing};
 use super::tally::{RunSummary, Tally};
 use super::{Campaign, Repeat, has_first_violation};
 use crate::runner::triage::{Judgement, Novelty, Triage};
@@ -27,6 +28,7 @@ pub struct FinishedRun {
     plan_seed: u64,
     summary: Result<RunSummary, Box<Failure>>,
     judged: Option<(Judgement, Plan)>,
+    required: Required,
     time: Duration,
 }
 
@@ -78,10 +80,22 @@ impl<'a> Execution<'a> {
             if judgement.as_ref().is_some_and(|judgement| judgement.novelty == Novelty::Interrupted) {
                 return None;
             }
+            let mut required = Required::default();
+            if let Ok((outcome, _)) = &result {
+                let requirements = targets[target].requirements_of(&plan);
+                let older = self.triage.and_then(|(triage, _)| triage.older);
+                required =
+                    Required::of_run(requirements, (&plan, outcome), recording.as_ref(), older, run_settings);
+                // The stop may have kept the older build from showing that a miss is known.
+                let has_miss = required.0.values().any(|seeds| seeds.worst.standing == Standing::Missed);
+                if has_miss && older.is_some() && self.must_skip_run() {
+                    return None;
+                }
+            }
             let plan_seed = plan.seed;
             let judged = judgement.map(|judgement| (judgement, plan.clone()));
             let summary = RunSummary::new(plan, result, recording, keep_run, &targets[target].scoped_metrics);
-            Some(FinishedRun { plan_seed, summary, judged, time: began.elapsed() })
+            Some(FinishedRun { plan_seed, summary, judged, required, time: began.elapsed() })
         }))
     }
 
@@ -90,7 +104,7 @@ impl<'a> Execution<'a> {
         match executed {
             // Which later seeds have finished depends on the number of cores, so none counts.
             _ if has_first_violation(&tally) => {}
-            Ok(Some(FinishedRun { plan_seed, mut summary, judged, time })) => {
+            Ok(Some(FinishedRun { plan_seed, mut summary, judged, required, time })) => {
                 if let (Some((triage, repeat)), Some((judgement, plan)), Ok(summary)) =
                     (self.triage, judged, &mut summary)
                 {
@@ -99,6 +113,7 @@ impl<'a> Execution<'a> {
                 }
                 tally.add_summary(target, plan_seed, summary);
                 tally.by_target[target].time += time;
+                tally.by_target[target].required.add(required);
             }
             // Leave the seed for a resumed campaign.
             Ok(None) => tally.by_target[target].postpone(seed),

@@ -13,6 +13,7 @@ mod execution;
 mod first_contact;
 pub mod monitor;
 pub mod pool;
+pub mod required;
 pub mod series;
 pub mod signals;
 pub mod tally;
@@ -26,6 +27,7 @@ use crate::support::clock::Instant;
 use crate::support::external;
 use crate::support::registration::REGISTERED;
 use crate::support::simulate::{RunSettings, simulate_unchecked};
+use crate::support::sizing::requirement::Requirement;
 use crate::support::targets::Target;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure};
@@ -160,7 +162,9 @@ impl Campaign {
         cut_short: &AtomicBool,
     ) -> Option<(RunResult, Option<Recording>)> {
         let mut run_settings = self.run_settings.clone();
-        run_settings.keeps_messages |= !self.targets[target].scoped_metrics.is_empty();
+        let requirements = self.targets[target].requirements_of(plan);
+        run_settings.keeps_messages |= !self.targets[target].scoped_metrics.is_empty()
+            || !Requirement::scoped_metrics(requirements).is_empty();
         let run = || simulate_or_record(plan, &run_settings);
         let began = Instant::now();
         let (mut result, recording) = match monitor.track_run(worker, target, plan.seed, run) {
@@ -172,14 +176,15 @@ impl Campaign {
             Err(error) => (Err(Box::new(self.run_failure(target, plan, &error))), None),
         };
         if let Ok((outcome, _)) = &mut result {
-            let kinds = &self.targets[target].confirmed_kinds;
+            let mut kinds = self.targets[target].confirmed_kinds.clone();
+            kinds.required.extend(Requirement::kinds_to_confirm(requirements).required);
             let run = |variant: &Plan| {
                 monitor.track_run(worker, target, plan.seed, || {
                     let (outcome, _, log) = simulate_unchecked(variant, &self.run_settings).ok()?;
                     Some((outcome, log))
                 })
             };
-            confirm_costs(plan, outcome, kinds, &run);
+            confirm_costs(plan, outcome, &kinds, &run);
             // A requirement cannot be judged without its experiment.
             if !kinds.required.is_empty() && self.run_settings.stop.load(Ordering::Relaxed) {
                 outcome.cut.get_or_insert(Cut::Interrupted);

@@ -4,6 +4,7 @@
 //! Nightly runs save these results, in order to resume later or to merge shards.
 
 use super::RunResult;
+use super::required::Required;
 use crate::runner::recording::Recording;
 use crate::runner::triage::Judgement;
 use crate::support::external;
@@ -30,6 +31,8 @@ pub struct TargetResults {
     /// The real time of those runs, with their checks. Earlier releases did not save it.
     #[serde(default)]
     pub time: Duration,
+    #[serde(default)]
+    pub required: Required,
     /// The seed after the highest one that has finished.
     pub next_seed: u64,
     /// Seeds that were in progress when the campaign stopped. Later seeds may have finished before them.
@@ -46,7 +49,7 @@ pub struct TargetResults {
     /// The seed and the recording of the run in which an external program first violated each invariant.
     #[serde(skip)]
     first_violations: BTreeMap<&'static str, (u64, Arc<Recording>)>,
-    /// Only requirements have scopes, and the commands that save results take none.
+    /// For `--require`, which the commands that save results do not have.
     #[serde(skip)]
     scoped: Vec<ScopedTotal>,
     /// For [`Tally::requirements`].
@@ -133,6 +136,7 @@ impl Tally {
         let results = |scenario| TargetResults {
             totals: Totals::new(scenario),
             time: Duration::ZERO,
+            required: Required::default(),
             next_seed: 0,
             postponed: BTreeSet::new(),
             fingerprints: Sha256::new_with_prefix(b"groundhog campaign\0"),
@@ -259,6 +263,7 @@ impl TargetResults {
     /// Merges the results of other seeds of the same target, from another shard or an earlier attempt.
     pub fn add(&mut self, other: Self) {
         self.time += other.time;
+        self.required.add(other.required);
         self.totals.add(other.totals);
         scope::add_totals(&mut self.scoped, other.scoped);
         self.next_seed = self.next_seed.max(other.next_seed);

@@ -26,6 +26,7 @@ mod requirements;
 mod reruns;
 pub mod run_identity;
 pub mod saved;
+mod scenario_requirements;
 mod statistics;
 mod survey;
 mod times;

@@ -115,7 +115,7 @@ impl Results<'_> {
         self.write_plans_that_deliver_less(folder.path())?;
         let timelines = self.other_results().timelines();
         let nights = self.nights_for_report(&contents);
-        let requirements = self.other_results().requirements.clone();
+        let requirements = self.requirement_results();
         let shrunk_invariants = self.shrunk_invariants();
         let mut additions = Additions::default();
         let (scenario_times, part_times) = self.measured_times(&contents);
@@ -169,6 +169,7 @@ impl Results<'_> {
         }
         let failures = self.with_one_unfinished_verdict(&contents.failures, state);
         self.print_statistics(&report, &contents.known, report_path.as_deref());
+        self.note_unchecked_requirements();
         if self.delivery_tally().is_unchecked() {
             text::err(
                 "warning: no deliveries were compared, because the older build could not run any plan\n",

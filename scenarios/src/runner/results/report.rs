@@ -6,6 +6,7 @@ use super::run_identity::ShardSet;
 use super::unfinished::is_skipped_work;
 use super::{OtherResults, Results, State};
 use crate::runner::campaign::monitor::Reason;
+use crate::runner::campaign::required::Standing;
 use crate::runner::campaign::tally::{Tally, TargetResults};
 use crate::runner::explanation::mechanism;
 use crate::runner::seed_list::Shard;
@@ -161,9 +162,10 @@ impl Results<'_> {
     /// the other phases, and work that was not done.
     pub(super) fn all_failures(&self, scenarios: &[ScenarioFacts], state: State<'_>) -> Vec<Failure> {
         let causes = self.causes();
+        let mut failures = self.requirement_failures(Standing::Invalid);
+        failures.extend(self.requirement_failures(Standing::Missed));
         let tally = self.tally();
         let other_results = self.other_results();
-        let mut failures = Vec::new();
         for cause in &causes {
             // A run that did not repeat when it was shrunk is also reported as nondeterministic.
             if let Some(ShrinkResult::Flaky(flaky)) = other_results.minimal(cause) {
@@ -269,7 +271,10 @@ impl Results<'_> {
         parts.extend(other_results.random.part());
         drop(other_results);
         parts.extend(self.delivery_tally().part());
-        let mut contents = ReportContents { scenarios, parts, failures, known: self.known_failures() };
+        parts.extend(self.requirements_part());
+        let mut known = self.known_failures();
+        known.extend(self.requirement_failures(Standing::Known));
+        let mut contents = ReportContents { scenarios, parts, failures, known };
         self.add_commits(&mut contents);
         contents
     }

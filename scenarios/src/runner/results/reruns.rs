@@ -202,8 +202,7 @@ impl Results<'_> {
         let report = Report { command, run: Some(run), trace, ..self.report(&contents) };
         let timelines = self.other_results().timelines();
         // Requirements are judged over all seeds.
-        let requirements =
-            if has_requirements { self.other_results().requirements.clone() } else { Vec::new() };
+        let requirements = if self.is_single_run { self.requirement_results() } else { Vec::new() };
         let shrunk_invariants = self.shrunk_invariants();
         let folder = self.folder(plan)?;
         let follow = |message: MessageId| {

@@ -79,7 +79,13 @@ impl NightlySpec {
     pub fn targets(&self) -> Result<Vec<Target>, String> {
         let found = self.shares.iter().map(|(name, _)| targets::find(name, &[]));
         let mut targets = found.collect::<Result<Vec<_>, _>>()?.concat();
-        targets.iter_mut().for_each(|target| target.rest_one_in = self.rest_one_in);
+        for target in &mut targets {
+            target.rest_one_in = self.rest_one_in;
+            target.check_requirements(&[]);
+            if !target.requirements.of_each_seed.is_empty() {
+                target.first_plain_seed = Some(self.first_seed);
+            }
+        }
         // Only unmodified built-in scenarios are changed. A user's scenario or program runs with the signatures
         // and the limits that it asks for.
         let is_third_party = REGISTERED.get().is_some();

@@ -193,9 +193,14 @@ impl SimTest {
 
     fn read_scenario(&self) -> Result<Scenario, SimTestError> {
         // The test's protection is not registered, so the parser is given it as the only one to choose from.
-        let scenario =
+        let (scenario, requirements) =
             scenario_file::read_among(&[self.protection], "scenario", &self.scenario, &self.settings)
                 .map_err(SimTestError::invalid)?;
+        if !requirements.of_each_seed.is_empty() {
+            return Err(SimTestError::invalid(
+                "a test does not check `require`; assert on the totals of `try_run` instead",
+            ));
+        }
         // Reject unknown bug ids before any seed runs.
         self.protection.vocabulary().bugs(&self.bugs).map_err(SimTestError::invalid)?;
         Ok(scenario)

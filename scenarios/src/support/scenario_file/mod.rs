@@ -23,6 +23,7 @@ use groundhog_reports::threshold_names;
 use groundhog_sim::plan::{Crypto, DiskProfile, Key, MAX_NODES, Notation, Scenario, series};
 use groundhog_sim::protection::{self, Protected};
 use groundhog_sim::quantity::Unit;
+use question::FileRequirements;
 use reader::{Reader, Value, ValueError};
 use std::ops::RangeInclusive;
 use values::{choice, distribution, integer_in, keyword, quantity, string};
@@ -46,7 +47,7 @@ const CRYPTO: [(&str, Crypto); 2] = [("ed25519", Crypto::Ed25519), ("keyed-hash"
 const DISK: [(&str, DiskProfile); 2] = [("strict", DiskProfile::Strict), ("ordered", DiskProfile::Ordered)];
 
 /// The name, description and legal values of each top-level key.
-pub fn top_level_keys() -> [(&'static str, &'static str, String); 10] {
+pub fn top_level_keys() -> [(&'static str, &'static str, String); 11] {
     let range = |range: RangeInclusive<i64>| format!("{} to {}", range.start(), range.end());
     let one_of = |ids: &[&str]| format!("{}; default {}", ids.join(", "), ids.first().unwrap_or(&"none"));
     let protections: Vec<&str> = documented_protections().iter().map(|protection| protection.id()).collect();
@@ -81,6 +82,11 @@ pub fn top_level_keys() -> [(&'static str, &'static str, String); 10] {
             format!("{}, or a path relative to the scenario file", profile::shipped_names()),
         ),
         (
+            question::REQUIRE,
+            "Requirements that every seed must meet, such as undelivered{to=2}==0. `run` and `nightly` check them.",
+            "a list of requirements, optional".to_owned(),
+        ),
+        (
             "seeds_per_thousand",
             "How many of every 1,000 seeds this scenario runs if several scenarios run together. `nightly --for` measures the cost instead.",
             range(SEEDS_PER_THOUSAND) + ", default 1000",
@@ -93,16 +99,17 @@ pub fn top_level_keys() -> [(&'static str, &'static str, String); 10] {
 /// # Errors
 /// The first error, with its location.
 pub fn read(file: &str, text: &str, settings: &[Setting]) -> Result<Scenario, ScenarioError> {
-    read_among(protection::all(), file, text, settings)
+    read_among(protection::all(), file, text, settings).map(|(scenario, _)| scenario)
 }
 
 /// Like [`read`], for a scenario that uses one of the `available` protections. The first is the default.
+/// Also returns its requirements.
 pub fn read_among(
     available: &[Protected],
     file: &str,
     text: &str,
     settings: &[Setting],
-) -> Result<Scenario, ScenarioError> {
+) -> Result<(Scenario, FileRequirements), ScenarioError> {
     // The protection determines which keys exist, so a first pass reads only that.
     let first_pass = Reader::new(file, text, Vec::new())?;
     let protection = read_protection(&first_pass, available)?.unwrap_or(available[0]);
@@ -123,8 +130,7 @@ pub fn read_among(
         let message = format!("this scenario is for {}; only its file can change that", protection.id());
         return Err(reader.error_at("protection", message).expect("the key was read"));
     }
-    // Only `groundhog size` uses this section, but every command reports errors in it.
-    question::Question::read(&reader)?;
+    let requirements = FileRequirements::read(&reader)?;
 
     let mut scenario = read_top_level(&reader, protection, nodes_in_file)?;
     read_section_keys(&reader, &keys.section_keys, &mut scenario)?;
@@ -140,7 +146,7 @@ pub fn read_among(
     series::fit_given_durations(&mut scenario, |key| settings.iter().any(|setting| setting.key == key));
     check_combinations(&reader, file, &scenario, &keys.section_keys)?;
     script.check(&scenario)?;
-    Ok(scenario)
+    Ok((scenario, requirements))
 }
 
 /// The keys that a scenario for one protection can set, besides the top-level ones and `[question]`.

@@ -1,5 +1,5 @@
-//! The `[question]` section: the options of `groundhog size` that a scenario file supplies. It changes no
-//! run.
+//! The `[question]` section, which supplies options of `groundhog size`, and the top-level `require`. Neither
+//! changes a plan.
 
 use super::reader::{Reader, ScenarioError, Setting, Value, ValueError, ValueResult};
 use super::values::{integer_in, quantity, string};
@@ -26,6 +26,34 @@ pub(super) const KEYS: [&str; 8] = [
     "question.long_run",
     "question.precision",
 ];
+
+pub const REQUIRE: &str = "require";
+
+/// The requirements in a scenario file.
+#[derive(Clone, Debug, Default)]
+pub struct FileRequirements {
+    pub of_each_seed: Vec<Requirement>,
+    /// Only `size` checks these.
+    pub of_question: Vec<Requirement>,
+}
+
+impl FileRequirements {
+    /// Also reports errors in the rest of `[question]`.
+    pub(super) fn read(reader: &Reader<'_>) -> Result<Self, ScenarioError> {
+        let parse = |text: &str| match Requirement::parse(text)? {
+            requirement if requirement.needs_survey() => {
+                Err("one seed has no survey; use --require".to_owned())
+            }
+            requirement => Ok(requirement),
+        };
+        let of_each_seed =
+            reader.read(REQUIRE, |list| read_list(list, |value| parse_string(value, parse)))?;
+        Ok(Self {
+            of_each_seed: of_each_seed.unwrap_or_default(),
+            of_question: Question::read(reader)?.require,
+        })
+    }
+}
 
 /// A sizing question, from a file or the command line. Every part is optional in either.
 #[derive(Clone, Debug, clap::Args)]
@@ -66,7 +94,7 @@ impl Question {
         Self::read(&reader)
     }
 
-    pub(super) fn read(reader: &Reader<'_>) -> Result<Self, ScenarioError> {
+    fn read(reader: &Reader<'_>) -> Result<Self, ScenarioError> {
         let [vary, require, by, show, seeds, confirm_seeds, long_run, precision] = KEYS;
         let requirement = |value: &Value<'_>| parse_string(value, Requirement::parse);
         let axis = |value: &Value<'_>| parse_string(value, Axis::parse_list);

@@ -74,6 +74,15 @@ impl Judgement {
         Self { is_met: check.holds(metrics), value, observed, notes }
     }
 
+    /// A number that grows as the value gets worse for `requirement`.
+    pub fn badness(&self, requirement: &Requirement) -> Option<f64> {
+        self.value.map(|value| match requirement.side() {
+            Some(Side::Upper) => value,
+            Some(Side::Lower) => -value,
+            None => (value - requirement.threshold).abs(),
+        })
+    }
+
     /// For a seed without the fault or attack that a metric measures. A count is then zero, and a time has no samples.
     fn of_absent(requirement: &Requirement) -> Self {
         let notes = vec![NEVER_COUNTED.to_owned()];
@@ -126,14 +135,7 @@ impl WorstSeeds {
         for ((requirement, judgement), worst) in requirements.iter().zip(judgements).zip(&mut self.0) {
             // Only all seeds together can show that a metric is unknown or has nothing to measure.
             let Ok(judgement @ Judgement { value: Some(_), .. }) = judgement else { continue };
-            let badness = |judgement: &Judgement| {
-                let distance = judgement.value.map(|value| match requirement.side() {
-                    Some(Side::Upper) => value,
-                    Some(Side::Lower) => -value,
-                    None => (value - requirement.threshold).abs(),
-                });
-                (!judgement.is_met, distance)
-            };
+            let badness = |judgement: &Judgement| (!judgement.is_met, judgement.badness(requirement));
             if worst.as_ref().is_none_or(|(_, worst)| badness(&judgement) > badness(worst)) {
                 *worst = Some((seed, judgement));
             }

@@ -8,6 +8,7 @@ use crate::support::print::text;
 use crate::support::scenario_file::{self, Setting};
 use groundhog_reports::input::{has_extension, read_text};
 use groundhog_sim::plan::Plan;
+use groundhog_sim::protection;
 use std::path::Path;
 
 /// Reads a plan from a file or from the catalogue.
@@ -32,8 +33,16 @@ pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
     }
     let mut targets = Vec::new();
     for entry in scenarios.chain(sizing_questions).chain(exec_scenario) {
-        let source = scenario_source(&format!("scenario {}", entry.name), entry.text, settings)?;
-        targets.push(Target { pristine: settings.is_empty(), ..Target::new(entry.name, source) });
+        let mut target =
+            scenario_target(entry.name, &format!("scenario {}", entry.name), entry.text, settings)?;
+        target.pristine = settings.is_empty();
+        // The user has not written these requirements, and they were not meant for other settings.
+        target.requirements.of_question.clear();
+        if !target.pristine && settings.iter().all(|setting| setting.key != scenario_file::question::REQUIRE)
+        {
+            target.requirements.of_each_seed.clear();
+        }
+        targets.push(target);
     }
     if !targets.is_empty() {
         return Ok(targets);
@@ -42,7 +51,7 @@ pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
     let target = if let Some(entry) = plans().iter().find(|entry| entry.name == name) {
         plan_target(name, entry.text, settings)?
     } else if has_extension(path, "toml") {
-        Target::new(name, scenario_source(name, &read_current_or_archived(path)?, settings)?)
+        scenario_target(name, name, &read_current_or_archived(path)?, settings)?
     } else if has_extension(path, "json") {
         plan_target(name, &read_current_or_archived(path)?, settings)?
     } else if path.extension().is_none() && !path.exists() {
@@ -56,9 +65,10 @@ pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
 }
 
 /// Parses the TOML of a scenario. `file` names it in errors.
-fn scenario_source(file: &str, text: &str, settings: &[Setting]) -> Result<Source, String> {
-    let scenario = scenario_file::read(file, text, settings).map_err(|error| error.to_string())?;
-    Ok(Source::Scenario(Box::new(scenario)))
+fn scenario_target(name: &str, file: &str, text: &str, settings: &[Setting]) -> Result<Target, String> {
+    let (scenario, requirements) = scenario_file::read_among(protection::all(), file, text, settings)
+        .map_err(|error| error.to_string())?;
+    Ok(Target { requirements, ..Target::new(name, Source::Scenario(Box::new(scenario))) })
 }
 
 /// Parses the JSON of a fixed plan. Fails if there are `settings`, which apply only to scenarios.

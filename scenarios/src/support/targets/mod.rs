@@ -1,11 +1,13 @@
 //! A [`Target`] is what a command runs: a scenario, which generates one plan per seed, or a fixed plan.
 
 mod find;
+mod requirements;
 mod seeds;
 
 pub use find::{find, read_current_or_archived, read_plan};
 pub use seeds::reordered;
 
+use crate::support::scenario_file::question::FileRequirements;
 use crate::support::sizing::scope::ScopedMetric;
 use crate::support::small_limits;
 use groundhog_sim::metrics::ConfirmedKinds;
@@ -38,6 +40,11 @@ pub struct Target {
     pub confirmed_kinds: ConfirmedKinds,
     /// The metrics that a campaign measures from the record of each message.
     pub scoped_metrics: Vec<ScopedMetric>,
+    pub requirements: FileRequirements,
+    /// Whether a campaign checks the requirements of each seed. See [`Self::requirements_of`].
+    pub checks_requirements: bool,
+    /// If set, this seed and some others run without swarm testing, so that the requirements apply.
+    pub first_plain_seed: Option<u64>,
     /// See [`reordered`].
     pub repetition: u64,
 }
@@ -62,6 +69,9 @@ impl Target {
             probes_recovery: None,
             confirmed_kinds: ConfirmedKinds::default(),
             scoped_metrics: Vec::new(),
+            requirements: FileRequirements::default(),
+            checks_requirements: false,
+            first_plain_seed: None,
             repetition: 0,
         }
     }

@@ -1,6 +1,7 @@
 //! Generates the plan of each seed of a target, with the settings that vary from seed to seed.
 
 use super::{Source, Target};
+use crate::support::sizing::requirement::Requirement;
 use crate::support::small_limits;
 use groundhog_engine::bugs::Bug;
 use groundhog_sim::plan::generator::generate_checked;
@@ -22,7 +23,9 @@ impl Target {
     /// The plan of one seed, with the injected bugs. A fixed plan ignores `seed`.
     pub fn plan(&self, seed: u64, bugs: &[Bug]) -> Plan {
         let plan = match &self.source {
-            Source::Scenario(scenario) if self.swarm => generate_swarm(&self.for_seed(scenario, seed), seed),
+            Source::Scenario(scenario) if self.is_swarm_seed(seed) => {
+                generate_swarm(&self.for_seed(scenario, seed), seed)
+            }
             Source::Scenario(scenario) => generate(&self.for_seed(scenario, seed), seed),
             Source::Plan(plan) => (**plan).clone(),
         };
@@ -74,6 +77,9 @@ impl Target {
         if let Some(probes_recovery) = self.probes_recovery {
             plan.set_probes_recovery(probes_recovery);
         }
+        if self.requirements_of(&plan).iter().any(Requirement::names_recovery) {
+            plan.set_probes_recovery(true);
+        }
         plan = reordered(plan, self.repetition);
         // With several targets, a bug may belong to another target's protection.
         let protection = self.protection();
@@ -89,7 +95,9 @@ impl Target {
     /// Like [`Self::plan`], but validates it, without generating all of it if it is too large.
     pub fn checked_plan(&self, seed: u64, bugs: &[Bug]) -> Result<Plan, PlanError> {
         let plan = match &self.source {
-            Source::Scenario(scenario) => generate_checked(&self.for_seed(scenario, seed), seed, self.swarm)?,
+            Source::Scenario(scenario) => {
+                generate_checked(&self.for_seed(scenario, seed), seed, self.is_swarm_seed(seed))?
+            }
             Source::Plan(plan) => plan.check().map(|()| (**plan).clone())?,
         };
         Ok(self.with_options(plan, seed, bugs))

@@ -100,3 +100,51 @@ fn missed_requirements_share_one_repeat_command() {
     let summary = stdout_json(&scenario.command(&format!("{line} --json")));
     assert!(summary["failures"].as_array().unwrap().iter().all(|failure| failure["repeat"].is_string()));
 }
+
+/// The partition hits the messages only in some seeds.
+fn with_random_partition(keys: &str) -> Scripted {
+    let partition = "do = 'partition', at_us = { min = '100ms', max = '300ms' }, from = 0, lasts_us = '1s'";
+    Scripted::new(&format!("protection = 'guard'\n{keys}"), &[SEND, partition])
+}
+
+#[test]
+fn a_requirement_of_the_file_must_hold_in_every_seed() {
+    let scenario = with_random_partition("require = ['undelivered{to=2}==0', 'offered{to=2}==10']");
+    let text = scenario.assert("run test.toml --seeds 4", exit::METRIC_MISSED, "of 4 seeds");
+    assert!(text.contains("met offered{to=2}==10: at worst 10 (10 messages) in 4 seeds"), "{text}");
+    let (_, repeat) = text.split_once(" run test.toml --seed ").expect("a command");
+    let seed = repeat.split(' ').next().unwrap();
+    scenario.assert(
+        &format!("run test.toml --seed {seed}"),
+        exit::METRIC_MISSED,
+        &format!("in seed {seed};"),
+    );
+    scenario.assert("run test.toml --seeds 4 --set require=[]", exit::SUCCESS, "");
+    scenario.assert("run test.toml --set require=lateness<1s", exit::ERROR, "lateness");
+}
+
+#[test]
+fn a_nightly_run_checks_requirements_in_its_shards_and_knows_the_misses_of_an_older_build() {
+    let scenario = with_random_partition("require = ['offered{to=2}==11']\ncrashes.at_time = 1");
+    let nightly = "nightly test.toml --from 0 --seeds 2";
+    scenario.assert(&format!("{nightly} --shard 1/2 --out 1"), exit::METRIC_MISSED, "in seed 0");
+    scenario.command(&format!("{nightly} --shard 2/2 --out 2"));
+    let text = scenario.assert("merge 1 2 --history history", exit::METRIC_MISSED, "in seed 0");
+    assert!(!text.contains("--swarm"), "{text}");
+    assert!(scenario.read("out/merged/junit.xml").contains(r#"name="offered{to=2}==11""#));
+    assert!(scenario.read("history").contains("offered{to=2}==11"));
+    let with_older = format!("{nightly} --with {}", crate::nightly_known::THIS_BUILD);
+    scenario.assert(&with_older, exit::SUCCESS, "KNOWN offered{to=2}==11");
+}
+
+#[test]
+fn run_says_which_requirements_it_did_not_check() {
+    let scenario = with_random_partition(
+        "require = 'offered==0'\nquestion.require = 'delivered==0'\ncrashes.at_time = 1",
+    );
+    let notes = crate::common::stderr(&scenario.command("run test.toml --swarm"));
+    assert!(
+        notes.contains("delivered==0 in [question]") && notes.contains("offered==0 of test was not checked"),
+        "{notes}"
+    );
+}

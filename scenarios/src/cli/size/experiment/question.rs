@@ -15,6 +15,9 @@ pub fn combined_question(name: &str, arguments: &Arguments) -> Result<Question> 
     let settings = arguments.plan_options.settings();
     let text = scenario_text(name)?;
     let mut defaults = Question::of_file(name, &text, &settings)?;
+    if defaults.require.is_empty() && has_extension(Path::new(name), "toml") {
+        defaults.require = targets::find(name, &settings)?.remove(0).requirements.of_each_seed;
+    }
     let given = arguments.question.clone();
     if let [_, second, ..] = &given.vary[..] {
         return Err(format!(

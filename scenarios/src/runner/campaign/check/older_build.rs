@@ -9,7 +9,9 @@ use crate::runner::campaign::monitor::POLL_INTERVAL;
 use crate::runner::campaign::signals;
 use crate::runner::rule::Rule;
 use crate::support::clock::Instant;
+use crate::support::external;
 use crate::support::simulate::RunSettings;
+use groundhog_reports::Exit;
 use groundhog_sim::external::spawn_in_own_group;
 use groundhog_sim::plan::Plan;
 use rustix::process::{Pid, Signal, kill_process_group};
@@ -94,11 +96,36 @@ impl OlderBuild {
         Ok(values)
     }
 
+    /// Whether it misses a requirement on `plan`. False if it gives no result.
+    pub fn misses(&self, requirement: &str, plan: &Plan, events: u64, run_settings: &RunSettings) -> bool {
+        let run = || {
+            let folder = tempfile::tempdir()?;
+            let file = folder.path().join("plan.json");
+            std::fs::write(&file, plan_line(self.adapted(plan).as_ref().unwrap_or(plan))?)?;
+            let mut command = Command::new(&self.program);
+            command.arg("run").arg(file).args(["--no-shrink", "--require", requirement]);
+            command.arg("--out").arg(folder.path().join("out")).args(external::arguments());
+            command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+            let mut process = spawn_in_own_group(&mut command)?;
+            let deadline = Instant::now() + self.time_limit(events);
+            let may_wait = || Instant::now() < deadline && !run_settings.stop.load(Ordering::Relaxed);
+            while process.try_wait()?.is_none() && may_wait() {
+                std::thread::sleep(POLL_INTERVAL);
+            }
+            end_process(process)
+        };
+        run().is_ok_and(|status| status.code() == Some(Exit::Slow.code().into()))
+    }
+
+    fn time_limit(&self, events: u64) -> Duration {
+        self.watchdog.unwrap_or(Duration::MAX).min(BASE_TIME + Duration::from_millis(events))
+    }
+
     fn values(&self, plan: &Plan, events: u64, run_settings: &RunSettings) -> Result<Values, String> {
         if self.hangs.load(Ordering::Relaxed) >= MAX_HANGS {
             return Err(format!("was not started again after it hung {MAX_HANGS} times"));
         }
-        let limit = self.watchdog.unwrap_or(Duration::MAX).min(BASE_TIME + Duration::from_millis(events));
+        let limit = self.time_limit(events);
         self.run(plan, run_settings, limit).unwrap_or_else(|error| Err(format!("failed to run: {error}")))
     }
 

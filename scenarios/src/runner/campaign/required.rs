@@ -1,0 +1,103 @@
+//! Judges each seed by the requirements of its scenario, and keeps the worst one.
+
+use super::check::OlderBuild;
+use crate::runner::recording::Recording;
+use crate::support::simulate::RunSettings;
+use crate::support::sizing::judgement::judge_seed;
+use crate::support::sizing::requirement::Requirement;
+use groundhog_reports::Totals;
+use groundhog_sim::outcome::Outcome;
+use groundhog_sim::plan::Plan;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// From best to worst.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Standing {
+    Met,
+    /// The older build misses it on the same plan too.
+    Known,
+    Missed,
+    /// The run has no such metric, or not in that unit.
+    Invalid,
+}
+
+/// The seeds that were judged by one requirement.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct JudgedSeeds {
+    pub counts: BTreeMap<Standing, u64>,
+    pub worst: JudgedSeed,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub struct JudgedSeed {
+    pub standing: Standing,
+    /// See `Judgement::badness`.
+    badness: f64,
+    pub seed: u64,
+    /// The value and what it covers, or why the requirement is invalid.
+    pub observed: String,
+}
+
+/// By the text of the requirement.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct Required(pub BTreeMap<String, JudgedSeeds>);
+
+impl Required {
+    /// Judges nothing unless the run has passed, because a violation or an early end distorts its metrics.
+    pub(super) fn of_run(
+        requirements: &[Requirement],
+        (plan, outcome): (&Plan, &Outcome),
+        recording: Option<&Recording>,
+        older: Option<&OlderBuild>,
+        run_settings: &RunSettings,
+    ) -> Self {
+        let mut required = Self::default();
+        if requirements.is_empty() || !outcome.has_passed() {
+            return required;
+        }
+        let mut scoped = Vec::new();
+        for metric in Requirement::scoped_metrics(requirements) {
+            let messages = &recording.expect("a run with a scope keeps its messages").messages;
+            scoped.push(metric.measure(messages, outcome.covered));
+        }
+        let totals = Totals::of_run(plan, outcome, /* failed_determinism_check */ false);
+        for (requirement, judgement) in requirements.iter().zip(judge_seed(requirements, &totals, &scoped)) {
+            let is_known = || {
+                older.is_some_and(|older| older.misses(&requirement.text, plan, outcome.events, run_settings))
+            };
+            let standing = match &judgement {
+                Ok(judgement) if judgement.is_met => Standing::Met,
+                Ok(_) if is_known() => Standing::Known,
+                Ok(_) => Standing::Missed,
+                Err(_) => Standing::Invalid,
+            };
+            let badness = judgement.as_ref().ok().and_then(|judgement| judgement.badness(requirement));
+            let observed = judgement.map_or_else(|why| why, |judgement| judgement.to_string());
+            let worst =
+                JudgedSeed { standing, badness: badness.unwrap_or(f64::MIN), seed: plan.seed, observed };
+            required
+                .0
+                .insert(requirement.text.clone(), JudgedSeeds { counts: [(standing, 1)].into(), worst });
+        }
+        required
+    }
+
+    /// Adds other seeds. Of equally bad ones the lowest is kept, so their order does not matter.
+    pub(super) fn add(&mut self, other: Self) {
+        for (text, other) in other.0 {
+            let Some(seeds) = self.0.get_mut(&text) else {
+                self.0.insert(text, other);
+                continue;
+            };
+            for (standing, count) in other.counts {
+                *seeds.counts.entry(standing).or_default() += count;
+            }
+            let rank =
+                |judged: &JudgedSeed| (judged.standing, judged.badness, std::cmp::Reverse(judged.seed));
+            if rank(&other.worst) > rank(&seeds.worst) {
+                seeds.worst = other.worst;
+            }
+        }
+    }
+}

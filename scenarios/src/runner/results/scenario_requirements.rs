@@ -1,0 +1,123 @@
+//! Reports the requirements that scenarios state for each of their seeds.
+
+use super::Results;
+use crate::runner::campaign::required::{JudgedSeed, JudgedSeeds, Standing};
+use crate::support::external::with_program;
+use crate::support::invocation::quote;
+use crate::support::print::text;
+use groundhog_reports::requirement::RequirementResult;
+use groundhog_reports::{Exit, Failure, Part, count, counted, one_line};
+
+const PART: &str = "scenario requirements";
+
+/// One requirement of one target.
+struct Row {
+    target: usize,
+    text: String,
+    /// `None` if no seed was judged.
+    seeds: Option<JudgedSeeds>,
+}
+
+impl Row {
+    fn standing(&self) -> Option<Standing> {
+        self.seeds.as_ref().map(|seeds| seeds.worst.standing)
+    }
+
+    fn describe(&self) -> String {
+        let Some(JudgedSeeds { counts, worst }) = &self.seeds else { return String::new() };
+        let JudgedSeed { standing, seed, observed, .. } = worst;
+        let judged = counted(counts.values().sum(), "seed");
+        match standing {
+            Standing::Met if counts[standing] == 1 => observed.clone(),
+            Standing::Met => format!("at worst {observed} in {judged}"),
+            Standing::Invalid => observed.clone(),
+            Standing::Known | Standing::Missed => {
+                format!("{observed} in seed {seed}; missed in {} of {judged}", count(counts[standing]))
+            }
+        }
+    }
+}
+
+impl Results<'_> {
+    /// Those of the targets that have run a seed.
+    fn requirement_rows(&self) -> Vec<Row> {
+        let mut rows = Vec::new();
+        for (index, (target, results)) in self.targets.iter().zip(&self.tally().by_target).enumerate() {
+            if target.checks_requirements && results.totals.seeds > 0 {
+                for requirement in &target.requirements.of_each_seed {
+                    let seeds = results.required.0.get(&requirement.text).cloned();
+                    rows.push(Row { target: index, text: requirement.text.clone(), seeds });
+                }
+            }
+        }
+        rows
+    }
+
+    /// Names the scenario too, if there are several.
+    fn describe_row(&self, row: &Row) -> String {
+        match self.targets {
+            [_] => row.describe(),
+            targets => format!("in {}, {}", one_line(targets[row.target].scenario_name()), row.describe()),
+        }
+    }
+
+    /// A failure for each requirement whose worst seed has this standing.
+    pub(super) fn requirement_failures(&self, standing: Standing) -> Vec<Failure> {
+        let mut failures = Vec::new();
+        for row in self.requirement_rows().iter().filter(|row| row.standing() == Some(standing)) {
+            let seed = row.seeds.as_ref().expect("the row has a standing").worst.seed;
+            let exit = if standing == Standing::Invalid { Exit::Wrong } else { Exit::Slow };
+            let mut repeat = (self.repeat)(row.target, seed);
+            // A built-in scenario has no requirements under the settings of a nightly run's seed.
+            if self.targets[row.target].pristine && self.is_nightly() {
+                let options = repeat.strip_suffix(&with_program(String::new())).unwrap_or(&repeat);
+                repeat = with_program(format!("{options} --require {}", quote(&row.text)));
+            }
+            failures.push(Failure::new(exit, &row.text, self.describe_row(row)).repeat(repeat));
+        }
+        failures
+    }
+
+    pub(super) fn requirements_part(&self) -> Option<Part> {
+        let standings = Vec::from_iter(self.requirement_rows().iter().filter_map(Row::standing));
+        let verdict = match standings.iter().max()? {
+            Standing::Met | Standing::Known => Exit::Passed,
+            Standing::Missed => Exit::Slow,
+            Standing::Invalid => Exit::Wrong,
+        };
+        let passed = standings.iter().filter(|standing| **standing == Standing::Met).count() as u64;
+        Some(Part { what: PART, passed, of: standings.len() as u64, verdict })
+    }
+
+    /// The rows of the report's table, which has those of `--require` too. Known misses are listed elsewhere.
+    pub(super) fn requirement_results(&self) -> Vec<RequirementResult> {
+        let mut results = self.other_results().requirements.clone();
+        // A nightly run's table has only the misses, so that it fits on a screen.
+        let is_shown =
+            |standing| standing == Standing::Missed || (standing == Standing::Met && !self.is_nightly());
+        for row in self.requirement_rows().iter().filter(|row| row.standing().is_some_and(is_shown)) {
+            let scenario = self.targets[row.target].scenario_name();
+            let is_met = row.standing() == Some(Standing::Met);
+            results.push(RequirementResult::new(scenario, &row.text, &row.describe(), is_met));
+        }
+        results
+    }
+
+    pub fn describe_met_scenario_requirements(&self) -> Vec<String> {
+        let met = self.requirement_rows().into_iter().filter(|row| row.standing() == Some(Standing::Met));
+        met.map(|row| format!("{}: {}", row.text, self.describe_row(&row))).collect()
+    }
+
+    /// A violation has its own failure, so only scenarios with a passing seed are named.
+    pub(super) fn note_unchecked_requirements(&self) {
+        for row in self.requirement_rows().iter().filter(|row| row.seeds.is_none()) {
+            if self.tally().by_target[row.target].totals.passed > 0 {
+                let requirement =
+                    one_line(&format!("{} of {}", row.text, self.targets[row.target].scenario_name()));
+                text::err(format_args!(
+                    "note: {requirement} was not checked, because random settings changed every seed\n"
+                ));
+            }
+        }
+    }
+}
