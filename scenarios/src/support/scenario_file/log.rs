@@ -4,7 +4,7 @@ use super::reader::Reader;
 use super::values::string;
 use super::{ScenarioError, Setting};
 use crate::support::sizing::steady_state::Lengths;
-use crate::support::traffic_log::{self, Columns};
+use crate::support::traffic_log::{self, Columns, Period};
 use groundhog_reports::{count, counted, simulated};
 use groundhog_sim::plan::keys::TRAFFIC;
 use groundhog_sim::plan::{Draw, Key, Notation, Scenario};
@@ -24,11 +24,17 @@ pub(super) fn apply(
     let is_set = |key: &Key| settings.iter().any(|setting| setting.key == key.path);
     let error = |key: &Key, message: String| reader.error_at(key.path, message).expect("the key is set");
     let columns = reader.read(TRAFFIC.columns.path, string)?.unwrap_or_default();
+    let period = reader
+        .read(TRAFFIC.period.path, string)
+        // TOML reads a single date or number as another type.
+        .map_err(|_| error(&TRAFFIC.period, Period::EXPECTED.to_owned()))?
+        .unwrap_or_default();
     let name = match reader.read(TRAFFIC.log.path, string)? {
         Some(name) if !name.is_empty() => name,
         None if !columns.is_empty() => {
             return Err(error(&TRAFFIC.columns, "it needs traffic.log".to_owned()));
         }
+        None if !period.is_empty() => return Err(error(&TRAFFIC.period, "it needs traffic.log".to_owned())),
         _ => return Ok(()),
     };
     if !matches!(scenario.distribution(&TRAFFIC.scale), Draw::Fixed(_)) {
@@ -38,8 +44,9 @@ pub(super) fn apply(
     if scenario.protection.id() != "streams" {
         columns.ignore_classes();
     }
+    let period = Period::parse(&period).map_err(|message| error(&TRAFFIC.period, message))?;
     let path = if is_set(&TRAFFIC.log) { name.into() } else { Path::new(file).with_file_name(name) };
-    let log = traffic_log::load(&path, &columns).map_err(|message| error(&TRAFFIC.log, message))?;
+    let log = traffic_log::load(&path, &columns, &period).map_err(|message| error(&TRAFFIC.log, message))?;
 
     for (key, remedy) in replaced_keys(&log) {
         if is_set(key) {

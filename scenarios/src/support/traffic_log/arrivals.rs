@@ -2,9 +2,11 @@
 
 use super::Reading;
 use super::columns::{Columns, Field, Layout, NamedRow, is_value};
-use super::remarks::{MAX_LISTED, MIN_RISING_COUNTS, Remarks};
+use super::period::{self, Period};
+use super::remarks::{MAX_LISTED, MIN_RISING_COUNTS, Remarks, quoted};
 use super::servers::{NGINX_TIMES, Server};
-use super::times::{self, Form, SECOND_US};
+use super::spreads;
+use super::times::{self, DAY_US, Form, HOUR_US, SECOND_US};
 use crate::support::logs::{keywords, spellings};
 use groundhog_engine::identity::signing::sha256;
 use groundhog_engine::streams::key::Class;
@@ -17,16 +19,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-const HOUR_US: i64 = 3_600 * SECOND_US;
+const LEAP_YEAR_US: i64 = 366 * DAY_US;
 
 /// A spreadsheet stores the dates from 2000 to 2050 as these numbers of days.
 const SPREADSHEET_DAYS: Range<i64> = 36_526..54_789;
 
 /// A row whose time is not yet relative to the start of the log.
-struct TimedRow {
-    us: i64,
-    line: usize,
-    row: Row,
+pub struct TimedRow {
+    pub us: i64,
+    pub line: usize,
+    pub row: Row,
 }
 
 pub struct Arrivals {
@@ -41,14 +43,20 @@ pub struct Arrivals {
     read_columns: BTreeMap<Field, String>,
     unread_columns: BTreeSet<String>,
     form: Option<Form>,
+    /// The smallest unit in which a time is written, if that is a minute or more.
+    coarse_unit_us: Option<i64>,
+    period: Period,
+    /// The times of the period, once the first row has given their form.
+    selected_us: Range<i64>,
     /// By the hashes of their names, which may be long.
     senders: BTreeMap<u128, u32>,
+    /// Also those outside the period, which show how long the counts inside it last.
     rows: Vec<TimedRow>,
     messages: u64,
 }
 
 impl Arrivals {
-    pub fn new(columns: Columns, server: Option<&'static Server>) -> Self {
+    pub fn new(columns: Columns, period: Period, server: Option<&'static Server>) -> Self {
         Self {
             columns,
             remarks: Remarks::default(),
@@ -59,6 +67,9 @@ impl Arrivals {
             read_columns: BTreeMap::new(),
             unread_columns: BTreeSet::new(),
             form: None,
+            coarse_unit_us: None,
+            period,
+            selected_us: 0..0,
             senders: BTreeMap::new(),
             rows: Vec::new(),
             messages: 0,
@@ -91,6 +102,10 @@ impl Arrivals {
         Ok(())
     }
 
+    pub const fn has_rows(&self) -> bool {
+        !self.rows.is_empty()
+    }
+
     pub fn skip(&mut self, line: usize) {
         self.remarks.skipped.push(line);
     }
@@ -115,22 +130,28 @@ impl Arrivals {
             }
             None => 1,
         };
+        let mut row = Row::default();
+        row.count = u32::try_from(messages).unwrap_or(u32::MAX);
+        if !self.selected_us.contains(&us) {
+            self.rows.push(TimedRow { us, line, row });
+            return Ok(());
+        }
         self.messages = self.messages.saturating_add(messages);
         if self.messages > MAX_MESSAGES {
             return Err(format!(
-                "a log may have {} messages; use only its busiest part",
+                "a log may have {} messages; select its busiest part with traffic.period",
                 count(MAX_MESSAGES)
             ));
         }
-        let mut row = Row::default();
-        row.count = messages as u32;
         if messages > 0 {
             self.remarks.missing_senders += u64::from(sender.is_none());
             row.set_sender_number(self.sender_number(sender.unwrap_or_default())?);
             row.class = class.map(read_class).transpose()?;
             row.bytes = size.map(|text| self.read_size(text)).transpose()?;
         }
-        if let (Some(Form::WithoutZone | Form::TimeOfDay), Some(previous)) = (self.form, self.rows.last()) {
+        if let (Some(Form::WithoutZone | Form::WithoutYear | Form::TimeOfDay), Some(previous)) =
+            (self.form, self.rows.last())
+        {
             self.remarks.step(line, us - previous.us);
         }
         self.rows.push(TimedRow { us, line, row });
@@ -153,12 +174,27 @@ impl Arrivals {
             us += day_us;
             form = day_form;
         }
+        if self.form.is_none() {
+            self.selected_us = self.period.range(form, self.unit_us)?;
+            self.coarse_unit_us = Some(DAY_US);
+        }
+        if self.coarse_unit_us.is_some() {
+            self.coarse_unit_us = self.coarse_unit_us.min(times::coarse_unit_us(text, self.unit_us));
+        }
+        if self.unit_us.is_some_and(|unit_us| unit_us < SECOND_US as f64) {
+            let is_grouped = |(whole, fraction): (&str, &str)| whole != "0" && fraction.len() == 3;
+            self.remarks.has_grouped_time |= text.split_once('.').is_some_and(is_grouped);
+        }
         let first_form = *self.form.get_or_insert(form);
         if form != first_form {
             return Err(invalid(
                 text,
                 &format!("it is {}, but the first is {}", form.describe(), first_form.describe()),
             ));
+        }
+        if let (Form::WithoutYear, Some(first)) = (form, self.rows.first()) {
+            // Take the year that is nearest to the first row, because a log can span New Year.
+            us += (first.us - us + LEAP_YEAR_US / 2).div_euclid(LEAP_YEAR_US) * LEAP_YEAR_US;
         }
         let wraps = self.rows.last().is_some_and(|previous| previous.us - us > 22 * HOUR_US);
         // A curve of counts describes a day, whichever hour it starts with.
@@ -175,7 +211,7 @@ impl Arrivals {
         let number = *self.senders.entry(hash).or_insert(next_number);
         if u64::from(number) == MAX_SENDERS {
             return Err(format!(
-                "a log may have {} senders; use a part of it, or ignore its senders with traffic.columns=sender=",
+                "a log may have {} senders; select a part with traffic.period, or ignore its senders with traffic.columns=sender=",
                 count(MAX_SENDERS)
             ));
         }
@@ -200,19 +236,30 @@ impl Arrivals {
                 first_of(&found, 4 * MAX_LISTED)
             ));
         }
-        if self.messages == 0 {
+        let Some(form) = self.form else {
             return Err(match self.remarks.skipped.last() {
-                Some(line) if self.rows.is_empty() => {
-                    format!("line {line}: neither this nor any other row has a time")
-                }
-                _ => "it has no messages".to_owned(),
+                Some(line) => format!("line {line}: neither this nor any other row has a time"),
+                None => "it has no messages".to_owned(),
             });
-        }
+        };
         self.rows.sort_by_key(|row| row.us);
-        self.check_span()?;
+        let has_counts = self.read_columns.contains_key(&Field::Count);
+        if has_counts {
+            spreads::spread_counts(&mut self.rows, form, &self.selected_us, &mut self.remarks);
+        }
+        self.select_period(form)?;
+        self.check_span(form)?;
         self.review_columns();
-        let start_us = self.rows[0].us.div_euclid(SECOND_US) * SECOND_US;
         let mut log = Log::default();
+        log.resolution = if has_counts {
+            Resolution::Counts
+        } else {
+            // A server does not round its times, and elapsed ones are often generated.
+            let may_be_rounded =
+                self.server.is_none() && !matches!(form, Form::Elapsed | Form::AssumedSeconds);
+            spreads::spread_messages(&mut self.rows, self.coarse_unit_us, may_be_rounded, &mut self.remarks)
+        };
+        let start_us = self.rows[0].us.div_euclid(SECOND_US) * SECOND_US;
         log.rows.reserve_exact(self.rows.len());
         for TimedRow { us, row, .. } in &mut self.rows {
             row.at_us = us.abs_diff(start_us);
@@ -220,15 +267,24 @@ impl Arrivals {
         }
         log.messages = self.messages;
         log.senders = self.read_columns.contains_key(&Field::Sender).then_some(self.senders.len() as u64);
-        if self.read_columns.contains_key(&Field::Count) {
-            log.resolution = Resolution::Counts;
-        } else if self.rows.iter().all(|row| row.us % SECOND_US == 0) {
-            log.resolution = Resolution::WholeSeconds;
-        }
-        set_spreads_and_length(&mut log);
-        let summary = self.describe(&log);
+        log.length_us = length_us(&log.rows);
+        let summary = self.describe(&log, form);
         let doubts = self.remarks.doubts(log.rows.len());
         Ok(Reading { log: Arc::new(log), summary, doubts })
+    }
+
+    fn select_period(&mut self, form: Form) -> Result<(), String> {
+        if self.messages == 0 && self.period == Period::default() {
+            return Err("it has no messages".to_owned());
+        }
+        if self.messages == 0 {
+            let covered = period::covering(&self.rows, form);
+            return Err(format!("it has no messages in traffic.period; its times are {covered}"));
+        }
+        let all_rows = self.rows.len();
+        self.rows.retain(|row| self.selected_us.contains(&row.us));
+        self.remarks.rows_outside_period = all_rows - self.rows.len();
+        Ok(())
     }
 
     /// Checks what only all rows together show.
@@ -238,6 +294,11 @@ impl Arrivals {
             self.remarks.missing_senders = 0;
             self.unread_columns.extend(self.read_columns.remove(&Field::Sender));
         }
+        if self.remarks.has_grouped_time && self.rows.iter().all(|row| row.us < SECOND_US) {
+            self.remarks.doubt(
+                "The log lasts less than a second. If the points in its times separate thousands, remove them.",
+            );
+        }
         // The last count may only mark the end.
         let rows = &self.rows[..self.rows.len() - 1];
         let counts = || rows.iter().map(|timed| timed.row.count);
@@ -246,35 +307,53 @@ impl Arrivals {
         }
     }
 
-    fn check_span(&self) -> Result<(), String> {
+    fn check_span(&mut self, form: Form) -> Result<(), String> {
         let first = &self.rows[0];
         let last = &self.rows[self.rows.len() - 1];
         let span_ms = last.us.abs_diff(first.us) / 1_000;
         let max_ms = TRAFFIC.duration_ms.range.end().unsigned_abs();
-        let is_spreadsheet_day = |row: &TimedRow| SPREADSHEET_DAYS.contains(&(row.us / SECOND_US));
+        let strays = period::advice_on_strays(&self.rows, form);
         let cause = if span_ms > max_ms {
             format!(
-                "it is {} after line {}, but a log may last {}",
+                "it is {} after line {}, but a log may last {}. {}",
                 simulated(span_ms),
                 first.line,
-                simulated(max_ms)
+                simulated(max_ms),
+                strays.as_deref().unwrap_or("Select a part with traffic.period=FROM..TO")
             )
-        } else if first.us == last.us && self.read_columns.contains_key(&Field::Count) {
+        } else if last.row.spread_us == 0 && self.read_columns.contains_key(&Field::Count) {
             "a count lasts until the next time, but there is none; add a last row with a count of 0"
                 .to_owned()
-        } else if self.form == Some(Form::AssumedSeconds)
-            && is_spreadsheet_day(first)
-            && is_spreadsheet_day(last)
-        {
-            "the times could be seconds, or the days of a spreadsheet; name the column time_s or time_days"
-                .to_owned()
+        } else if let Some(unit) = self.unit_unless_spreadsheet_days(form) {
+            format!(
+                "the times could be {unit}, or the days of a spreadsheet; name the column time_{unit} or time_days"
+            )
         } else {
+            if let Some(advice) = strays {
+                self.remarks.doubt(&format!("{advice}."));
+            }
             return Ok(());
         };
         Err(format!("line {}: {cause}", last.line))
     }
 
-    fn describe(&self, log: &Log) -> String {
+    /// The unit that the times were read in, if they could also be the dates of a spreadsheet.
+    fn unit_unless_spreadsheet_days(&self, form: Form) -> Option<&'static str> {
+        let column = self.read_columns[&Field::Time].trim_matches('`');
+        let unit = match form {
+            Form::AssumedSeconds => "seconds",
+            // Such a column often holds dates, and whole numbers otherwise.
+            Form::Elapsed if self.coarse_unit_us.is_none() && keywords::is_same(column, "minute") => {
+                "minutes"
+            }
+            Form::Elapsed if self.coarse_unit_us.is_none() && keywords::is_same(column, "hour") => "hours",
+            _ => return None,
+        };
+        let unit_us = times::unit_of(unit)? as i64;
+        self.rows.iter().all(|row| SPREADSHEET_DAYS.contains(&(row.us / unit_us))).then_some(unit)
+    }
+
+    fn describe(&self, log: &Log, form: Form) -> String {
         let mut text = counted(log.rows.len() as u64, "row");
         let skipped = &self.remarks.skipped;
         text += &format!(", {} skipped", count(skipped.len() as u64));
@@ -300,13 +379,31 @@ impl Arrivals {
             text += &format!(", and ignored {}", first_of(&Vec::from_iter(&self.unread_columns), MAX_LISTED));
         }
         text += ".";
-        if self.form == Some(Form::AssumedSeconds) {
-            text += " The times have no unit, and are taken as seconds.";
+        if self.period != Period::default() {
+            let outside = counted(self.remarks.rows_outside_period as u64, "row");
+            let [first, last] =
+                [0, self.rows.len() - 1].map(|index| times::format(self.rows[index].us, form));
+            text += &format!(
+                " Left out {outside} outside traffic.period, and kept those from {first} to {last}."
+            );
         }
+        text += match form {
+            Form::AssumedSeconds => " The times have no unit, and are taken as seconds.",
+            Form::TimeOfDay => " The times have no date, and are taken as those of one day.",
+            Form::WithoutYear => " The dates have no year, and are taken as those of a leap year.",
+            _ => "",
+        };
+        let step = spreads::duration(log.rows[0].spread_us.cast_signed());
+        let rounded =
+            format!(" The times are in steps of {step}, so each is spread over its step at random.");
         text += match log.resolution {
             Resolution::Exact => "",
             Resolution::WholeSeconds => {
                 " The times are whole seconds, so each is spread over its second at random."
+            }
+            Resolution::Counts if !self.read_columns.contains_key(&Field::Count) => &rounded,
+            Resolution::Counts if self.remarks.omits_intervals => {
+                " Each count is spread at random over its interval."
             }
             Resolution::Counts => " Each count is spread at random until the next row.",
         };
@@ -319,20 +416,11 @@ impl Arrivals {
     }
 }
 
-fn set_spreads_and_length(log: &mut Log) {
-    let second_us = SECOND_US.unsigned_abs();
-    let mut moments = log.rows.chunk_by_mut(|one, next| one.at_us == next.at_us).peekable();
-    let mut spread_us = if log.resolution == Resolution::WholeSeconds { second_us } else { 0 };
-    while let Some(rows) = moments.next() {
-        // The last count lasts as long as the one before it.
-        if let (Resolution::Counts, Some(next)) = (log.resolution, moments.peek()) {
-            spread_us = next[0].at_us - rows[0].at_us;
-        }
-        rows.iter_mut().for_each(|row| row.spread_us = spread_us);
-        // A last count of 0 only marks the end.
-        let lasts_us = if rows.iter().any(|row| row.count > 0) { spread_us.max(1) } else { 0 };
-        log.length_us = (rows[0].at_us + lasts_us).next_multiple_of(second_us);
-    }
+/// The end of the last row, in whole seconds.
+fn length_us(rows: &[Row]) -> u64 {
+    // A last count of 0 only marks the end.
+    let end_us = |row: &Row| row.at_us + if row.count > 0 { row.spread_us.max(1) } else { 0 };
+    rows.iter().map(end_us).max().unwrap_or(0).next_multiple_of(SECOND_US.unsigned_abs())
 }
 
 /// The rate in the busiest second, or of the busiest count.
@@ -346,10 +434,6 @@ fn peak_per_s(log: &Log) -> f64 {
 
 fn per_s(messages: u64, us: u64) -> f64 {
     messages as f64 * SECOND_US as f64 / us as f64
-}
-
-fn quoted(text: &str) -> String {
-    format!("`{:.80}`", text.escape_debug().to_string())
 }
 
 fn whole_number(text: &str, field: Field, unit: Unit) -> Result<u64, String> {

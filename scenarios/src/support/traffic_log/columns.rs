@@ -4,6 +4,7 @@
 use super::remarks::MIN_RISING_COUNTS;
 use super::servers::Server;
 use super::times;
+use crate::support::logs::mapping::{self, Pairs};
 use crate::support::logs::{keywords, spellings};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -90,7 +91,21 @@ impl Columns {
     }
 
     pub fn ignore_classes(&mut self) {
-        self.named.insert(Field::Class, String::new());
+        self.name(Field::Class, "");
+    }
+
+    pub(super) fn name(&mut self, field: Field, column: &str) {
+        self.named.insert(field, column.to_owned());
+    }
+
+    pub(super) fn is_named(&self, field: Field) -> bool {
+        self.named.contains_key(&field)
+    }
+
+    /// Whether a record has a value for `field`, at its path or under one of its usual names.
+    pub(super) fn finds(&self, field: Field, record: &Pairs) -> bool {
+        self.named().any(|(named, path)| named == field && mapping::exists(path, record))
+            || record.iter().any(|(name, value)| !value.is_object() && self.field_of(name) == Some(field))
     }
 
     /// Names the remaining fields as `server` does, with the best columns that the first `rows` have.

@@ -66,10 +66,19 @@ impl<R: BufRead> Lines<R> {
             // Concatenated and rotated files can have these at the start of any line.
             let text = text.trim_matches(['\n', '\r', '\0', '\u{feff}']);
             if !text.trim().is_empty() {
-                return Ok(Some(Line { number, text: text.to_owned() }));
+                return Ok(Some(Line { number, text: without_colours(text) }));
             }
         }
     }
+}
+
+/// Removes the escape sequences that a logger writes for a terminal.
+fn without_colours(text: &str) -> String {
+    let mut parts = text.split("\x1b[");
+    let first = parts.next().unwrap_or_default();
+    let is_parameter = |next: char| next.is_ascii_digit() || next == ';';
+    let others = parts.map(|part| part.trim_start_matches(is_parameter).strip_prefix('m').unwrap_or(part));
+    String::from_iter([first].into_iter().chain(others))
 }
 
 /// Reads a text that cannot be split into lines.

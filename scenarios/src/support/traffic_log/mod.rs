@@ -6,16 +6,21 @@
 mod arrivals;
 mod columns;
 mod formats;
+mod free_text;
+mod json_fields;
 mod lines;
+mod period;
 mod reader;
 mod remarks;
 mod servers;
+mod spreads;
 mod table;
 #[cfg(test)]
 mod tests;
 mod times;
 
 pub use columns::Columns;
+pub use period::Period;
 
 use crate::support::print::text;
 use groundhog_reports::{input, one_line};
@@ -32,16 +37,16 @@ struct Reading {
     doubts: String,
 }
 
-type Source = (PathBuf, Columns);
+type Source = (PathBuf, Columns, Period);
 
 /// Each trial of `size` loads its scenario again, so a file is read only once. All trials then have the same
 /// load, even if a server is still appending to it.
 static LOADED: Mutex<Vec<(Source, Reading)>> = Mutex::new(Vec::new());
 
 /// Reads a log and prints what it holds.
-pub fn load(path: &Path, columns: &Columns) -> Result<Arc<Log>, String> {
+pub fn load(path: &Path, columns: &Columns, period: &Period) -> Result<Arc<Log>, String> {
     let mut loaded = LOADED.lock().unwrap_or_else(PoisonError::into_inner);
-    let source = (path.to_owned(), columns.clone());
+    let source = (path.to_owned(), columns.clone(), period.clone());
     if let Some((_, reading)) = loaded.iter().find(|(known, _)| *known == source) {
         return Ok(Arc::clone(&reading.log));
     }
@@ -49,7 +54,7 @@ pub fn load(path: &Path, columns: &Columns) -> Result<Arc<Log>, String> {
     let (input, _) = input::open_stream(path)
         .and_then(input::decode)
         .map_err(|error| format!("cannot read {name}: {error}"))?;
-    let reading = parse(input, columns).map_err(|cause| format!("{name}: {cause}"))?;
+    let reading = parse(input, columns, period).map_err(|cause| format!("{name}: {cause}"))?;
     let mut paragraphs = vec![format!("Read {name}: {}", reading.summary)];
     if !reading.doubts.is_empty() {
         paragraphs.push(format!("warning:{}", reading.doubts));
@@ -70,6 +75,6 @@ pub fn doubts(scenario: &Scenario) -> String {
     found.map(|(_, reading)| reading.doubts.clone()).unwrap_or_default()
 }
 
-fn parse(input: impl std::io::Read, columns: &Columns) -> Result<Reading, String> {
-    reader::read(input, columns)?.finish()
+fn parse(input: impl std::io::Read, columns: &Columns, period: &Period) -> Result<Reading, String> {
+    reader::read(input, columns, period)?.finish()
 }

@@ -3,7 +3,10 @@
 use super::arrivals::Arrivals;
 use super::columns::{Columns, Field, NamedRow};
 use super::formats::{self, Format};
+use super::free_text::ANY_SERVER;
+use super::json_fields;
 use super::lines::{self, Line, Lines};
+use super::period::Period;
 use super::servers::{self, Server};
 use super::table::{MAX_ROW_LINES, Table};
 use serde::de::IgnoredAny;
@@ -15,7 +18,10 @@ const SAMPLE_LINES: usize = 2_000;
 /// The number of bytes that decide how the text is divided into lines.
 const START_BYTES: u64 = 1 << 20;
 
-pub fn read(mut input: impl Read, columns: &Columns) -> Result<Arrivals, String> {
+/// A total is at the end of a table if this many lines below it hold no message.
+const MAX_FOOTER_LINES: usize = 10;
+
+pub fn read(mut input: impl Read, columns: &Columns, period: &Period) -> Result<Arrivals, String> {
     let mut start = Vec::new();
     input.by_ref().take(START_BYTES).read_to_end(&mut start).map_err(|error| error.to_string())?;
     let text = start.trim_ascii_start();
@@ -24,14 +30,14 @@ pub fn read(mut input: impl Read, columns: &Columns) -> Result<Arrivals, String>
     let ending = if start.contains(&b'\r') && !start.contains(&b'\n') { b'\r' } else { b'\n' };
     let input = Cursor::new(start).chain(input);
     if is_array || is_indented {
-        read_objects(&lines::read_all(input)?, columns)
+        read_objects(&lines::read_all(input)?, columns, period)
     } else {
-        read_lines(Lines::new(BufReader::new(input), ending), columns)
+        read_lines(Lines::new(BufReader::new(input), ending), columns, period)
     }
 }
 
 /// Reads JSON objects that may span lines, alone or in an array.
-fn read_objects(text: &str, columns: &Columns) -> Result<Arrivals, String> {
+fn read_objects(text: &str, columns: &Columns, period: &Period) -> Result<Arrivals, String> {
     let mut number = 1;
     let mut rest = text;
     let mut objects = Vec::new();
@@ -44,14 +50,18 @@ fn read_objects(text: &str, columns: &Columns) -> Result<Arrivals, String> {
         number += object.matches('\n').count();
         rest = after;
     }
-    let mut reader = Reader::new(Format::Json, &objects[..objects.len().min(SAMPLE_LINES)], columns);
+    let mut reader = Reader::new(Format::Json, &objects[..objects.len().min(SAMPLE_LINES)], columns, period)?;
     for object in &objects {
         reader.add_row(object)?;
     }
     Ok(reader.arrivals)
 }
 
-fn read_lines(mut lines: Lines<impl BufRead>, columns: &Columns) -> Result<Arrivals, String> {
+fn read_lines(
+    mut lines: Lines<impl BufRead>,
+    columns: &Columns,
+    period: &Period,
+) -> Result<Arrivals, String> {
     let sample = lines.peek(SAMPLE_LINES)?;
     let first = sample.first().ok_or("the file is empty")?;
     let (format, titles) = formats::choose(sample, columns).ok_or_else(|| {
@@ -62,7 +72,7 @@ fn read_lines(mut lines: Lines<impl BufRead>, columns: &Columns) -> Result<Arriv
             first.text.escape_debug().to_string()
         )
     })?;
-    let mut reader = Reader::new(format, &sample[titles..], columns);
+    let mut reader = Reader::new(format, &sample[titles..], columns, period)?;
     for _ in 0..titles {
         let title = lines.next()?.expect("it is in the sample");
         if !reader.is_directive(&title.text) {
@@ -84,6 +94,23 @@ fn read_lines(mut lines: Lines<impl BufRead>, columns: &Columns) -> Result<Arriv
                 None => reader.arrivals.remarks.stray_quotes.push(line.number),
             }
         }
+        if let Format::Table(table) = &mut reader.format
+            && table.names_total(&line.text)
+            && table.cells(&line.text) != table.header
+        {
+            let follows_rows = reader.arrivals.has_rows();
+            let remarks = &mut reader.arrivals.remarks;
+            let is_message = |next: &Line| !table.names_total(&next.text) && table.has_time(&next.text);
+            let is_last = !lines.peek(MAX_FOOTER_LINES)?.iter().any(is_message);
+            // A sender may have such a name too.
+            if (is_last && follows_rows && remarks.named_like_totals.is_empty())
+                || !table.has_time(&line.text)
+            {
+                remarks.totals.push(line.number);
+                continue;
+            }
+            remarks.named_like_totals.push(line.number);
+        }
         reader.add_row(&line)?;
     }
     Ok(reader.arrivals)
@@ -96,16 +123,34 @@ struct Reader {
 }
 
 impl Reader {
-    fn new(format: Format, sample: &[Line], columns: &Columns) -> Self {
+    fn new(mut format: Format, sample: &[Line], columns: &Columns, period: &Period) -> Result<Self, String> {
         let server = format.server(sample, columns);
-        let mut reader = Self { format, server, arrivals: Arrivals::new(columns.clone(), server) };
-        let rows = Vec::from_iter(sample.iter().filter_map(|line| reader.split(&line.text).ok()?));
+        let mut arrivals = Arrivals::new(columns.clone(), period.clone(), server);
+        let mut texts = Vec::from_iter(sample.iter().map(|line| line.text.clone()));
+        match &mut format {
+            Format::Table(table) => texts = table.rows(sample).into_iter().map(|(row, _)| row).collect(),
+            Format::Json if server.is_none() => {
+                let records = Vec::from_iter(texts.iter().filter_map(|text| formats::json(text)));
+                if 2 * records.len() > texts.len() {
+                    json_fields::complete(&mut arrivals.columns, &records, &mut arrivals.remarks)?;
+                }
+            }
+            Format::FreeText(text) => {
+                let events = Vec::from_iter(texts.iter().filter_map(|line| text.values(line)));
+                let example = events.iter().find(|[_, address]| !address.is_empty()).or(events.first());
+                arrivals.remarks.example = example.map(|values| values.map(str::to_owned));
+            }
+            _ => {}
+        }
+        let mut reader = Self { format, server, arrivals };
+        let rows = Vec::from_iter(texts.iter().filter_map(|text| reader.split(text).ok()?));
         reader.arrivals.learn_columns(&rows);
-        reader
+        Ok(reader)
     }
 
     fn is_directive(&self, line: &str) -> bool {
-        matches!(&self.format, Format::Table(table) if table.is_w3c) && line.starts_with('#')
+        line.starts_with('#')
+            && matches!(self.format, Format::Table(Table { is_w3c: true, .. }) | Format::FreeText(_))
     }
 
     fn add_row(&mut self, line: &Line) -> Result<(), String> {
@@ -114,6 +159,7 @@ impl Reader {
 
     fn try_add_row(&mut self, Line { number, text }: &Line) -> Result<(), String> {
         if self.is_directive(text)
+            && matches!(self.format, Format::Table(_))
             && let Some(table) = Table::w3c(text, &self.arrivals.columns)
         {
             self.format = Format::Table(table);
@@ -152,6 +198,10 @@ impl Reader {
             }
             Format::Server(format) => {
                 (owned(format.server.marks), owned(&(format.split)(row).unwrap_or_default()))
+            }
+            Format::FreeText(text) => {
+                let values = text.values(row);
+                (owned(ANY_SERVER.marks), values.map(|values| owned(&values)).unwrap_or_default())
             }
             Format::Times => (owned(&[Field::Time.name()]), owned(&[row.trim()])),
             Format::Json | Format::Logfmt => {

@@ -20,6 +20,18 @@ pub struct Remarks {
     pub skipped: Vec<usize>,
     pub stray_quotes: Vec<usize>,
     pub joined_rows: Vec<usize>,
+    pub totals: Vec<usize>,
+    /// The rows that were read although a cell says `Total`.
+    pub named_like_totals: Vec<usize>,
+    /// Whether the counts have gaps that were taken as idle.
+    pub omits_intervals: bool,
+    pub rows_outside_period: usize,
+    /// A timestamp and an address that the general rule has found.
+    pub example: Option<[String; 2]>,
+    /// The fields with addresses, if none is the sender.
+    pub address_fields: Vec<String>,
+    /// Whether a time looks like `1.250`, in a unit so small that the point may separate thousands.
+    pub has_grouped_time: bool,
     pub clamped_sizes: u64,
     pub missing_counts: u64,
     pub missing_senders: u64,
@@ -27,6 +39,7 @@ pub struct Remarks {
     pub row_counter: Option<String>,
     /// The column of the counts, if they only rise.
     pub rising_counts: Option<String>,
+    other_doubts: String,
     forward: Steps,
     backward: Steps,
 }
@@ -40,7 +53,15 @@ struct Steps {
     clock_change: Option<usize>,
 }
 
+pub fn quoted(text: &str) -> String {
+    format!("`{:.80}`", text.escape_debug().to_string())
+}
+
 impl Remarks {
+    pub fn doubt(&mut self, sentences: &str) {
+        self.other_doubts += &format!(" {sentences}");
+    }
+
     /// Records the step from one time without a zone to the next.
     pub fn step(&mut self, line: usize, step_us: i64) {
         let steps = if step_us < 0 { &mut self.backward } else { &mut self.forward };
@@ -62,6 +83,18 @@ impl Remarks {
     /// Sentences about what was changed, each after a space.
     pub fn describe(&self) -> String {
         let mut text = String::new();
+        if let Some([time, address]) = &self.example {
+            let address = if address.is_empty() { "no address".to_owned() } else { quoted(address) };
+            text += &format!(" Each line is one message, such as that with {} and {address}.", quoted(time));
+        }
+        if !self.address_fields.is_empty() {
+            let fields = first_of(&self.address_fields, MAX_LISTED);
+            text +=
+                &format!(" Found addresses in {fields}; choose the sender with traffic.columns=sender=NAME.");
+        }
+        if !self.totals.is_empty() {
+            text += &format!(" Left out the total in line {}.", first_of(&self.totals, MAX_LISTED));
+        }
         if !self.stray_quotes.is_empty() {
             text +=
                 &format!(" Took an open quote as text in line {}.", first_of(&self.stray_quotes, MAX_LISTED));
@@ -91,7 +124,7 @@ impl Remarks {
     pub fn doubts(&self, rows: usize) -> String {
         let mut text = String::new();
         let skipped = self.skipped.len();
-        let all = rows + skipped;
+        let all = rows + self.rows_outside_period + skipped;
         if skipped * 100 > all {
             let percent = 100.0 * skipped as f64 / all as f64;
             let [skipped, all] = [skipped, all].map(|rows| count(rows as u64));
@@ -111,6 +144,12 @@ impl Remarks {
                  differences."
             );
         }
-        text
+        if (1..rows).contains(&self.named_like_totals.len()) {
+            text += &format!(
+                " Line {} of the log was read as traffic. If it is a total, the real load is lower; remove it.",
+                first_of(&self.named_like_totals, MAX_LISTED)
+            );
+        }
+        text + &self.other_doubts
     }
 }

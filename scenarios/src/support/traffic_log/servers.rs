@@ -175,7 +175,10 @@ fn access_log_values(line: &str) -> Option<Vec<&str>> {
         return None;
     }
     // The identity is nearly always absent.
-    let (hosts, user) = before.split_once(" - ").or_else(|| before.split_once(' '))?;
+    // Otherwise only a host shows that these words are not the prefix of another format.
+    let is_host = |word: &str| word.contains(['.', ':']) || word == "localhost";
+    let with_identity = || before.split_once(' ').filter(|(host, _)| is_host(host));
+    let (hosts, user) = before.split_once(" - ").or_else(with_identity)?;
     Some(vec![hosts.rsplit(' ').next()?, user, time])
 }
 

@@ -6,9 +6,12 @@ use super::times;
 use crate::support::logs::splitter::Splitter;
 
 /// A quote that is still open after this many lines is a stray one.
-pub const MAX_ROW_LINES: usize = 100;
+pub const MAX_ROW_LINES: usize = 1_000;
 
 const W3C_HEADER: &str = "#Fields:";
+
+/// What spreadsheets and reports call a row that sums up others.
+const TOTALS: [&str; 8] = ["total", "totals", "grand total", "subtotal", "sum", "average", "summe", "gesamt"];
 
 pub struct Table {
     /// `None` if any whitespace separates the cells.
@@ -95,7 +98,7 @@ impl Table {
         cells
     }
 
-    pub fn is_timed_row(&self, cells: &[String]) -> bool {
+    fn is_timed_row(&self, cells: &[String]) -> bool {
         // Any sentence has words, so they are a header only if the rows have as many.
         let has_all_cells = self.splitter.is_some() || cells.len() >= self.header.len();
         has_all_cells && cells.get(self.time_index).is_some_and(|time| times::parse(time, None).is_ok())
@@ -111,12 +114,25 @@ impl Table {
         row.contains('"') && self.splitter.as_mut().is_some_and(|splitter| splitter.cells(row).is_none())
     }
 
+    /// The rows of `lines`, each with the number of lines that it spans.
+    pub fn rows(&mut self, mut lines: &[Line]) -> Vec<(String, usize)> {
+        let mut rows = Vec::new();
+        while let [first, following @ ..] = lines {
+            let joined =
+                if self.is_open(&first.text) { self.continued(&first.text, following) } else { None };
+            let (row, further_lines) = joined.unwrap_or_else(|| (first.text.clone(), 0));
+            rows.push((row, 1 + further_lines));
+            lines = &following[further_lines..];
+        }
+        rows
+    }
+
     /// Joins an open row with the `following` lines that its cells span, and returns their number too. `None`
-    /// if its quote is a stray one.
+    /// if its quote is a stray one. A space replaces each line break.
     pub fn continued(&mut self, row: &str, following: &[Line]) -> Option<(String, usize)> {
         let delimiter = self.splitter.as_ref()?.delimiter();
         let mut row = row.to_owned();
-        for (index, Line { text, .. }) in following.iter().enumerate() {
+        for (index, Line { text, .. }) in following.iter().take(MAX_ROW_LINES).enumerate() {
             let unescaped = text.replace("\"\"", "");
             let closes_within_cell = unescaped.split_once('"').is_some_and(|(_, after)| {
                 let after = after.trim_start_matches(' ');
@@ -125,13 +141,29 @@ impl Table {
             if closes_within_cell {
                 return None;
             }
-            row = format!("{row}\n{text}");
-            if !self.is_open(&row) {
+            row.push(' ');
+            row.push_str(text);
+            if text.contains('"') && !self.is_open(&row) {
                 let hides_rows = index > 0 && following[..index].iter().all(|line| self.is_row(&line.text));
                 return (self.uses_quotes || !hides_rows).then_some((row, index + 1));
             }
         }
         None
+    }
+
+    /// Whether a cell of `row` is a label such as `Total:` or `Total (60 rows)`.
+    pub fn names_total(&self, row: &str) -> bool {
+        let delimiter = self.splitter.as_ref().map_or(' ', |splitter| splitter.delimiter());
+        row.split([delimiter, '\t']).any(|cell| {
+            let (label, _) = cell.split_once([':', '(']).unwrap_or((cell, ""));
+            let label = label.trim_matches(['"', ' ']);
+            TOTALS.iter().any(|total| label.eq_ignore_ascii_case(total))
+        })
+    }
+
+    pub fn has_time(&mut self, row: &str) -> bool {
+        let cells = self.cells(row);
+        self.is_timed_row(&cells)
     }
 
     fn is_row(&self, line: &str) -> bool {

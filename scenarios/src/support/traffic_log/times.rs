@@ -2,10 +2,14 @@
 
 use crate::support::logs::{keywords, spellings};
 use groundhog_sim::quantity::Unit;
+use jiff::Timestamp;
 use jiff::civil::{DateTime, Time};
 use jiff::tz::Offset;
 
 pub const SECOND_US: i64 = 1_000_000;
+pub const MINUTE_US: i64 = 60 * SECOND_US;
+pub const HOUR_US: i64 = 60 * MINUTE_US;
+pub const DAY_US: i64 = 24 * HOUR_US;
 
 /// The ways in which a column's name gives its unit, and that unit in microseconds.
 const UNITS: [(&[&str], f64); 7] = [
@@ -28,13 +32,14 @@ const UNIX_TIME_DIGITS: usize = 10;
 
 const CLOCK_FORMATS: [&str; 4] = ["%H:%M:%S%.f", "%H:%M", "%I:%M:%S%.f %p", "%I:%M %p"];
 
-const DATE_FORMATS: [&str; 9] = [
+const DATE_FORMATS: [&str; 10] = [
     "%Y-%m-%d",
     "%Y/%m/%d",
     "%d.%m.%Y",
     "%d/%m/%Y",
     "%m/%d/%Y",
     "%d-%b-%Y",
+    "%d/%b/%Y",
     "%d %b %Y",
     "%b %d, %Y",
     "%B %d, %Y",
@@ -70,6 +75,8 @@ const ZONES: [(&str, i64); 20] = [
 pub enum Form {
     Absolute,
     WithoutZone,
+    /// As syslog writes it. It is placed in a leap year, in which every date exists.
+    WithoutYear,
     TimeOfDay,
     /// From an unknown start, in a unit that the file gives.
     Elapsed,
@@ -82,6 +89,7 @@ impl Form {
         match self {
             Self::Absolute => "a Unix time or a date with a zone",
             Self::WithoutZone => "a date without a zone",
+            Self::WithoutYear => "a date without a year",
             Self::TimeOfDay => "a time of day",
             Self::Elapsed => "an elapsed time",
             Self::AssumedSeconds => "a number without a unit",
@@ -145,7 +153,43 @@ pub fn parse(text: &str, unit_us: Option<f64>) -> Result<(i64, Form), &'static s
         let (us, _) = local_date(local)?;
         return Ok((us - hours * 3_600 * SECOND_US, Form::Absolute));
     }
+    if let Ok(time) = DateTime::strptime("%a %b %d %T%.f %Y", text) {
+        return without_zone(time);
+    }
+    if let Ok(time) = DateTime::strptime("%Y %b %d %T%.f", format!("2000 {text}")) {
+        return without_zone(time).map(|(us, _)| (us, Form::WithoutYear));
+    }
     local_date(text)
+}
+
+/// The second of a time, as [`parse`] reads it.
+pub fn format(us: i64, form: Form) -> String {
+    let seconds = us.div_euclid(SECOND_US);
+    let pattern = match form {
+        Form::Absolute => "%FT%TZ",
+        Form::WithoutZone => "%FT%T",
+        Form::WithoutYear => "%b %d %T",
+        Form::TimeOfDay => "%T",
+        Form::Elapsed | Form::AssumedSeconds => return format!("{seconds}s"),
+    };
+    Timestamp::from_second(seconds)
+        .map_or_else(|_| seconds.to_string(), |time| time.strftime(pattern).to_string())
+}
+
+/// The smallest unit that a valid time is written in, if that is a minute or more. `unit_us` is that of its column.
+pub fn coarse_unit_us(text: &str, unit_us: Option<f64>) -> Option<i64> {
+    if let Some((_, after_hour)) = text.split_once(':') {
+        let has_seconds = after_hour.trim_start_matches(|next: char| next.is_ascii_digit()).starts_with(':');
+        return (!has_seconds).then_some(MINUTE_US);
+    }
+    if spellings::is_digits(text) {
+        return unit_us.map(|unit_us| unit_us as i64).filter(|unit_us| *unit_us >= MINUTE_US);
+    }
+    (text.parse::<f64>().is_err() && local_date(text).is_ok()).then_some(DAY_US)
+}
+
+pub fn is_zone(word: &str) -> bool {
+    word == "Z" || ZONES.iter().any(|(name, _)| *name == word)
 }
 
 fn from_number(number: f64, unit_us: Option<f64>) -> Result<(i64, Form), &'static str> {
@@ -168,7 +212,7 @@ fn time_of_day(text: &str) -> Option<Time> {
 fn local_date(text: &str) -> Result<(i64, Form), &'static str> {
     let mut readings = DATE_FORMATS.iter().filter_map(|format| {
         let (parts, length) = jiff::fmt::strtime::BrokenDownTime::parse_prefix(format, text).ok()?;
-        let clock = text.get(length..)?.trim_start_matches([' ', 'T', ',', '@']);
+        let clock = text.get(length..)?.trim_start_matches([' ', 'T', ',', '@', '-']);
         let time = if clock.is_empty() { Time::midnight() } else { time_of_day(clock)? };
         // A year of two digits could be the day.
         parts.to_date().ok().filter(|date| date.year() >= 100).map(|date| date.to_datetime(time))

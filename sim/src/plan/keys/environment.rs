@@ -157,6 +157,8 @@ declare! {
         log = 0, SIZE, notation: Text, example: Some("FILE");
         /// The columns of the log that hold the time, sender, size, class and count, such as `time=received,sender=user.id`. Usual names need not be given. `size=` reads no size.
         columns = 0, SIZE, notation: Text;
+        /// The part of the log to use, such as `2026-01-31..2026-02-01`. The end is excluded, and either time may be left out.
+        period = 0, SIZE, notation: Text;
         /// Multiplies the log's messages at each moment, and its senders. Fractions are allowed.
         scale = 1_000_000, 1..=10_000_000_000, notation: Decimal, needs: &[log];
     }

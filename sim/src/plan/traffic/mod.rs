@@ -35,7 +35,8 @@ pub const AMOUNT_KEYS: [&str; 3] =
     [TRAFFIC.rate_per_s.path, TRAFFIC.sender_rate_per_s.path, TRAFFIC.in_flight.path];
 
 /// The keys that apply only to a log.
-pub const LOG_KEYS: [&str; 3] = [TRAFFIC.log.path, TRAFFIC.columns.path, TRAFFIC.scale.path];
+pub const LOG_KEYS: [&str; 4] =
+    [TRAFFIC.log.path, TRAFFIC.columns.path, TRAFFIC.period.path, TRAFFIC.scale.path];
 
 /// The maximum number of messages that a rate or a log may produce in one run. Invariants keep state for each of them.
 pub const MAX_MESSAGES: u64 = 10_000_000;
