@@ -94,7 +94,8 @@ const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
     "registry-edges",
     "slow-handler", "retry-storm", "lost-receipts", "wait-table-full", "receipts-limits",
     "receipts-edges", "receipts-defaults",
-    "slot-rotation", "stalled-lane", "quarantined-peer", "restart-loop", "replay-after-restart", "crash-after-receipt",
+    "slot-rotation", "stalled-lane", "control-behind-bulk",
+    "quarantined-peer", "restart-loop", "replay-after-restart", "crash-after-receipt",
     "steady-streams", "steady-guard", "steady-registry", "steady-receipts", "all-faults",
 };
 

@@ -92,7 +92,7 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
     usual: &[("count", 1), ("copies", 1), ("mails", 1), ("stopped_us", 1)],
     config: Entry::of(&Config::default()),
     // The fields of `config` that the shrinker may reset to their defaults, but must not reduce.
-    settings: vec!["lease_length", "custody_entries", "nodes_without_store", "lane_window"],
+    settings: vec!["lease_length", "custody_entries", "nodes_without_store", "lane_window", "send_buffer_bytes"],
     bugs: [groundhog_engine::store::bugs::ALL, groundhog_engine::streams::bugs::ALL].concat(),
     detected_by: Some(invariants::catalogue::detected_by),
     // The world itself checks the last five, so the catalogue does not have them.
@@ -143,6 +143,7 @@ pub struct Plan {
     /// The nodes that run without a store.
     nodes_without_store: BTreeSet<NodeId>,
     cancel_mail_per_mille: u64,
+    send_buffer_bytes: Option<std::num::NonZero<u32>>,
     extra_accounts: crate::plan::traffic::ExtraAccounts,
 }
 
@@ -167,6 +168,7 @@ impl Plan {
             hostile_bursts: HostileBurst::read_all(plan, &config)?,
             extra_accounts: crate::plan::traffic::ExtraAccounts::of(plan),
             cancel_mail_per_mille: config::cancel_mail_per_mille(plan, &config)?,
+            send_buffer_bytes: config::send_buffer_bytes(plan)?,
             config,
             ring,
             own_faults: parse_own_faults(plan)?,

@@ -4,12 +4,12 @@
 //! time at which the sender *gives up* on the frame.
 
 use super::Network;
-use super::frame::{Frame, FrameHandle, Outgoing, Scheduled, Transit};
+use super::frame::{Frame, FrameHandle, LinkGeneration, Outgoing, Scheduled, Transit};
 use super::link::Link;
 use super::signal::RETRY_NS;
 use crate::ledger::loss::LossCause;
 use crate::random::{Identity, Purpose};
-use crate::units::{FrameNumber, SimTime};
+use crate::units::{FrameNumber, NodeId, SimTime};
 
 /// The maximum number of frames in flight or held in one direction of a link. Further frames are lost as
 /// [`LossCause::LANE_FULL`].
@@ -82,6 +82,20 @@ impl Network {
             Ok(in_flight) => (number, in_flight),
             Err(Loss { cause, given_up_at }) => (number, Sent::Lost { cause, given_up_at }),
         }
+    }
+
+    /// When at most `bytes` will be waiting to leave the sender of a connection, or `None` if it is closed.
+    ///
+    /// The frames of a stalled channel have left, so they take no room from other channels.
+    pub(crate) fn drains_to(
+        &self,
+        bytes: u32,
+        (from, to): (NodeId, NodeId),
+        generation: LinkGeneration,
+    ) -> Option<SimTime> {
+        let link = &self.links[self.connected_link(from, to, generation)? as usize];
+        let direction = &link.directions[link.side(from, generation)];
+        Some(SimTime(direction.busy_until.0.saturating_sub(direction.conditions.transmission_ns(bytes as usize))))
     }
 
     /// Whether a frame's link would lose it even without a fault.

@@ -4,6 +4,7 @@
 use super::{CONFIG, Config};
 use crate::plan::check::{ensure, ensure_in_range};
 use crate::plan::generator::adjust::MORE_NODES;
+use crate::plan::keys::LINKS;
 use crate::plan::keys::streams::MAIL;
 use crate::plan::{Draft, Entry, Key, Plan, PlanError};
 use crate::protections::streams::model::specified;
@@ -25,6 +26,8 @@ struct Options {
     nodes_without_store: BTreeSet<NodeId>,
     #[serde(skip_serializing_if = "super::is_default")]
     cancel_mail_per_mille: u64,
+    #[serde(skip_serializing_if = "super::is_default")]
+    send_buffer_bytes: u32,
 }
 
 fn is_default_lane_window(window: &NonZero<u64>) -> bool {
@@ -41,6 +44,7 @@ impl Default for Options {
             lane_window,
             nodes_without_store: BTreeSet::new(),
             cancel_mail_per_mille: 0,
+            send_buffer_bytes: 0,
         }
     }
 }
@@ -66,9 +70,19 @@ pub fn to_plan_entry(draft: &Draft, config: &Config) -> Entry {
         cancel_mail_per_mille: config
             .mail
             .map_or(0, |_| draft.roll(&MAIL.cancel_per_mille, &mut draft.dice("cancelled mail", 0))),
+        send_buffer_bytes: sample_send_buffer_bytes(draft),
     };
     let entry = Entry::of(config);
     if options == Options::default() { entry } else { entry.with_options(&options) }
+}
+
+fn sample_send_buffer_bytes(draft: &Draft) -> u32 {
+    let key = &LINKS.send_buffer_bytes;
+    // As with an interval between faults, a smaller value is the heavier one.
+    match draft.roll(key, &mut draft.dice(key.path, 0)) {
+        0 => 0,
+        bytes => draft.intensity(key).every(bytes),
+    }
 }
 
 fn pick_nodes_without_store(draft: &Draft) -> BTreeSet<NodeId> {
@@ -102,6 +116,11 @@ pub fn read_tuning(plan: &Plan) -> Result<Tuning, PlanError> {
 
 pub fn nodes_without_store(plan: &Plan) -> Result<BTreeSet<NodeId>, PlanError> {
     Ok(Options::read(plan)?.nodes_without_store)
+}
+
+/// `None` is unlimited.
+pub fn send_buffer_bytes(plan: &Plan) -> Result<Option<NonZero<u32>>, PlanError> {
+    Ok(NonZero::new(Options::read(plan)?.send_buffer_bytes))
 }
 
 pub fn cancel_mail_per_mille(plan: &Plan, config: &Config) -> Result<u64, PlanError> {

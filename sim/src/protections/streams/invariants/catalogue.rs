@@ -178,7 +178,7 @@ invariants! {
          and a crash skips at most 64.",
         detects LeaseWrittenAfterExposure ResumedAtLastUsed;
     audited::Scheduler, Mechanism, "links/scheduler",
-        "A connection sends a frame exactly when its lane has credit and room in its window of 8 transfers. Control goes first, \
+        "A connection whose send buffer has room sends a frame exactly when its lane has credit and room in its window of 8 transfers. Control goes first, \
          except after 4 of its frames in a row, and the other classes take turns. False acknowledgements and excess credit are refused.",
         detects ClassSpreadOverChannels LaneWindow64;
     audited::References, Mechanism, "links/reference-tables",

@@ -20,6 +20,7 @@ pub(super) enum ScheduledEvent {
         transfer: TransferId,
         ends_transfer: bool,
     },
+    BufferMayHaveRoom(Direction),
     /// A receiver's signal reaches the sender. The [`Notice`] is its content, such as flow-control credit.
     Signal(Signal, Notice),
     /// Sends another copy of a message. `copy` starts at 1.
@@ -39,6 +40,7 @@ impl ScheduledEvent {
     const fn description(&self) -> &'static str {
         match self {
             Self::FrameGivenUp { .. } => "a lost frame is abandoned",
+            Self::BufferMayHaveRoom(_) => "a sender looks at its send buffer",
             Self::Signal(..) => "a sender learns that a frame arrived or was handled",
             Self::SendCopy { .. } => "the workload sends another copy",
             Self::CallerGivesUp { .. } => "a caller gives up",
@@ -74,6 +76,7 @@ impl StreamsWorld<'_> {
                 };
                 self.advance_lane(direction, generation, progress);
             }
+            ScheduledEvent::BufferMayHaveRoom(direction) => self.send_ready_frames(direction),
             ScheduledEvent::Signal(signal, notice) => self.signal_arrives(signal, notice),
             ScheduledEvent::SendCopy { message, copy } => self.push_copy(message, copy),
             ScheduledEvent::CallerGivesUp { node, class, .. } => {

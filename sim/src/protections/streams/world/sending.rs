@@ -1,7 +1,7 @@
 //! The outbound lanes of the simulated transport. Each direction of a connection has one lane per class.
 //!
 //! A message is queued as one transfer: a single frame, or one frame per chunk. The engine's scheduler
-//! decides when each frame may leave. When a connection closes, its queued messages are recorded as lost.
+//! decides which frame leaves next, whenever the send buffer has room. When a connection closes, its queued messages are recorded as lost.
 //!
 //! `routing` chooses the connection for a message, and `signals` unblocks a lane when the receiver responds.
 
@@ -9,6 +9,7 @@ use super::prelude::*;
 use super::tag::FramePath;
 use crate::protections::streams::conformance::references::CheckedSentReferences;
 use crate::protections::streams::conformance::scheduler::CheckedOutbound;
+use crate::world::network::RETRY_NS;
 use groundhog_engine::streams::lanes::LanesConfig;
 use smallvec::{SmallVec, smallvec};
 use std::collections::VecDeque;
@@ -38,6 +39,8 @@ pub(super) struct SendingSide {
     /// The delegations that were already sent on this connection, which later frames can refer to instead of
     /// repeating them. `None` unless the plan enables such references.
     pub(super) references: Option<Box<CheckedSentReferences>>,
+    /// When the sender last planned to look at its full send buffer again.
+    buffer_check_at: SimTime,
 }
 
 /// Identifies a message and one of its copies. The workload can send a message more than once.
@@ -82,6 +85,7 @@ impl StreamsWorld<'_> {
                 audit.auditor(Component::Scheduler, node),
             ),
             queued_messages: Default::default(),
+            buffer_check_at: SimTime(0),
             references: plan.config.links.references.map(|limits| {
                 Box::new(CheckedSentReferences::new(
                     limits.sent as usize,
@@ -177,7 +181,7 @@ impl StreamsWorld<'_> {
     /// Hands every frame that may leave now to the network.
     pub(super) fn send_ready_frames(&mut self, direction: Direction) {
         let now = self.now();
-        loop {
+        while !self.waits_for_buffer(direction) {
             let Some(sending) = self.streams_mut().sending.get_mut(&direction) else { return };
             let Some(next) = sending.outbound.next_frame() else { return };
             sending.queued_messages[next.transfer.class.index()].pop_front();
@@ -191,6 +195,27 @@ impl StreamsWorld<'_> {
             let path = FramePath { from, to, class: tag.name.class, channel: next.channel, generation };
             self.send_frame(tag.into_frame(path, message, bytes));
         }
+    }
+
+    /// Whether queued frames find the send buffer full. If so, the sender tries again once it has room.
+    fn waits_for_buffer(&mut self, direction: Direction) -> bool {
+        let Some(buffer_bytes) = self.streams().plan.send_buffer_bytes else { return false };
+        let Some(sending) = self.streams().sending.get(&direction) else { return false };
+        if sending.queued_messages.iter().all(VecDeque::is_empty) {
+            return false;
+        }
+        let SendingSide { generation, buffer_check_at, .. } = *sending;
+        let now = self.now();
+        let has_room_at = self.network().drains_to(buffer_bytes.get(), (direction.from, direction.to), generation);
+        let Some(has_room_at) = has_room_at.filter(|at| *at > now) else { return false };
+        // The end of a fault can speed up the link before then.
+        let check_at = has_room_at.min(now.plus_ns(RETRY_NS));
+        let is_check_planned = now < buffer_check_at && buffer_check_at <= check_at;
+        if !is_check_planned {
+            self.sending_side(direction, generation).expect("it is open").buffer_check_at = check_at;
+            self.schedule_event(check_at, Some(direction.from), ScheduledEvent::BufferMayHaveRoom(direction));
+        }
+        true
     }
 
     /// Sends a frame, and saves it if the adversary will replay it. A message that leaves its origin is
