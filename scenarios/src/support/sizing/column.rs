@@ -13,6 +13,10 @@ use groundhog_reports::{duration, measurement, simulated};
 use groundhog_sim::metrics::{EFFECT_PREFIX, LOCKOUT, MAIL_CLASS};
 use serde::Serialize;
 use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
+/// Building the glossary takes longer than a small run, and requirements are resolved for each seed.
+static TERMS: LazyLock<Vec<names::Term>> = LazyLock::new(names::all_terms);
 
 /// Durations from an hour up are shown in hours or days.
 const HOUR_NS: f64 = 3.6e12;
@@ -116,7 +120,7 @@ impl Selector {
     /// figure that only some plans produce.
     pub fn may_appear_later(&self, runs: &[&Metrics]) -> bool {
         let id = &*self.figure_id();
-        let is_known = |kind: &str| names::all_terms().iter().any(|term| term.name == kind);
+        let is_known = |kind: &str| TERMS.iter().any(|term| term.name == kind);
         let is_optional =
             OPTIONAL_FIGURES.contains(&id) || id.strip_prefix(EFFECT_PREFIX).is_some_and(is_known);
         let is_absent = runs.iter().all(|metrics| metrics.title(id).is_none());
@@ -234,10 +238,9 @@ fn zero_counter_or_error(name: &str, runs: &[&Metrics]) -> Result<Metric, String
 /// Every `COUNTER.NAME` that these counters can have. Runs omit the names that they never counted, so the
 /// names come from the glossary of `groundhog explain`.
 fn possible_count_names(counters: &BTreeSet<&str>) -> Vec<String> {
-    let terms = names::all_terms();
     let mut possible_names = Vec::from(OPTIONAL_COUNTS.map(str::to_owned));
     for counter in counters {
-        let possible = terms.iter().filter(|term| glossary_categories(counter).contains(&term.category));
+        let possible = TERMS.iter().filter(|term| glossary_categories(counter).contains(&term.category));
         possible_names.extend(possible.map(|term| metric_name(&format!("{counter}.{}", term.name))));
     }
     possible_names

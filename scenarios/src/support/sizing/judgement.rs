@@ -1,6 +1,6 @@
 //! Judges a requirement for one seed or for several, and words the result as `run` prints it.
 
-use super::column::{Aggregate, Column, Unit};
+use super::column::{Aggregate, Column, Selector, Unit};
 use super::metrics::{Metric, Metrics};
 use super::requirement::{Check, Requirement, Side};
 use super::scope::ScopedTotal;
@@ -36,9 +36,11 @@ pub fn judge_seed(
     scoped: &[ScopedTotal],
 ) -> Vec<Result<Judgement, String>> {
     let metrics = Metrics::with_scoped(totals, scoped);
+    let is_absent =
+        |metric: &Selector| metrics.get(&metric.name).is_none() && metric.may_appear_later(&[&metrics]);
     let judge = |requirement: &Requirement| match requirement.resolve(&[&metrics]) {
         Ok(check) => Ok(Judgement::of(&check, &metrics, 1)),
-        Err(_) if requirement.metric.may_appear_later(&[&metrics]) => Ok(Judgement::of_absent(requirement)),
+        Err(_) if is_absent(&requirement.metric) => Ok(Judgement::of_absent(requirement)),
         Err(why) => Err(why),
     };
     requirements.iter().map(judge).collect()

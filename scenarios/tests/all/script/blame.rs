@@ -42,8 +42,7 @@ fn a_cost_that_only_the_experiment_finds_is_reported_and_limited() {
     let send = "do = 'send', at_us = '1s', node = 1, to = 0, count = 12, every_us = '100s'";
     let crash = "do = 'power-failure', at_us = '305s', node = 0";
     let scenario = Scripted::new(GUARD, &[send, QUARANTINE, crash]);
-    let sentence =
-        "without the crash, 3 fewer messages are refused, and the recovery from the record truncated is 3";
+    let sentence = "without the crash, 3 fewer messages are refused, and the recovery from the record truncated is 281 s to 328 s";
     let text = scenario.assert("run test.toml", exit::SUCCESS, sentence);
     assert!(!text.contains("met no message"), "{text}");
     for limit in ["refused<=2", "recovery<100s"] {
