@@ -126,6 +126,8 @@ struct FinishedRun {
     moments: Moments,
     unseen_recoveries: Vec<UnseenRecovery>,
     excused: Excused,
+    #[cfg(feature = "external")]
+    lost_retries: Vec<crate::program::LostRetry>,
     /// For a repeat of this run.
     saboteur: Option<Saboteur>,
 }
@@ -233,6 +235,13 @@ fn run_with(plan: &Plan, options: RunOptions, inquiry: Inquiry, logs: Logs) -> R
     let mut probe_options = repeat_options(&options, LASTING);
     let mut first = run_on_thread(Arc::clone(&plan), options, inquiry, logs)?;
     test_excuses(&plan, &liveness_options, &mut first)?;
+    #[cfg(feature = "external")]
+    first.explanations.extend(crate::external::judge_lost_retries(
+        &plan,
+        &first.lost_retries,
+        &liveness_options.stop,
+        &mut first.outcome,
+    ));
     let unseen = std::mem::take(&mut first.unseen_recoveries);
     if plan.ending().probes_recovery && first.outcome.has_passed() && !is_sweep && !unseen.is_empty() {
         if !plan.ending().needs_probes {
@@ -370,6 +379,8 @@ async fn drive_to_outcome(
             moments,
             unseen_recoveries,
             excused: std::mem::take(&mut world.liveness.excused),
+            #[cfg(feature = "external")]
+            lost_retries: crate::world::run_state::Part::of(world).with(std::mem::take),
             saboteur: world.sample_saboteur(),
             outcome,
         }

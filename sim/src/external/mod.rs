@@ -50,6 +50,7 @@ pub use command::{ExternalProgram, SetupError};
 #[doc(hidden)]
 pub use diagnosis::first_contact::{RefusedContact, try_first_contact};
 pub use diagnosis::invariants::NOT_TESTED_WITHOUT_TRACE;
+pub(crate) use diagnosis::lost_retries::judge_lost_retries;
 #[doc(hidden)]
 pub use diagnosis::service_invariants::with_short_wait;
 pub use diagnosis::{Diagnosis, Investigation, OperationLog, SmallCases, diagnose};

@@ -38,6 +38,8 @@ pub use adapter::protected;
 pub use checks::{Accepted, ActedOnce, Explained, REFUSED_NEW, WITHHELD};
 #[cfg(feature = "external")]
 pub(crate) use checks::{Authentic, Delivers, REFUSES_AFTER_DISK_ERROR, ServerAccess, UnsavedWrite};
+#[cfg(feature = "external")]
+pub(crate) use checks::{LostRetriesQuery, LostRetry, Refusing};
 pub use event::NodeEvent;
 pub use guarantee::GUARANTEE_SECTION;
 pub use invariants::{Found, Judge, judged};

@@ -59,6 +59,12 @@ impl Fact {
     pub(crate) const fn is_absence(self) -> bool {
         matches!(self, Self::Lost { .. } | Self::Refused | Self::Excused)
     }
+
+    /// Whether the message has no effect, whatever the finding is about.
+    #[cfg(feature = "external")]
+    pub(crate) const fn is_missing_effect(self) -> bool {
+        self.is_absence() || matches!(self, Self::NeverAcknowledged { has_effect: false, .. })
+    }
 }
 
 impl Observation for Response {

@@ -129,6 +129,13 @@ impl Packet {
         }
     }
 
+    /// How a plan names this packet in a replay.
+    #[cfg(feature = "external")]
+    pub(crate) fn as_recorded(&self) -> super::RecordedPacket {
+        let Sent { sender, message, number, .. } = *self.sent;
+        super::RecordedPacket { from: sender, to: message.to, number, manner: super::ReplayMode::Plain }
+    }
+
     pub(super) fn capture(&self) -> CapturedPacket {
         CapturedPacket { sent: Arc::clone(&self.sent), bytes: self.bytes.clone() }
     }

@@ -43,6 +43,9 @@ const REORDERING_DEPTH: &str = "reordering-depth";
 /// The id of the metric that counts runs by the longest time for which a request was held.
 const HOLD_LENGTH: &str = "hold-length";
 
+/// The id of the metric that counts the lost messages which no experiment could judge.
+pub(crate) const UNJUDGED_LOSSES: &str = "unjudged-losses";
+
 /// The id of the metric that holds the result of a survey.
 pub(crate) const SURVEY: &str = "remembers";
 
@@ -119,6 +122,9 @@ pub struct Tested {
     /// The longest time for which a request was held before another replica got a copy.
     #[serde(default)]
     hold_ms: Option<u32>,
+    /// The number of lost messages that no experiment could judge.
+    #[serde(default)]
+    unjudged_losses: u64,
     /// Whether a survey has measured the limits in time and in packets, which replaces the hints about them.
     #[serde(skip)]
     is_surveyed: bool,
@@ -165,7 +171,12 @@ impl Tested {
             Some(Figure { shape: Shape::Sizes(runs), .. }) => runs.keys().max().copied(),
             _ => None,
         };
+        let unjudged_losses = match find_figure(UNJUDGED_LOSSES) {
+            Some(Figure { shape: Shape::Counts(counts), .. }) => counts.values().sum(),
+            _ => 0,
+        };
         let mut tested = Self {
+            unjudged_losses,
             tried: read_counts(TRIED),
             unavailable: read_counts(UNAVAILABLE),
             replay_distance: read_greatest(REPLAY_DISTANCE),
@@ -189,6 +200,7 @@ impl Tested {
         self.replay_age_ms = self.replay_age_ms.max(more.replay_age_ms);
         self.reordering_depth = self.reordering_depth.max(more.reordering_depth);
         self.hold_ms = self.hold_ms.max(more.hold_ms);
+        self.unjudged_losses += more.unjudged_losses;
         self.is_surveyed |= more.is_surveyed;
         for (sums, counts) in [(&mut self.tried, &more.tried), (&mut self.unavailable, &more.unavailable)] {
             for (topic, count) in counts {
@@ -245,6 +257,11 @@ impl Tested {
             (Topic::StrictDisk, _) if self.is_untried(Topic::Durability) && !self.is_ruled_out(topic) => {
                 remedy::for_topics(&[topic, Topic::Durability], caller)
             }
+            (Topic::NumberGaps, _)
+                if self.is_ruled_out(topic) && self.tried.contains_key(&Topic::NumberWrap) =>
+            {
+                r#"run it without "numbers_wrap" too"#.to_owned()
+            }
             (Topic::DiskErrors, _) if self.has_server() => "not supported for a shared server".to_owned(),
             _ if is_retried || !self.is_ruled_out(topic) => {
                 remedy::for_available_topic(topic, caller, is_external)
@@ -276,6 +293,7 @@ impl Tested {
             Topic::LaterReplays => self.replay_age_ms.is_some(),
             Topic::DeeperReordering => was_tried(Topic::Reordering) && self.reordering_depth.is_some(),
             Topic::LongerHolds => self.has_server(),
+            Topic::UnjudgedLosses => self.unjudged_losses > 0,
             // The entry for signatures covers it.
             Topic::Forgeries if self.is_ruled_out(Topic::Signatures) => false,
             // One entry covers both.
@@ -283,6 +301,7 @@ impl Tested {
             Topic::DroppedPages if self.is_untried(Topic::DiskErrors) => false,
             Topic::Workers
             | Topic::DroppedPages
+            | Topic::NumberWrap
             | Topic::LateRetries
             | Topic::SharedKeys
             | Topic::SharedObjects => self.tried.get(&topic) == Some(&0),
@@ -311,6 +330,10 @@ impl Tested {
             (Topic::LongerHolds, Some(hold_ms)) => format!(
                 "a request that waits more than {} for a reply, or whose replica pauses, until its lock has expired",
                 time(hold_ms * 1_000)
+            ),
+            (Topic::UnjudgedLosses, _) => format!(
+                "the loss of {} whose retry was refused after a fault",
+                counted(self.unjudged_losses, "message")
             ),
             (Topic::SharedKeys, _) if self.tried.get(&Topic::SharedObjects) == Some(&0) => {
                 format!("{}, and {}", topic.description(), Topic::SharedObjects.description())

@@ -42,7 +42,9 @@ fn enabling_settings(topic: Topic) -> Vec<(&'static str, &'static str)> {
         Topic::Crashes => vec![(CRASHES.at_time.path, "4"), (ATTACKS.final_replays.path, "100")],
         Topic::LongRuns => vec![(ATTACKS.long_run_every.path, "1"), (ATTACKS.final_replays.path, "100")],
         Topic::SeveralSenders => vec![("nodes", "3"), (LOAD.bursts.path, "20")],
-        Topic::Reordering => vec![(LINKS.ordered_per_mille.path, "0"), (LINKS.jitter_us.path, "50ms")],
+        Topic::Reordering | Topic::NumberWrap => {
+            vec![(LINKS.ordered_per_mille.path, "0"), (LINKS.jitter_us.path, "50ms")]
+        }
         Topic::AlteredReplays => vec![(LOAD.replays.path, "20"), (LOAD.altered_per_mille.path, "500")],
         Topic::ClockSteps => vec![(CLOCKS.steps.path, "1"), (CLOCKS.step_ms.path, "-1000")],
         Topic::Forgeries => vec![(ATTACKS.forgeries.path, "20")],
@@ -68,6 +70,7 @@ fn enabling_settings(topic: Topic) -> Vec<(&'static str, &'static str)> {
         | Topic::BlockingForgeries
         | Topic::BlockingCopies
         | Topic::Loss
+        | Topic::UnjudgedLosses
         | Topic::LaterReplays
         | Topic::LongerHolds
         | Topic::LongerRuns
@@ -117,6 +120,7 @@ pub(super) const fn for_unavailable_topic(topic: Topic, is_external: bool) -> &'
         (Topic::NumberGaps, false) => "declare Abilities::number_bits",
         (Topic::BlockingForgeries, _) => "do not excuse them with expected_refusals or guarantee.new_packets",
         (Topic::BlockingCopies, _) => "list only reasons that apply to originals in expected_refusals",
+        (Topic::NumberWrap, _) => r#"if they do, declare "numbers_wrap":true"#,
         (Topic::Overlaps, _) => r#"declare "concurrent":true"#,
         (Topic::LongOutages | Topic::ClientTimeouts, _) => {
             "it was still waiting when the stall reached its limit, so give it a timeout or raise server.stall_ms"
@@ -183,13 +187,22 @@ pub(super) fn for_longer_holds(hold_ms: Option<u32>, caller: Caller) -> String {
 /// The remedy for [`Topic::DeeperReordering`], if at most `depth` packets overtook another. The jitter is
 /// longer than a burst, so that most of a burst can overtake its first packets.
 pub(super) fn for_deeper_reordering(depth: u32, caller: Caller, is_external: bool) -> String {
+    // A window refuses most packets of a deep reordering unseen, so the first step stays within one of 64.
+    const SHALLOW_DEPTH: u32 = 16;
+    const SHALLOW_MESSAGES: u64 = 40;
     // Enough to pass a window of 128.
-    const MIN_MESSAGES: u64 = 200;
-    let messages = (u64::from(depth) * 3).next_multiple_of(100).max(MIN_MESSAGES);
-    let jitter = format!("{}ms", messages / 4);
+    const MIN_DEEP_MESSAGES: u64 = 200;
+    let messages = if depth < SHALLOW_DEPTH {
+        SHALLOW_MESSAGES
+    } else {
+        (u64::from(depth) * 3).next_multiple_of(100).max(MIN_DEEP_MESSAGES)
+    };
+    let jitter = format!("{}ms", messages.max(MIN_DEEP_MESSAGES) / 4);
     let keys = [
         (LINKS.ordered_per_mille.path, "0"),
         (LINKS.jitter_us.path, &jitter),
+        // A late packet may have left the window by the time of an attacker's replay, but not by that of a duplicate.
+        (LINKS.duplicate_per_mille.path, "500"),
         (LOAD.messages.path, &messages.to_string()),
         (LOAD.every_us.path, "100"),
     ];
@@ -238,6 +251,8 @@ pub(super) fn for_available_topic(topic: Topic, caller: Caller, is_external: boo
         Topic::AlteredReplays if !is_external => format!("implement Program::altered, then {keys}"),
         Topic::LongOutages => format!("an odd seed with {keys}"),
         Topic::ClientTimeouts => format!("an even seed with {keys}"),
+        Topic::NumberWrap => format!("{keys}; with `sends`, start just below the highest number"),
+        Topic::UnjudgedLosses => "check that a failed write leaves no message marked as seen".to_owned(),
         Topic::NumberGaps => format!("obey skip_to, then {keys}"),
         // The topic is replays to nodes other than the original receiver, which not every protection must
         // refuse.

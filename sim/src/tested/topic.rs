@@ -35,6 +35,7 @@ macro_rules! topics {
 topics! {
     Workers = "workers", "faults in the background work between an answer and its effect";
     OutsideServer = "outside-server", "everything that the server behind an allowed socket stores, which survives each crash and seed";
+    UnjudgedLosses = "unjudged-losses", "the loss of messages whose retries were refused after a fault";
     Replays = "replays", "replays";
     Loss = "loss", "loss of acknowledged events";
     Durability = "durability", "durability, because no power failure was followed by a replay";
@@ -45,6 +46,7 @@ topics! {
     BlockingCopies = "blocking-copies", "whether a refused copy blocks its original, because copies were refused for a declared reason";
     Retries = "retries", "retries of accepted messages";
     LateRetries = "late-retries", "retries after minutes or days, when ids may have expired";
+    NumberWrap = "number-wrap", "a late packet from before the numbers wrap around";
     Races = "races", "one packet at two replicas at the same time";
     Overlaps = "overlaps", "one packet twice in one process at the same time";
     Outages = "outages", "replays during an outage of the server";
@@ -88,6 +90,8 @@ impl Topic {
             Self::BlockingForgeries
                 | Self::BlockingCopies
                 | Self::Loss
+                | Self::UnjudgedLosses
+                | Self::NumberWrap
                 | Self::LaterReplays
                 | Self::LongerHolds
                 | Self::LongerRuns

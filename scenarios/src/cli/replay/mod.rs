@@ -237,6 +237,7 @@ fn with_details(
     let mut explanation = recorded.or_else(|| Explanation::best_effort(plan, cause.invariant, run_settings));
     if let Some(explanation) = &mut explanation {
         explanation.test_cause(cause.invariant, run_settings);
+        explanation.test_overtaking(plan, run_settings);
     }
     // For an external program, the explanation has already diagnosed the failure.
     let known_diagnosis = explanation.as_ref().and_then(Explanation::diagnosis);

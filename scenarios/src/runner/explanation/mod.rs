@@ -266,6 +266,13 @@ impl Explanation {
         }
     }
 
+    /// Tests whether a newer message that overtook the lost one is the cause, if there was one.
+    pub fn test_overtaking(&mut self, plan: &Plan, run_settings: &RunSettings) {
+        if let Some(diagnosis) = &mut self.diagnosis {
+            diagnosis.test_overtaking(plan, &run_settings.stop, &mut self.cause);
+        }
+    }
+
     /// Corrects the cause of a plan that was shrunk only in part, so that it blames no fault without evidence.
     pub fn test_cause_of_unfinished(&mut self, plan: &Plan, invariant: &str, run_settings: &RunSettings) {
         let test = self.test_cause(invariant, run_settings);
@@ -282,7 +289,9 @@ impl Explanation {
     }
 
     /// Begins the cause with the expiry or the eviction of the id, if experiments with an external program show one.
+    /// It also runs [`Self::test_overtaking`].
     pub fn test_forgetting(&mut self, plan: &Plan, run_settings: &RunSettings) {
+        self.test_overtaking(plan, run_settings);
         let Some(diagnosis) = &self.diagnosis else { return };
         if let Some(sentence) = diagnosis.test_forgetting(plan, &run_settings.stop) {
             self.cause.insert(0, sentence);

@@ -77,6 +77,7 @@ fn only_what_never_reached_the_program_is_listed_as_not_tested() {
     let expected = [
         "durability",
         "crashes",
+        "number-wrap",
         "overlaps",
         "later-replays",
         "disk-errors",
@@ -131,6 +132,26 @@ fn a_program_that_does_not_number_packets_is_not_reported_to_withhold_them() {
     let line = format!("{IN_MEMORY} --seed 2 -v -- python3 window.py receives");
     let text = project().assert_run(&line, exit::SUCCESS, "numbers-used-up");
     assert!(!text.contains("withheld") && !text.contains("right after skip_to"), "{text}");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn the_printed_settings_find_a_bug_at_the_wrap_of_numbers() {
+    let project = Project::new().with_file("wraps.py", include_str!("wraps.py"));
+    let exec = |options: &str, modes: &str| {
+        format!("{IN_MEMORY} --seed 0 --set load.bursts=2 {options} -- python3 wraps.py {modes}")
+    };
+    project.assert_run(&exec("", "forgets-late undeclared"), exit::SUCCESS, r#"declare "numbers_wrap":true"#);
+    let summary = stdout_json(&project.run(&exec("--json", "")));
+    let topics = summary["scenarios"][0]["not_tested"].as_array().unwrap();
+    let remedy =
+        |id: &str| topics.iter().find(|topic| topic["id"] == id).expect(id)["remedy"].as_str().unwrap();
+    assert!(
+        remedy("number-wrap").contains("links.jitter_us") && remedy("number-gaps").contains("numbers_wrap")
+    );
+    let reordering = remedy("deeper-reordering");
+    project.assert_run(&exec(reordering, "forgets-late"), exit::FAILED, "program/acted-once");
+    assert!(!untested_topics(&project, &exec(reordering, "")).contains(&"number-wrap".to_owned()));
 }
 
 #[test]

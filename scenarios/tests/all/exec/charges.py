@@ -4,6 +4,7 @@ It charges the last word of the path, and logs that before its commit. GET lists
 claims-first     Commits the id before the charge.
 orphans          The same, and answers 409 for an id that has no charge.
 charges-first    Commits the charge before the id.
+keeps-highest    Takes every number below the highest that it has charged for a duplicate.
 forgets          Does not read its charges when it starts.
 refuses          Answers 409 to a duplicate.
 silent           Closes the connection of a duplicate.
@@ -50,6 +51,10 @@ def charge(event: str) -> None:
     commit("charges", event)
 
 
+def number(event: str) -> int:
+    return int(event.split("-")[1])
+
+
 def decide(event: str, signature: str) -> int:
     is_authentic = signature in ("unsigned", hmac.new(b"key", event.encode(), "sha256").hexdigest())
     claims_first = mode in ("claims-first", "orphans", "trusts-early")
@@ -67,6 +72,8 @@ def decide(event: str, signature: str) -> int:
         return 200
     if mode == "later-unchecked":
         queue.append(event)
+        return 200
+    if mode == "keeps-highest" and any(number(event) < number(other) for other in stored["charges"]):
         return 200
     if event in stored["claims" if claims_first or mode == "charges-first" else "charges"] + queue:
         is_orphan = mode == "orphans" and event not in stored["charges"]

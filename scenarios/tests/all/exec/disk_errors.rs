@@ -51,6 +51,33 @@ fn a_retry_is_a_duplicate_only_if_the_failed_write_can_have_landed() {
 
 #[test]
 #[ignore = "needs strace and python3"]
+fn experiments_judge_a_lost_retry_whatever_the_files_and_reasons() {
+    const UNJUDGED: &str = "the loss of 1 message whose retry was refused after a fault";
+    let scenario = "format = 1\nname = 'one'\nnodes = 2\nload = { bursts = 0, after_quiesce_bursts = 0, replays = 0 }\n\
+        script = [{ at_us = '10ms', do = 'send', node = 0, to = 1 },\n\
+        { at_us = '5ms', do = 'FAULT', node = 1, count = 1, lasts_us = '20ms' }]";
+    for (fault, mode, options, code, text) in [
+        ("no-space", "keeps-id", "", exit::FAILED, "it accepts the retry if restarted"),
+        ("no-space", "forgets-id", "", exit::SUCCESS, "1 delivered"),
+        ("no-space", "pauses", "", exit::SUCCESS, "1 not delivered"),
+        ("no-space", "stops-half", "", exit::SUCCESS, UNJUDGED),
+        // The write has landed.
+        ("failed-flush", "keeps-id", "", exit::SUCCESS, UNJUDGED),
+        ("failed-flush", "keeps-id", "--set guarantee.restarts=forget", exit::SUCCESS, UNJUDGED),
+    ] {
+        let project = Project::new()
+            .with_file("one.toml", &scenario.replace("FAULT", fault))
+            .with_file("logs_ids.py", include_str!("logs_ids.py"));
+        let exec = format!(
+            "exec --scenario one.toml --seed 0 --no-shrink {options} -- python3 logs_ids.py {mode} logs"
+        );
+        let output = project.assert_run(&exec, code, text);
+        assert_eq!(output.contains("the loss of"), text == UNJUDGED, "{output}");
+    }
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
 fn a_disk_error_excuses_a_stop_only_if_it_has_caused_that() {
     let scenario = "format = 1\nname = 'one'\nnodes = 2\ntime = { chaos_ms = 200, settle_ms = 100 }\n\
         guarantee.new_packets = 'may-refuse'\nload = { bursts = 0, after_quiesce_bursts = 4, messages = 1 }\n\

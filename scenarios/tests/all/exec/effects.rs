@@ -70,6 +70,29 @@ fn a_script_strikes_a_service_between_its_commits() {
 
 #[test]
 #[ignore = "needs strace and python3"]
+fn an_overtaken_retry_gets_only_the_advice_that_a_run_without_newer_messages_supports() {
+    const CLAIMED: &str = "claimed before its effect is committed";
+    const HIGHEST: &str = "below the highest for a duplicate";
+    // The crash interrupts the first message, and the second arrives before its retry.
+    let scenario = "format = 1\nname = 'script'\nnodes = 2\nscript = [\n\
+        { do = 'send', at_us = '10ms', node = 0, to = 1, count = 2, every_us = '5ms' },\n\
+        { do = 'power-failure', at_us = '5ms', node = 1, MOMENT, down_us = '1ms' },\n]";
+    for (mode, moment, advice, other_advice) in [
+        ("keeps-highest", "phase = 'before', count = 1", HIGHEST, CLAIMED),
+        ("claims-first", "phase = 'after', count = 2", CLAIMED, HIGHEST),
+    ] {
+        let project = project(BY_FILE).with_file("script.toml", &scenario.replace("MOMENT", moment));
+        let run = format!("run script.toml --no-shrink {}", service(mode));
+        let text = single_spaced(&project.assert_run(&run, exit::FAILED, advice));
+        assert!(
+            text.contains("the newer message 0-2 overtakes it") && !text.contains(other_advice),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
 fn an_effect_counts_whenever_it_appears() {
     for acted in [BY_LOG, BY_FILE, "acted = { command = 'cat charges' }"] {
         project(acted).assert_run(&exec("--seed 0", "later"), exit::SUCCESS, "PASSED");

@@ -1,32 +1,53 @@
-"""A consumer that appends each id to a file, and asks for a retry if that fails. Usage: logs_ids.py MODE
+"""A consumer that appends each id to a file, and asks for a retry if that fails. Usage: logs_ids.py MODE [logs]
 
-After a failure, `forgets-id` takes the retry as new, and `keeps-id` takes it as a duplicate. `stops` refuses every
-later message with the reason that it gives to duplicates.
+The mode says what it does after a failure. With `logs`, every packet changes another file, and no refusal has a reason.
+
+forgets-id  Takes the retry as new.
+keeps-id    Takes the retry as a duplicate.
+stops       Refuses every later message with the reason that it gives to duplicates.
+stops-half  The same, but only for every second message, as if one of two shards had stopped.
+pauses      The same for every message, but only for 10 ms.
 """
 
 import json
 import os
 import sys
+import time
 
 mode = sys.argv[1]
-log = os.open("ids", os.O_WRONLY | os.O_APPEND | os.O_CREAT)
-seen: set[str] = set()
-failed: set[str] = set()
+logs = "logs" in sys.argv
+ids = os.open("ids", os.O_WRONLY | os.O_APPEND | os.O_CREAT)
+with open("ids") as stored:
+    seen = set(stored.read().split())
+failed_at: dict[str, float] = {}
+
+
+def is_blocked(message: str, failed: str) -> bool:
+    return {
+        "keeps-id": message == failed,
+        "stops": True,
+        "stops-half": int(message[-1]) % 2 == int(failed[-1]) % 2,
+        "pauses": time.monotonic() < failed_at[failed] + 0.01,
+    }.get(mode, False)
 
 
 def decide(message: str) -> dict[str, object]:
-    if message in seen or (mode == "keeps-id" and message in failed) or (mode == "stops" and failed):
+    if message in seen or any(is_blocked(message, failed) for failed in failed_at):
         return {"verdict": "refuse", "reason": "no"}
     try:
-        os.write(log, f"{message}\n".encode())
-        os.fsync(log)
+        os.write(ids, f"{message}\n".encode())
+        os.fsync(ids)
     except OSError:
-        failed.add(message)
+        failed_at[message] = time.monotonic()
         return {"verdict": "refuse", "reason": "disk-error", "reply": "nack"}
     seen.add(message)
     return {"verdict": "accept"}
 
 
 for request in map(json.loads, sys.stdin):
-    opened = {"ready": True, "retries": True}
-    print(json.dumps(opened if request["do"] == "open" else decide(request["message"])), flush=True)
+    answer = {"ready": True, "retries": True} if request["do"] == "open" else decide(request["message"])
+    if logs and request["do"] == "packet":
+        answer.pop("reason", None)
+        with open("access.log", "a") as log:
+            log.write("packet\n")
+    print(json.dumps(answer), flush=True)

@@ -1,5 +1,6 @@
 //! What is known about one violation, as sentences for a report.
 
+use super::overtaking::Overtaking;
 use super::record::{Call, Decision};
 use super::story::Handling;
 use crate::external::command::settings::Config;
@@ -14,6 +15,9 @@ use crate::units::FaultId;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+
+const OVERTAKING_ADVICE: &str = "the message has its effect unless a newer one overtakes it, so look for a check that \
+    takes every number or timestamp below the highest for a duplicate";
 
 /// The requests that a violation is about.
 #[derive(Clone, Copy, Debug)]
@@ -79,6 +83,7 @@ pub struct Diagnosis {
     /// The first request for the message that a fault interrupted.
     pub(super) interrupted: Option<Handling>,
     pub(super) calls: Vec<SuspectCall>,
+    pub(super) overtaking: Option<Overtaking>,
     pub(super) was_forged: bool,
     pub(super) was_retried_late: bool,
     pub(super) was_work_struck: bool,
@@ -135,6 +140,18 @@ impl Diagnosis {
         }
         let age_us = incident.violating.at.as_us().checked_sub(incident.earlier?.asked_at.as_us())?;
         describe_forgetting(plan, age_us, self.usual_request_us, stop)
+    }
+
+    /// If a newer message overtook the lost one, runs `plan` without the newer messages, and gives `cause` the advice
+    /// that this supports.
+    #[doc(hidden)]
+    pub fn test_overtaking(&mut self, plan: &Plan, stop: &Arc<AtomicBool>, cause: &mut Vec<String>) {
+        let Some(overtaking) = self.overtaking.take() else { return };
+        match overtaking.is_cause(plan, stop) {
+            Some(true) => *cause = [vec![OVERTAKING_ADVICE.to_owned()], self.describe_message()].concat(),
+            Some(false) => _ = cause.splice(..0, overtaking.withheld_advice),
+            None => {}
+        }
     }
 
     /// A sentence with the simulated date, if a rejected certificate may be the cause.

@@ -3,12 +3,15 @@
 mod acceptances;
 mod cause;
 mod evidence;
+mod experiment;
 pub(super) mod first_contact;
 mod history;
 pub(super) mod invariants;
 mod investigation;
+pub(super) mod lost_retries;
 mod narrator;
 mod operation_log;
+mod overtaking;
 mod record;
 pub(super) mod service_invariants;
 mod small_cases;

@@ -3,6 +3,7 @@
 
 use super::acceptances::describe_expired_lock;
 use super::evidence::{Diagnosis, Incident, SuspectCall};
+use super::overtaking::Overtaking;
 use super::record::{Acceptance, Call, Crash, Exit, Record, ServerUse};
 use super::story::{Handling, Story};
 use crate::external::command::ExternalProgram;
@@ -76,7 +77,7 @@ pub fn explain_verdict(story: &Story<'_>, fact: Fact, is_log: bool) -> Account {
         sentences = vec![DISK_ERROR_ADVICE.to_owned()];
     }
     let mut stderr = Vec::new();
-    let is_missing = fact.is_absence() || matches!(fact, Fact::NeverAcknowledged { has_effect: false, .. });
+    let is_missing = fact.is_missing_effect();
     if is_missing && let Some((sentence, exit)) = describe_exit(story.record, first.request.node) {
         // The other causes of a loss are guesses, and this one is a fact.
         if fact.is_absence() {
@@ -87,11 +88,25 @@ pub fn explain_verdict(story: &Story<'_>, fact: Fact, is_log: bool) -> Account {
         stderr.clone_from(&exit.stderr);
     }
     let is_lost = matches!(fact, Fact::Lost { .. });
+    // These causes state facts, so no run without the faults has to confirm them.
+    let has_evidence = !stderr.is_empty()
+        || (is_lost && story.ends_with_lost_reply())
+        || matches!(fact, Fact::NeverAcknowledged { has_effect: true, .. });
+    let mut overtaking = None;
+    if is_missing && !has_evidence {
+        let decisive = if is_lost { first } else { &story.requests[story.requests.len() - 1] };
+        let precedes_fault = story.has_struck_work() || crash_after(story.record, decisive, None).is_some();
+        overtaking = Overtaking::find(story, decisive, precedes_fault);
+    }
+    if let Some(overtaking) = &mut overtaking
+        && overtaking.follows_struck_request()
+        && blamed.is_none()
+    {
+        overtaking.withheld_advice = std::mem::take(&mut sentences);
+    }
     let diagnosis = Diagnosis {
-        // These causes state facts, so no run without the faults has to confirm them.
-        has_evidence: !stderr.is_empty()
-            || (is_lost && story.ends_with_lost_reply())
-            || matches!(fact, Fact::NeverAcknowledged { has_effect: true, .. }),
+        has_evidence,
+        overtaking,
         crashes: sentences,
         stderr,
         incident: Some(incident),
@@ -371,7 +386,7 @@ fn with_story(
         story.background.iter().map(suspect(true)).chain(in_requests.map(suspect(false))).collect();
     calls.order_by_key(|suspect| Reverse((suspect.call.names(story.message), suspect.call.is_reply_lost)));
     Diagnosis {
-        story: story.describe(interrupted, is_lost),
+        story: story.describe(interrupted, is_lost, diagnosis.overtaking.as_ref()),
         interrupted: interrupted.cloned(),
         calls,
         ..diagnosis

@@ -130,6 +130,11 @@ pub struct Acceptance {
 #[derive(Default)]
 pub struct MessageRecord {
     pub sender: Option<NodeId>,
+    /// The name by which the program knows it, if the run has captured logs.
+    pub name: Option<String>,
+    pub intended_at: Option<SimTime>,
+    /// Whether a service was found to have no effect for it.
+    pub lacks_effect: bool,
     pub requests: Vec<usize>,
     pub acceptances: Vec<usize>,
     /// Whether its sender sent a copy other than the original.
@@ -181,7 +186,10 @@ impl Record {
     /// Records a line. If it is a decision, returns that with its message.
     pub fn follow(&mut self, line: &Line<'_>) -> Option<(MessageId, Decision)> {
         match *line.event {
-            Event::Intended { message, node, .. } => self.message(message).sender = Some(node),
+            Event::Intended { message, node, .. } => {
+                self.message(message).sender = Some(node);
+                self.message(message).intended_at.get_or_insert(line.at);
+            }
             Event::Ready { node, .. } => _ = self.ready.insert(node),
             Event::Died { node, death, fault, .. } => {
                 self.record_crash(Crash { node, at: line.at, death, fault })
@@ -193,7 +201,9 @@ impl Record {
             }
             _ => {}
         }
-        if let Some((node, step)) = ProgramEvent::node_and_step(line.event) {
+        if let Some(alias) = line.alias() {
+            self.message(alias.message).name = Some(alias.name.clone());
+        } else if let Some((node, step)) = ProgramEvent::node_and_step(line.event) {
             self.record_step(node, step, line.at);
         } else if let Some(Forgery { stage: ForgeryStage::Sent { ahead: 0, is_early: true }, .. }) =
             line.event.seen()
@@ -201,6 +211,8 @@ impl Record {
             self.is_next_packet_forged = true;
         } else if let Some(Finding { fact: Fact::AcknowledgementLost, .. }) = line.event.seen() {
             self.requests[self.answering?].is_acknowledgement_lost = true;
+        } else if let Some(Finding { message, fact, .. }) = line.event.seen() {
+            self.message(message).lacks_effect |= fact.is_missing_effect();
         } else if let Some(NodeEvent::Noted { message, what: HELD, .. }) = line.event.seen() {
             let requests = &self.messages[&message].requests;
             let original = *requests.iter().find(|index| self.requests[**index].copy == 0)?;
@@ -419,6 +431,10 @@ impl Record {
                 action(&mut request.server_use);
             }
         });
+    }
+
+    pub fn has_accepted(&self, message: MessageId) -> bool {
+        self.messages.get(&message).is_some_and(|facts| !facts.acceptances.is_empty())
     }
 
     /// The indices of the acceptances of a message, latest first.

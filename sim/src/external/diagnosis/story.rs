@@ -1,6 +1,7 @@
 //! The *story* of one message to an HTTP service: each request with its calls and its status, the calls of workers,
 //! and the crashes in between. A call is attributed to a request only if no other can have made it.
 
+use super::overtaking::Overtaking;
 use super::record::{Call, Crash, Decision, Ending, Record, Request};
 use crate::external::boot::event::Chunk;
 use crate::external::command::ExternalProgram;
@@ -151,7 +152,12 @@ impl<'r> Story<'r> {
 
     /// The story in sentences, with the first crash of the server between its first request and its last. If the
     /// message `is_lost`, it also has the fault that followed its work.
-    pub fn describe(&self, interrupted: Option<&Handling>, is_lost: bool) -> Vec<String> {
+    pub fn describe(
+        &self,
+        interrupted: Option<&Handling>,
+        is_lost: bool,
+        overtaking: Option<&Overtaking>,
+    ) -> Vec<String> {
         let actors = self.actors();
         let shown: Vec<&Handling> = if actors.len() < self.requests.len() { actors } else { Vec::new() };
         let shown = shown.into_iter().take(MAX_ACTORS).chain(interrupted);
@@ -188,6 +194,10 @@ impl<'r> Story<'r> {
         }
         if is_lost && let Some((at, fault)) = self.fault_after_work() {
             lines.push((at, format!("t={at}, {fault}")));
+        }
+        if let Some(Overtaking { newer: Request { message, node, asked_at, .. }, .. }) = overtaking {
+            let name = self.record.messages[message].name.clone().unwrap_or_else(|| message.to_string());
+            lines.push((*asked_at, format!("t={asked_at}, the newer message {name} overtakes it at {node}")));
         }
         lines.order_by_key(|(at, _)| *at);
         let mut lines: Vec<String> = lines.into_iter().map(|(_, line)| line).collect();
@@ -410,7 +420,7 @@ mod tests {
         for (steps, is_certain) in [("?0", true), ("?0 ?1", false)] {
             let mut record = record(steps);
             record.record_step(REPLICA, Step::ConnectionRefused { server_index: 0 }, SimTime(0));
-            let story = Story::of(&record, message(0)).unwrap().describe(None, false).concat();
+            let story = Story::of(&record, message(0)).unwrap().describe(None, false, None).concat();
             assert_eq!(story.contains("fails;"), is_certain, "{story}");
         }
     }

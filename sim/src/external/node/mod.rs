@@ -28,7 +28,7 @@ use crate::program::tested_topics::TopicReport;
 use crate::program::{Abilities, Peer};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::tested::Topic;
-use crate::units::MessageId;
+use crate::units::{MessageId, NodeId};
 use crate::world::World;
 use crate::world::run_state::Part;
 use disk_errors::DiskErrors;
@@ -68,6 +68,8 @@ struct ProgramNode {
     request_count: u64,
     /// The messages that this boot has decided in JSON lines.
     decided: SortedSet<MessageId>,
+    /// The number of the latest original packet that this boot has got from each sender.
+    latest_numbers: SortedMap<NodeId, u64>,
     /// When the program last answered, on the clock of [`Self::elapsed`].
     answered_at: Duration,
     /// The length of the waits that took no simulated time.
@@ -88,6 +90,7 @@ pub async fn run(peer: Peer, has_server: bool) {
         pending: SortedMap::new(),
         request_count: 0,
         decided: SortedSet::new(),
+        latest_numbers: SortedMap::new(),
         answered_at: Duration::ZERO,
         ran_ahead: Duration::ZERO,
         has_timed_out: false,
@@ -147,8 +150,17 @@ impl ProgramNode {
         if declarations.retries {
             abilities = abilities.retries();
         }
-        if let Some(NumberBits(bits)) = declarations.number_bits {
+        // The gaps span the whole range, after which the first numbers of a counter that wraps are new again.
+        if let Some(NumberBits(bits)) = declarations.number_bits
+            && !declarations.crosses_wrap()
+        {
             abilities = abilities.number_bits(bits);
+        }
+        if declarations.can_reach_wrap() {
+            self.peer.observe(&TopicReport::Applies(Topic::NumberWrap));
+            if !declarations.numbers_wrap {
+                self.peer.observe(&TopicReport::Unavailable(Topic::NumberWrap));
+            }
         }
         if declarations.concurrent {
             abilities = abilities.concurrent();
@@ -164,7 +176,7 @@ impl ProgramNode {
         self.peer.declare_abilities(abilities);
         // A program that numbers its own packets can be asked to skip numbers, but a crash right after a skip
         // is not tested.
-        if declarations.sends && declarations.number_bits.is_some() {
+        if declarations.sends && declarations.number_bits.is_some() && !declarations.crosses_wrap() {
             self.peer.observe(&TopicReport::Unavailable(Topic::CrashAfterSkip));
         }
         for report in ExternalProgram::http().into_iter().flat_map(topic_reports) {

@@ -16,14 +16,20 @@ use crate::external::protocol::{
 use crate::program::attacks::forgeries::SignatureDefect;
 use crate::program::peer::NUMBERS_USED_UP;
 use crate::program::tested_topics::TopicReport;
-use crate::program::{Message, Packet, ServerAccess, Work};
+use crate::program::{Message, Packet, Refusing, ServerAccess, Work};
 use crate::tested::Topic;
-use crate::units::{MessageId, REPLAYED};
+use crate::units::{MessageId, NodeId, REPLAYED};
 use futures_util::FutureExt;
 use std::time::Duration;
 
 /// The number of requests that a concurrent program gets at a time.
 const MAX_CONCURRENT_REQUESTS: usize = 4;
+
+/// The most packets that a counter which wraps sends before it does. A first burst should cross the wrap.
+const MAX_PACKETS_BEFORE_WRAP: u64 = 6;
+
+/// The purpose of the random number that selects how many it sends.
+const WRAP_PURPOSE: u64 = SEED_PURPOSE + 1;
 
 /// A request that the program has not answered.
 pub struct Pending {
@@ -200,7 +206,10 @@ impl ProgramNode {
         let outgoing = self.prepare_to_send(message);
         let max_number = self.declarations.max_number();
         let next = |numbering: &mut Numbering| numbering.next(message.skip_to(), max_number);
-        let number = if ExternalProgram::http().is_some_and(RequestFile::needs_shared_numbers) {
+        let number = if self.declarations.crosses_wrap() {
+            let below_max = self.peer.random(WRAP_PURPOSE) % MAX_PACKETS_BEFORE_WRAP;
+            self.boot.with_session(|session| session.numbering.next_wrapping(below_max, max_number))
+        } else if ExternalProgram::http().is_some_and(RequestFile::needs_shared_numbers) {
             self.deliveries.with(|deliveries| next(&mut deliveries.shared_numbering))
         } else {
             self.boot.with_session(|session| next(&mut session.numbering))
@@ -249,12 +258,23 @@ impl ProgramNode {
             self.peer.observe(&ServerAccess::Began(message));
             if packet.copy == 0 && self.service.is_none() {
                 self.remember_files(message);
+                self.count_wrap(packet.from, header.number);
             }
             if self.pending.values().any(|pending| pending.message == Some(message)) {
                 self.peer.observe(&TopicReport::Tried(Topic::Overlaps));
             }
         }
         self.add_request(Task::Decide(packet), text, message)
+    }
+
+    /// Counts an original packet if it is from before the wrap, and follows one from after it.
+    fn count_wrap(&mut self, sender: NodeId, number: u64) {
+        let half_range = self.declarations.max_number() / 2;
+        let previous = self.latest_numbers.insert(sender, number);
+        if self.declarations.crosses_wrap() && previous.is_some_and(|previous| number > previous + half_range)
+        {
+            self.peer.observe(&TopicReport::Tried(Topic::NumberWrap));
+        }
     }
 
     /// Applies a line of a program that speaks the JSON-lines protocol.
@@ -330,6 +350,7 @@ impl ProgramNode {
         if matches!(verdict, Verdict::Refuse { .. }) && packet.copy != REPLAYED {
             self.boot.report(Step::Stderr(self.boot.with_session(Session::stderr)));
             self.compare_files(packet.id());
+            self.peer.observe(&Refusing { packet: packet.as_recorded(), has_reply: reply.is_some() });
         }
         if let Some(reply) = reply {
             self.peer.reply(&packet, reply.to_string().into());

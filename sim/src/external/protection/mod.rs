@@ -29,11 +29,12 @@ use crate::plan::{Draft, Fault, FaultDescription, FaultKind, NodePlan, PlanError
 use crate::program::attacks::{Attack, after_faults};
 use crate::program::plan_fields::PlanFields;
 use crate::program::prelude::*;
-use crate::program::{Abilities, REFUSES_AFTER_DISK_ERROR, default_invariants, protected};
+use crate::program::{Abilities, LostRetriesQuery, REFUSES_AFTER_DISK_ERROR, default_invariants, protected};
 use crate::protection::{EXTERNAL_ID, Protected, Protection, Setup, Vocabulary};
 use crate::words::round_time;
 use crate::world::liveness::{FailedRetry, Reason};
 use crate::world::network::Frame;
+use crate::world::run_state::Part;
 use crate::world::{Node, World};
 use bytes::Bytes;
 use serde_json::{Map, Value};
@@ -223,10 +224,13 @@ impl Protection for Supervised {
         }
     }
 
-    /// Counts the effects of a service.
+    /// Counts the effects of a service, and keeps the lost retries for their experiments.
     fn over(&self, world: &mut World) {
         self.inner.over(world);
         http::end_run(world);
+        let query = LostRetriesQuery::default();
+        world.observe(NodeId(0), &query);
+        Part::of(world).with(|retries| *retries = query.0.take());
     }
 
     fn stop_processes(&self, world: &mut World) {

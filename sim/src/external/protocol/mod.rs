@@ -143,6 +143,9 @@ pub struct Opened {
     #[serde(default)]
     pub concurrent: bool,
     pub number_bits: Option<NumberBits>,
+    /// Whether 0 follows the highest number.
+    #[serde(default)]
+    pub numbers_wrap: bool,
     /// The reasons for which refusing a new packet is only counted, and is no violation.
     pub expected_refusals: Option<Vec<String>>,
 }
@@ -152,6 +155,15 @@ impl Opened {
     pub fn max_number(&self) -> u64 {
         let limit = self.number_bits.map_or(NUMBER_LIMIT, |NumberBits(bits)| 1 << bits);
         limit - 1
+    }
+
+    /// Whether the protocol can carry the highest number of the declared width.
+    pub fn can_reach_wrap(&self) -> bool {
+        self.max_number() < NUMBER_LIMIT - 1
+    }
+
+    pub fn crosses_wrap(&self) -> bool {
+        self.numbers_wrap && self.can_reach_wrap()
     }
 }
 

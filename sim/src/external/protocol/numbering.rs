@@ -8,6 +8,8 @@ use crate::units::MessageId;
 pub struct Numbering {
     /// The last number that the simulator assigned for a program that does not number its own packets.
     last_number: u64,
+    /// The number with which [`next_wrapping`](Self::next_wrapping) began.
+    first_number: Option<u64>,
     /// The ids that [`stable_id`](Self::stable_id) has assigned.
     stable_ids: SortedMap<MessageId, u64>,
     /// The numbers that the program gave to each message, if it declares retries.
@@ -23,6 +25,14 @@ impl Numbering {
         }
         self.last_number = number;
         Some(number)
+    }
+
+    /// Assigns the next number of a counter that wraps after `max`, and whose first number is `below_max` lower.
+    /// Returns `None` after half of the range, because a receiver would then take the first numbers for new ones.
+    pub fn next_wrapping(&mut self, below_max: u64, max: u64) -> Option<u64> {
+        let first = *self.first_number.get_or_insert(max.saturating_sub(below_max));
+        let count = self.next(None, max.div_ceil(2))?;
+        Some((first + count - 1) % (max + 1))
     }
 
     /// The id by which the program knows a message. Ids count from 1, and all retries of a message have the

@@ -67,7 +67,9 @@ impl Wire {
     pub fn header(mut self, receiver: &Opened) -> Header {
         if self.forged {
             // A forgery must still fit the width that the receiver has declared.
-            self.number = self.number.min(receiver.max_number());
+            let max = receiver.max_number();
+            self.number =
+                if receiver.crosses_wrap() { self.number % (max + 1) } else { self.number.min(max) };
         }
         // A program that does not authenticate packets gets the field `authentic` only on a forgery.
         let reports_authenticity = receiver.authenticates || self.forged;

@@ -6,8 +6,8 @@
 
 use super::accepted::{Accepted, Refusal, report_refusal};
 use super::forgery_log::ForgeryLog;
+use super::lost_retries::LostRetries;
 use super::server_requests::ServerRequests;
-use super::unstored_retries::UnstoredRetries;
 use crate::program::CHALLENGE;
 use crate::program::event::RETRY_REQUESTED;
 use crate::program::guarantee::{Guarantee, NewPackets, Scope};
@@ -37,7 +37,7 @@ pub(in crate::program) struct AcceptedAsGuaranteed {
     postponed: Vec<Refusal>,
     /// The refusals by a service that an effect may still disprove.
     unconfirmed: SortedMap<MessageId, Refusal>,
-    unstored: UnstoredRetries,
+    lost_retries: LostRetries,
 }
 
 #[derive(Clone, Copy)]
@@ -68,7 +68,6 @@ impl Judge for AcceptedAsGuaranteed {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         self.forgeries.track(found.at, event);
         self.track(event);
-        self.unstored.observe(event, |message| !self.pending.contains_key(&message));
         self.check_decision(event, found);
         // The request ends only now, because judging its decision needs the faults that it met. Its end may
         // be what a postponed refusal has been waiting for.
@@ -79,19 +78,7 @@ impl Judge for AcceptedAsGuaranteed {
 
     fn observation(&mut self, node: NodeId, value: &dyn Any, _: &mut Found<'_>) {
         self.server_requests.observe(node, value);
-    }
-
-    fn end(&mut self, found: &mut Found<'_>) {
-        for Refusal { node, message, why, .. } in self.unstored.taken_for_duplicates() {
-            if self.pending.remove(&message).is_some() {
-                let name = found.name(message);
-                let text = format!(
-                    "refused the retry of message {name} as {why}, although it had failed to store that message and \
-                     never acted on it; a failed write must not leave the message marked as seen"
-                );
-                found.violation_about(ViolationSubject::message(node, message), text);
-            }
-        }
+        self.lost_retries.observe(value);
     }
 }
 
@@ -118,6 +105,7 @@ impl AcceptedAsGuaranteed {
                 // With group scope, an act by any node settles the message.
                 if node == route.receiver || self.guarantee.scope == Scope::Group {
                     self.pending.remove(&message);
+                    self.lost_retries.record_act(message);
                 }
             }
             _ => {}
@@ -139,8 +127,8 @@ impl AcceptedAsGuaranteed {
         let is_permitted = why == CHALLENGE
             || found.is_expected(node, why)
             || self.guarantee.new_packets == NewPackets::MayRefuse;
-        if !is_permitted && self.server_requests.is_unstored(node, message) {
-            self.unstored.refusals.push(refusal);
+        if !is_permitted && copy > 0 && self.server_requests.excuses(node, message) {
+            self.lost_retries.record(refusal, self.server_requests.facts(node, message), found);
         }
         match self.guarantee.new_packets {
             _ if why != CHALLENGE

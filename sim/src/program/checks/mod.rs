@@ -8,11 +8,11 @@ mod authentic;
 mod delivers;
 mod explained;
 mod forgery_log;
+mod lost_retries;
 mod refusal_bound;
 mod server_requests;
 #[cfg(test)]
 mod tests;
-mod unstored_retries;
 
 pub use accepted::Accepted;
 pub(super) use accepted_as_guaranteed::AcceptedAsGuaranteed;
@@ -25,6 +25,8 @@ pub(crate) use authentic::Authentic;
 pub(crate) use delivers::Delivers;
 pub use delivers::WITHHELD;
 pub use explained::Explained;
+#[cfg(feature = "external")]
+pub(crate) use lost_retries::{LostRetriesQuery, LostRetry, Refusing};
 pub use refusal_bound::REFUSED_NEW;
 pub(super) use refusal_bound::RefusalBound;
 pub(crate) use server_requests::ServerAccess;

@@ -40,6 +40,12 @@ struct Request {
     are_files_unchanged: bool,
 }
 
+/// What the requests in progress for one message have met.
+pub(super) struct RequestFacts {
+    pub has_met_fault: bool,
+    pub are_files_unchanged: bool,
+}
+
 #[derive(Default)]
 pub(super) struct ServerRequests {
     /// The requests in progress, oldest first.
@@ -151,14 +157,12 @@ impl ServerRequests {
             || self.is_in_doubt(message)
     }
 
-    /// Whether the message is in doubt only because of writes that left no trace, and has met no fault since.
-    pub fn is_unstored(&self, node: NodeId, message: MessageId) -> bool {
-        let mut requests = self.current.iter().filter(|request| request.message == message);
-        let (Some(request), None) = (requests.next(), requests.next()) else { return false };
-        request.node == node
-            && request.are_files_unchanged
-            && !request.has_met_fault
-            && self.is_in_doubt(message)
+    pub fn facts(&self, node: NodeId, message: MessageId) -> RequestFacts {
+        let mut requests = self.current.iter().filter(|request| request.is_for(node, message));
+        RequestFacts {
+            has_met_fault: requests.clone().any(|request| request.has_met_fault),
+            are_files_unchanged: requests.any(|request| request.are_files_unchanged),
+        }
     }
 
     pub fn is_in_doubt(&self, message: MessageId) -> bool {

@@ -1,0 +1,75 @@
+//! Collects the retries whose refusal only an earlier fault excuses.
+//!
+//! Such a refusal is right if the failed write has landed, or if the program has stopped. It is a bug if the program
+//! has only marked the message as seen. One run cannot tell these apart, so experiments judge them afterwards.
+#![cfg_attr(not(feature = "external"), expect(dead_code, reason = "only external programs are judged so"))]
+
+use super::accepted::Refusal;
+use super::server_requests::RequestFacts;
+use crate::program::RecordedPacket;
+use crate::program::prelude::*;
+use crate::sorted::{SharedSort, SortedMap};
+use std::any::Any;
+use std::cell::RefCell;
+
+/// An observation that a program is about to refuse a packet.
+#[derive(Clone, Copy)]
+pub(crate) struct Refusing {
+    pub packet: RecordedPacket,
+    /// Whether the verdict has a `reply`, which asks the sender to retry.
+    pub has_reply: bool,
+}
+
+/// The refused retry of a message that was never acted on.
+pub(crate) struct LostRetry {
+    pub message: MessageId,
+    /// The name by which the program knows the message.
+    pub name: String,
+    pub packet: RecordedPacket,
+    pub why: &'static str,
+    pub at: SimTime,
+    /// Whether the node's files are as they were before the message's first try.
+    pub are_files_unchanged: bool,
+}
+
+/// An observation at the end of a run, which the checker fills with the lost retries, oldest first.
+#[derive(Default)]
+pub(crate) struct LostRetriesQuery(pub RefCell<Vec<LostRetry>>);
+
+#[derive(Default)]
+pub(super) struct LostRetries {
+    refusing: Option<Refusing>,
+    /// The first such retry of each message.
+    retries: SortedMap<MessageId, LostRetry>,
+}
+
+impl LostRetries {
+    pub fn observe(&mut self, value: &dyn Any) {
+        if let Some(refusing) = value.downcast_ref() {
+            self.refusing = Some(*refusing);
+        } else if let Some(LostRetriesQuery(answer)) = value.downcast_ref() {
+            let mut retries = Vec::from_iter(std::mem::take(&mut self.retries).into_values());
+            retries.order_by_key(|retry| retry.at);
+            answer.replace(retries);
+        }
+    }
+
+    /// Records the excused refusal of a retry.
+    pub fn record(&mut self, refusal: Refusal, request: RequestFacts, found: &Found<'_>) {
+        let Refusal { message, why, .. } = refusal;
+        // An HTTP service has no such observation, because its effects show what it has lost.
+        let Some(Refusing { packet, has_reply }) = self.refusing.take() else { return };
+        // The program has failed again and asked for another retry, so it has not given the message up.
+        if request.has_met_fault && has_reply {
+            return;
+        }
+        let are_files_unchanged = request.are_files_unchanged;
+        let name = found.name(message);
+        let retry = LostRetry { message, name, packet, why, at: found.at, are_files_unchanged };
+        self.retries.entry(message).or_insert(retry);
+    }
+
+    pub fn record_act(&mut self, message: MessageId) {
+        self.retries.remove(&message);
+    }
+}
