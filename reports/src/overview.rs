@@ -11,7 +11,8 @@ use groundhog_sim::cases::{CHECKED, SKIPPED};
 use groundhog_sim::figures::{Cell, Figure, LimitUse, Shape};
 use groundhog_sim::ledger::loss::LossCause;
 use groundhog_sim::metrics::{
-    BACKLOG, OTHER_CAUSES, PEAK_BACKLOG, REASONS, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT,
+    BACKLOG, DEVICE_BACKLOG, OTHER_CAUSES, PEAK_BACKLOG, REASONS, REFUSED_MESSAGES, SETTING, STEADY_LATENCY,
+    THROUGHPUT,
 };
 use groundhog_sim::plan::Plan;
 use groundhog_sim::protection;
@@ -21,13 +22,13 @@ use std::collections::BTreeMap;
 /// The metric for the time that the replicas of a shared server took to accept a message again.
 const RECONNECTION: &str = "reconnection";
 
-/// Whether these lines already show a metric, which then needs no table of its own.
+/// Whether a metric needs no table of its own, because these lines show it or only `size` reads it.
 pub(crate) fn covers_metric(id: &str, figure: &Figure) -> bool {
     match &figure.shape {
         // A third-party metric may have the same id, so also look for a count that the built-in one has.
         Shape::Counts(counts) if id == THROUGHPUT => counts.contains_key("window-us"),
         Shape::Counts(counts) if id == BACKLOG => counts.contains_key("at-end"),
-        _ => figure.unit == SETTING || [PEAK_BACKLOG, REFUSED_MESSAGES].contains(&id),
+        _ => figure.unit == SETTING || [PEAK_BACKLOG, DEVICE_BACKLOG, REFUSED_MESSAGES].contains(&id),
     }
 }
 

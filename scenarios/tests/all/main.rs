@@ -56,6 +56,7 @@ mod shrink;
 mod sim_test;
 mod size;
 mod size_advice;
+mod size_ending;
 mod size_fault_keys;
 mod size_faults;
 mod size_later_traffic;

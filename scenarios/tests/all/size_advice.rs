@@ -6,10 +6,10 @@ use crate::common::stdout_json;
 use crate::size_limits::{limit, scenario};
 use serde_json::{Value, json};
 
-const LOG: &str = "--set traffic.log=log.csv";
+pub const LOG: &str = "--set traffic.log=log.csv";
 
 /// A log of `messages` that are `interval_ms` apart, from `senders` in turn.
-fn log(messages: u64, interval_ms: u64, senders: u64) -> Folder {
+pub fn log(messages: u64, interval_ms: u64, senders: u64) -> Folder {
     let row = |index| format!("{},s{}\n", 7 + index * interval_ms, index % senders);
     Folder::with("log.csv", format!("time_ms,sender\n{}", String::from_iter((0..messages).map(row))))
 }
@@ -30,15 +30,11 @@ fn no_limit_is_lowered_and_an_unlimited_disk_holds_full_tables() {
 }
 
 #[test]
-fn a_second_run_is_made_only_if_it_can_show_something_new() {
+fn the_recommended_values_always_get_a_run_of_their_own() {
     let folder = log(20, 1_000, 4);
     let size = format!("size steady-guard {LOG}");
-    folder.assert_prints(&size, SUCCESS, "none was repeated");
-    folder.assert_prints(&format!("{size} --confirm-seeds 1"), SUCCESS, "1 other seed");
-    folder.write("log.csv", "time_s,count\n0,13000\n130,0");
-    let large =
-        format!("size steady-registry {LOG} --set registry.valid_for_s=1 --set registry.max_entries=9");
-    folder.assert_prints(&large, SUCCESS, "from 1 seed with the limits lifted. No run exceeded");
+    folder.assert_prints(&size, SUCCESS, "in 1 other seed of 20 messages");
+    folder.assert_prints(&format!("{size} --confirm-seeds 0"), SUCCESS, "in 1 seed of 20 messages");
 }
 
 #[test]

@@ -93,9 +93,9 @@ fn json_csv_and_the_report_agree_and_each_trial_can_be_repeated() {
     let trials = summary["searches"][0]["trials"].as_array().expect("trials");
     assert_eq!(csv.lines().count(), trials.len() + 1);
     for trial in trials {
-        let line = format!("{} --require refused==0", trial["repeat"].as_str().expect("a command"));
+        let line = trial["repeat"].as_str().expect("a command");
         let code = if trial["passed"] == true { exit::SUCCESS } else { exit::METRIC_MISSED };
-        assert_eq!(run_in_shell_at(folder.path(), &line).status.code(), Some(code), "{line}");
+        assert_eq!(run_in_shell_at(folder.path(), line).status.code(), Some(code), "{line}");
     }
 }
 

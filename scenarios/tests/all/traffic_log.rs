@@ -184,21 +184,27 @@ fn a_plan_with_faults_replays_without_the_file_and_names_no_sender() {
 }
 
 /// Runs 10,001 senders, the fewest that share nodes. The first and the last send a second message.
-fn run_on_shared_nodes(scenario: &str, requirements: &str) {
+fn run_on_shared_nodes(scenario: &str, requirements: &str, code: i32) -> String {
     let mut arrivals = Vec::from_iter((0..10_001).map(|sender| (100 + 2 * sender, sender)));
     arrivals.extend([(21_100, 0), (21_200, 10_000)]);
     let run = format!("run {scenario} --seed 0 --set traffic.log=log.csv --set traffic.warmup_ms=0");
-    folder_with(&arrivals).run(&format!("{run} {requirements}"), exit::SUCCESS);
+    single_spaced(&stdout(&folder_with(&arrivals).run(&format!("{run} {requirements}"), code)))
 }
 
 #[test]
-fn a_guard_keeps_a_peer_for_each_sender_of_a_shared_node() {
-    run_on_shared_nodes("steady-guard --set guard.max_peers=10001", "--require peers==10001");
+fn a_guard_keeps_a_peer_for_each_sender_of_a_shared_node_but_its_latency_is_unknown() {
+    let guard = "steady-guard --set guard.max_peers=10001";
+    let text = run_on_shared_nodes(guard, "--require peers==10001 --require p50<1s", exit::METRIC_MISSED);
+    assert!(text.contains("met peers==10001") && text.contains("because senders share nodes"), "{text}");
 }
 
 #[test]
 fn each_sender_of_a_shared_node_has_its_own_stream() {
-    run_on_shared_nodes("steady-streams", "--require undelivered==0 --require fullest-table==10001");
+    run_on_shared_nodes(
+        "steady-streams",
+        "--require undelivered==0 --require fullest-table==10001",
+        exit::SUCCESS,
+    );
 }
 
 #[test]
@@ -207,7 +213,7 @@ fn a_registry_and_receipts_serve_the_senders_of_shared_nodes() {
         "steady-registry --set registry.max_entries=20000 --set registry.certificate_messages=3",
         "steady-receipts --set receipts.introductions_per_s=1000",
     ] {
-        run_on_shared_nodes(scenario, "--require undelivered==0");
+        run_on_shared_nodes(scenario, "--require undelivered==0", exit::SUCCESS);
     }
 }
 

@@ -92,6 +92,9 @@ pub const ADMITTED_MAIL: &str = "admitted-mail";
 pub const BACKLOG: &str = "backlog";
 /// A table with one cell: the maximum number of messages in flight.
 pub const PEAK_BACKLOG: &str = "peak-backlog";
+/// A table with one cell: the most messages that counted against the `max_backlog` of a device of receipts.
+#[doc(hidden)]
+pub const DEVICE_BACKLOG: &str = "device-backlog";
 /// Counts of the window's refused messages, by reason.
 pub const REFUSED_MESSAGES: &str = "refused-messages";
 /// Counts of the messages that were `offered` before the window, and of those among them that were `undelivered`. Only runs

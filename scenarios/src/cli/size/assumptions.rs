@@ -172,10 +172,7 @@ fn describe_log(scenario: &Scenario, log: &Log) -> Vec<String> {
         sentences
             .push(format!("The log names no senders, so {senders} share it at random (traffic.senders). A heavy sender needs higher limits: name the column with traffic.columns=sender=NAME."));
     } else if remembers_senders {
-        sentences.push(
-            "Each play of the log has the same senders. Only a value marked ~ allows for new ones."
-                .to_owned(),
-        );
+        sentences.push("If new senders still come at the end of the log, they keep coming.".to_owned());
     }
     sentences
 }

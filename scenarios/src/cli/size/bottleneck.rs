@@ -55,7 +55,7 @@ pub fn describe(trial: &Trial, value: &str, checks: &[Check], trials: &[Trial]) 
 }
 
 /// One clause for each reason why a trial fails.
-fn symptoms(trial: &Trial, checks: &[Check]) -> Vec<String> {
+pub fn symptoms(trial: &Trial, checks: &[Check]) -> Vec<String> {
     let mut symptoms = Vec::new();
     for (check, _) in checks.iter().zip(&trial.assessments).filter(|(_, verdict)| !verdict.holds) {
         if trial.metrics.has_ended_early {
@@ -68,13 +68,11 @@ fn symptoms(trial: &Trial, checks: &[Check]) -> Vec<String> {
             if check.holds(&trial.metrics) { ", which these samples cannot tell from a miss" } else { "" };
         symptoms.push(check.describe_observed(&trial.metrics) + doubt);
     }
-    if trial.is_overloaded {
-        symptoms.push("the backlog keeps growing".to_owned());
-    }
-    if trial.delivers_nothing {
-        symptoms.push("nothing is delivered".to_owned());
-    }
+    symptoms.extend(trial.ending.symptoms());
     symptoms.extend(trial.violated.map(|invariant| format!("{invariant} is violated")));
+    if symptoms.is_empty() {
+        symptoms.extend(trial.missing_headroom.clone());
+    }
     symptoms
 }
 

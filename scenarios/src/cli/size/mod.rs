@@ -6,21 +6,24 @@
 //! search for each combination of the `--by` values.
 //!
 //! [`trials`] runs the searches, [`answer`] interprets each, and [`output`] and [`summary`] present the
-//! results. Without a key to vary, [`all_limits`] sizes every limit at once.
+//! results. Without a key to vary, [`all_limits`] sizes every limit at once. Both have one [`ending`].
 
 mod all_limits;
 mod answer;
 mod assumptions;
 mod bottleneck;
 mod confirmation;
+mod ending;
 mod experiment;
 mod html_report;
+mod limit;
 mod long_run;
 mod metric_list;
 mod objections;
 mod other_limit;
 mod output;
 mod relief;
+mod rise;
 mod runs;
 mod sampling;
 mod summary;
@@ -36,7 +39,7 @@ use crate::support::scenario_file::question::Question;
 use clap::Args;
 use experiment::{Experiment, combined_question};
 use groundhog_reports::Exit;
-use output::Results;
+use output::{Presentation, Results};
 use runs::{Runner, stopped_failure};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -104,34 +107,39 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 
 fn answer_question(name: &str, arguments: &Arguments, question: Question) -> Result<Exit> {
     let experiment = Experiment::new(name, arguments, question)?;
+    run_and_present(name, arguments, |runner| {
+        let mut measurements = trials::run_experiment(runner, &experiment)?;
+        relief::find_bottlenecks(runner, &experiment, &mut measurements);
+        Ok(Results::new(&experiment, measurements))
+    })
+}
+
+fn run_and_present<P: Presentation>(
+    name: &str,
+    arguments: &Arguments,
+    work: impl FnOnce(&Runner<'_>) -> Result<P>,
+) -> Result<Exit> {
     let folder =
         arguments.out.as_ref().map(|folder| claim_folder(folder, /* kept file */ None)).transpose()?;
     let is_machine_readable = arguments.json || arguments.csv;
     let monitor = Monitor::listen(arguments.limits)?;
     let on_forced_exit = || print_failures(&[stopped_failure(&monitor, name)], is_machine_readable);
-    let measurements = monitor.enforce_limits(&on_forced_exit, || {
-        let runner = Runner::new(arguments, &monitor);
-        let mut measurements = trials::run_experiment(&runner, &experiment)?;
-        relief::find_bottlenecks(&runner, &experiment, &mut measurements);
-        Result::<_>::Ok(measurements)
-    })?;
+    let mut results = monitor.enforce_limits(&on_forced_exit, || work(&Runner::new(arguments, &monitor)))?;
 
-    let mut results = Results::new(&experiment, measurements);
     let mut write_errors = WriteErrors::default();
     if let Some(folder) = &folder {
         write_errors.record(results.write(folder.path()));
     }
-    write_errors.append_to(&mut results.failures);
+    write_errors.append_to(results.failures());
     if arguments.json {
-        text::json(&summary::to_json(&results));
+        text::json(&results.to_json());
     } else if arguments.csv {
         text::out(&results.csv());
-        // CSV has only the trials, so print the answers and their warnings to standard error.
-        text::err(results.answers_text());
+        text::err(results.details_text());
     } else {
         text::out(&results.terminal_text());
     }
-    Ok(print_failures(&results.failures, is_machine_readable))
+    Ok(print_failures(results.failures(), is_machine_readable))
 }
 
 /// Runs one seed and prints its metrics, for `--metrics`.

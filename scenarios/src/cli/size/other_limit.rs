@@ -40,15 +40,8 @@ pub fn reasons_of(path: &str) -> impl Iterator<Item = &'static str> {
 /// The cause of loss of mail that a full inbox evicts.
 pub const EVICTED: &str = "pushed-out";
 
-/// A limit that refuses messages at every value of the varied key.
-pub struct OtherLimit {
-    pub reason: &'static str,
-    /// The keys that set it, or its description if it is fixed.
-    pub names: Vec<&'static str>,
-}
-
-/// The limit that makes both ends of the tested values fail, unless it is the `varied` key's own.
-pub fn find(varied: &str, checks: &[Check], search: &SearchTrials) -> Option<OtherLimit> {
+/// The limit that makes both ends of the tested values fail, with its reason, unless it is the `varied` key's own.
+pub fn find(varied: &str, checks: &[Check], search: &SearchTrials) -> Option<String> {
     let values = || search.trials.iter().map(|trial| trial.value);
     let low = search.last_trial(values().min()?)?;
     let high = search.last_trial(values().max()?)?;
@@ -59,8 +52,7 @@ pub fn find(varied: &str, checks: &[Check], search: &SearchTrials) -> Option<Oth
     let better = if high.metrics.share("losses") <= low.metrics.share("losses") { high } else { low };
     let sets_amount = [MAIL.mails.path, MAIL.origins.path].contains(&varied);
     if evicts(better) && fails_by_losses(better, checks) && !sets_amount {
-        let names = vec!["the fixed limit of 64 mails in an inbox"];
-        return Some(OtherLimit { reason: EVICTED, names });
+        return Some(format!("the fixed limit of 64 mails in an inbox ({EVICTED})"));
     }
     let is_limit_with_room = search.peak_use(high).is_some_and(|peak| peak < high.value);
     let is_high_better = is_limit_with_room || high.metrics.share("refused") < low.metrics.share("refused");
@@ -74,7 +66,7 @@ pub fn find(varied: &str, checks: &[Check], search: &SearchTrials) -> Option<Oth
         return None;
     }
     let keys = Vec::from_iter(keys.iter().copied().filter(|key| key_of(&better.scenario, key).is_some()));
-    (!keys.is_empty()).then_some(OtherLimit { reason, names: keys })
+    (!keys.is_empty()).then(|| format!("{} ({reason})", keys.join(" or ")))
 }
 
 /// Whether a trial misses a requirement because messages did not arrive.

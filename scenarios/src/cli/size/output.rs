@@ -19,6 +19,18 @@ use std::path::Path;
 /// The width of a label with its indent, as in the output of `run`.
 pub const LABEL_WIDTH: usize = 18;
 
+/// The formats of a table of limits or of some searches.
+pub trait Presentation {
+    fn failures(&mut self) -> &mut Vec<Failure>;
+    fn terminal_text(&self) -> String;
+    fn to_json(&self) -> serde_json::Value;
+    fn csv(&self) -> String;
+    /// What the CSV lacks.
+    fn details_text(&self) -> String;
+    /// Writes every file of `--out`.
+    fn write(&self, folder: &Path) -> Result<(), ReportError>;
+}
+
 /// The trials of an experiment with their interpretation.
 pub struct Results<'a> {
     pub experiment: &'a Experiment<'a>,
@@ -68,40 +80,6 @@ impl<'a> Results<'a> {
         self.searches
             .iter()
             .all(|(_, answer)| answer.status == Status::Measured && answer.details().is_empty())
-    }
-
-    /// Formats one paragraph per answer: its sentence, followed by details such as its assumptions and the
-    /// binding limit.
-    pub fn answers_text(&self) -> String {
-        let width = text::width();
-        if self.is_table_only() {
-            return text::wrapped(&self.answer(), width, 0) + "\n\n";
-        }
-        let mut out = String::new();
-        for (_, answer) in &self.searches {
-            out += &text::wrapped(&answer.sentence, width, 0);
-            out.push('\n');
-            out.extend(
-                answer.details().iter().map(|(label, text)| labelled(label, text, LABEL_WIDTH, width)),
-            );
-            out.push('\n');
-        }
-        out
-    }
-
-    /// The answers, a table of trials for each search, and the repeat command.
-    pub fn terminal_text(&self) -> String {
-        let mut out = self.answers_text();
-        for (search, _) in self.searches.iter().filter(|(search, _)| !search.trials.is_empty()) {
-            // The table's heading is this search's `--by` values, as `key=value`.
-            if !search.by_settings.is_empty() {
-                out += &text::wrapped(&assignments(&search.by_settings), text::width(), 0);
-                out.push('\n');
-            }
-            out += &self.trials_table(search);
-            out.push('\n');
-        }
-        format!("{out}{:LABEL_WIDTH$}{}\n", "  repeat", current_command_line())
     }
 
     fn trials_table(&self, search: &SearchTrials) -> String {
@@ -157,9 +135,69 @@ impl<'a> Results<'a> {
         table(&head, &rows, text::width()) + &String::from_iter(footnotes)
     }
 
+    /// The labels of the columns in which a trial has only a lower bound.
+    pub fn lower_bounds(&self, trial: &Trial) -> Vec<&str> {
+        let bounds = self.columns.iter().filter(|column| column.is_lower_bound(&trial.metrics));
+        bounds.map(|column| column.label.as_str()).collect()
+    }
+
+    /// The `--by` keys, separated by commas.
+    pub fn by_keys(&self) -> Option<String> {
+        self.experiment.by.iter().map(|by| by.key.clone()).reduce(|all, key| format!("{all},{key}"))
+    }
+
+    /// The `--by` keys, followed by the varied key.
+    fn keys(&self) -> impl Iterator<Item = &str> {
+        self.experiment.by.iter().map(|by| by.key.as_str()).chain([self.experiment.varied.path()])
+    }
+}
+
+impl Presentation for Results<'_> {
+    fn failures(&mut self) -> &mut Vec<Failure> {
+        &mut self.failures
+    }
+
+    fn to_json(&self) -> serde_json::Value {
+        summary::to_json(self)
+    }
+
+    /// Formats one paragraph per answer: its sentence, followed by details such as its assumptions and the
+    /// binding limit.
+    fn details_text(&self) -> String {
+        let width = text::width();
+        if self.is_table_only() {
+            return text::wrapped(&self.answer(), width, 0) + "\n\n";
+        }
+        let mut out = String::new();
+        for (_, answer) in &self.searches {
+            out += &text::wrapped(&answer.sentence, width, 0);
+            out.push('\n');
+            out.extend(
+                answer.details().iter().map(|(label, text)| labelled(label, text, LABEL_WIDTH, width)),
+            );
+            out.push('\n');
+        }
+        out
+    }
+
+    /// The answers, a table of trials for each search, and the repeat command.
+    fn terminal_text(&self) -> String {
+        let mut out = self.details_text();
+        for (search, _) in self.searches.iter().filter(|(search, _)| !search.trials.is_empty()) {
+            // The table's heading is this search's `--by` values, as `key=value`.
+            if !search.by_settings.is_empty() {
+                out += &text::wrapped(&assignments(&search.by_settings), text::width(), 0);
+                out.push('\n');
+            }
+            out += &self.trials_table(search);
+            out.push('\n');
+        }
+        format!("{out}{:LABEL_WIDTH$}{}\n", "  repeat", current_command_line())
+    }
+
     /// The trials in the order in which they ran, with unrounded values. A long run is not a row, but a column
     /// in the rows of its value.
-    pub fn csv(&self) -> String {
+    fn csv(&self) -> String {
         let heading = |column: &Column| match column.unit {
             Unit::Number => column.name.clone(),
             Unit::Percent => format!("{}_percent", column.name),
@@ -191,27 +229,10 @@ impl<'a> Results<'a> {
         csv(&Vec::from_iter(head), &rows)
     }
 
-    /// The labels of the columns in which a trial has only a lower bound.
-    pub fn lower_bounds(&self, trial: &Trial) -> Vec<&str> {
-        let bounds = self.columns.iter().filter(|column| column.is_lower_bound(&trial.metrics));
-        bounds.map(|column| column.label.as_str()).collect()
-    }
-
-    /// Writes every file of `--out`.
-    pub fn write(&self, folder: &Path) -> Result<(), ReportError> {
-        let summary = text::as_json(&summary::to_json(self));
+    fn write(&self, folder: &Path) -> Result<(), ReportError> {
+        let summary = text::as_json(&self.to_json());
         write_files(folder, &[("summary.json".to_owned(), summary), ("trials.csv".to_owned(), self.csv())])?;
         self.html_report().write(folder).map(drop)
-    }
-
-    /// The `--by` keys, separated by commas.
-    pub fn by_keys(&self) -> Option<String> {
-        self.experiment.by.iter().map(|by| by.key.clone()).reduce(|all, key| format!("{all},{key}"))
-    }
-
-    /// The `--by` keys, followed by the varied key.
-    fn keys(&self) -> impl Iterator<Item = &str> {
-        self.experiment.by.iter().map(|by| by.key.as_str()).chain([self.experiment.varied.path()])
     }
 }
 

@@ -4,7 +4,7 @@
 
 use super::experiment::{Experiment, VariedKey, key_of, max_value};
 use super::runs::Runner;
-use super::trials::{Measurements, Trial};
+use super::trials::{Measurements, Trial, ran_to_end};
 use crate::support::sizing::confidence::Assessment;
 use crate::support::sizing::metrics::{Metric, Metrics};
 use crate::support::sizing::requirement::{Check, Side};
@@ -75,10 +75,8 @@ impl Resource {
 
 /// The utilisation of each resource that was measured, in percent.
 fn utilisations(metrics: &Metrics) -> impl Iterator<Item = (Resource, u64)> {
-    Resource::ALL.into_iter().zip(UTILISATION).filter_map(|(resource, gauge)| match metrics.get(gauge)? {
-        Metric::Gauge(used) => Some((resource, used.most)),
-        _ => None,
-    })
+    let gauges = Resource::ALL.into_iter().zip(UTILISATION);
+    gauges.filter_map(|(resource, gauge)| Some((resource, metrics.peak(gauge)?)))
 }
 
 /// The resources that may limit a trial, with their utilisations.
@@ -131,7 +129,7 @@ fn larger_lane_helps(
     let Some(key) = key_of(scenario, LANE_WINDOW) else { return false };
     let window = max_value(&failing.scenario, LANE_WINDOW);
     let is_late = |(check, verdict): (&Check, &Assessment)| !verdict.holds && !check.limits_losses();
-    let has_waits = failing.is_overloaded || checks.iter().zip(&failing.assessments).any(is_late);
+    let has_waits = failing.ending.is_overloaded || checks.iter().zip(&failing.assessments).any(is_late);
     let exceeds_window = |(name, metric): (&str, Metric)| {
         name.starts_with(PEAK_BACKLOG) && matches!(metric, Metric::Level(peak) if peak > window as f64)
     };
@@ -140,7 +138,7 @@ fn larger_lane_helps(
     }
     scenario.draws.insert(key.path, Draw::Fixed((2 * window).min(*key.range.end())));
     let results = runner.run(vec![(target, 0)]).remove(0);
-    if results.totals.seeds != 1 || !results.totals.cuts.is_empty() {
+    if !ran_to_end(&results) {
         return false;
     }
     let relieved = results.metrics();
@@ -173,7 +171,7 @@ fn most_helpful_relief(
     let results = runner.run(candidates.iter().map(first_seed).collect());
     let mut ranking = Vec::new();
     for (relieved, result) in candidates.into_iter().zip(results) {
-        if result.totals.seeds != 1 || !result.totals.cuts.is_empty() {
+        if !ran_to_end(&result) {
             return None;
         }
         let handicap = if relieved.is_some() { MIN_IMPROVEMENT } else { 0.0 };
@@ -200,7 +198,7 @@ fn badness(checks: &[Check], failing: &Trial, metrics: &Metrics, handicap: f64) 
     let missed = checks.iter().filter(|check| !check.holds(metrics)).count();
     let mut badness = vec![f64::from(u8::from(metrics.is_overloaded)), missed as f64];
     for (check, verdict) in checks.iter().zip(&failing.assessments) {
-        if verdict.holds && !failing.is_overloaded {
+        if verdict.holds && !failing.ending.is_overloaded {
             continue;
         }
         let value = match (check.column.value(metrics), check.requirement.side()) {

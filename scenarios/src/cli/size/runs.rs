@@ -14,8 +14,9 @@ use crate::support::print::progress::{Playback, Progress};
 use crate::support::scenario_file::Setting;
 use crate::support::simulate::RunSettings;
 use crate::support::sizing::batches::{self, BATCHES, Batch};
-use crate::support::sizing::levels::{Levels, Series};
+use crate::support::sizing::levels::Series;
 use crate::support::sizing::metrics::Metrics;
+use crate::support::sizing::requirement::Requirement;
 use crate::support::sizing::steady_state::Lengths;
 use crate::support::targets::Target;
 use groundhog_reports::{Exit, Failure};
@@ -55,7 +56,6 @@ struct TrafficTimes {
 pub struct OverTime {
     /// `None` if the run is too small.
     pub batches: Option<[Batch; BATCHES]>,
-    pub levels: Levels,
     pub series: Series,
 }
 
@@ -150,13 +150,9 @@ impl<'a> Runner<'a> {
         // This is called after each run in their order, when the tally holds that run's outcome.
         let on_result = || {
             let run = tally.lock().expect("no worker panics while it holds the tally").single_run.take();
-            let over_time = run.map(|(plan, outcome)| {
-                let series = Series::of(&outcome, start_us as f64 / 1e6);
-                OverTime {
-                    batches: batches::split(&outcome),
-                    levels: Levels::of(&plan, &outcome, &series),
-                    series,
-                }
+            let over_time = run.map(|(plan, outcome)| OverTime {
+                batches: batches::split(&outcome),
+                series: Series::of(&plan, &outcome, start_us as f64 / 1e6),
             });
             reached_us.store(0, Ordering::Relaxed);
             series_by_run.lock().expect("pushing does not panic").push(over_time.unwrap_or_default());
@@ -215,6 +211,11 @@ pub fn out_of_time_failure() -> Failure {
         "time limit",
         "--for was too short for the whole search; raise it or omit it",
     )
+}
+
+/// ` --require TEXT` for each requirement.
+pub fn require_options<'r>(requirements: impl IntoIterator<Item = &'r Requirement>) -> String {
+    requirements.into_iter().map(|requirement| format!(" --require {}", quote(&requirement.text))).collect()
 }
 
 /// The `run` command that repeats a trial. `seed_options` is appended as it is, so it starts with a space, as

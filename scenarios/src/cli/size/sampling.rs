@@ -11,6 +11,9 @@ use groundhog_sim::plan::series::Series;
 use groundhog_sim::plan::{Draw, Scenario};
 use groundhog_sim::traffic::log::{Log, Resolution};
 
+/// Even gaps can differ by this much in a log of milliseconds.
+const ROUNDING_US: u64 = 1_000;
+
 /// The sources of differences between the seeds of a scenario, besides the jitter of links and disks.
 #[derive(Clone, Copy, Debug)]
 pub struct Randomness {
@@ -21,6 +24,8 @@ pub struct Randomness {
     /// The scenario has faults, bursts or a log whose timing differs between seeds.
     has_series: bool,
     is_log: bool,
+    /// The load is a log of uneven arrivals. Every seed has its peaks, but later traffic has others.
+    pub is_sample: bool,
     /// The scenario has faults, as opposed to only bursts and floods.
     pub has_faults: bool,
     /// Some seeds may be much worse than most: faults can coincide, or settings are sampled.
@@ -63,6 +68,7 @@ impl Randomness {
                 || !script.is_empty()
                 || resolution.is_some_and(|resolution| resolution != Resolution::Exact),
             is_log: resolution.is_some(),
+            is_sample: Log::of(scenario).is_some_and(|log| is_sample(&log)),
             has_faults: has_scripted_fault
                 || series.iter().any(|series| !is_burst_or_flood(series.key().path)),
             has_outliers: is_swarm || skews_random_clocks() || faults_can_coincide() || has_sampled_keys(),
@@ -89,6 +95,13 @@ impl Randomness {
             Variation::Jitter
         }
     }
+}
+
+/// Whether the gaps between messages keep changing for most of a log's time. Seeds already vary its counts.
+fn is_sample(log: &Log) -> bool {
+    let gaps_us = Vec::from_iter(log.rows.windows(2).map(|pair| pair[1].at_us - pair[0].at_us));
+    let uneven = gaps_us.windows(2).filter(|pair| pair[0].abs_diff(pair[1]) > ROUNDING_US);
+    log.resolution != Resolution::Counts && 2 * uneven.map(|pair| pair[1]).sum::<u64>() > log.length_us
 }
 
 /// The values of `--seeds` and `--confirm-seeds`, if the user has given them.

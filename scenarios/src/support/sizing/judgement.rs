@@ -113,6 +113,7 @@ fn remark(column: &Column, metrics: &Metrics) -> Option<&'static str> {
         Some((Survey::METRIC, "time" | "packets")) if !column.is_lower_bound(metrics) => {
             "the program's limit can be up to 10 % higher"
         }
+        _ if metrics.shares_nodes && column.is_lower_bound(metrics) => "senders share nodes",
         _ if column.is_lower_bound(metrics) => "its end was not seen",
         _ if column.name == RECOVERY => "restarts only; effect-of-KIND.recovery covers senders",
         Some((effect, RECOVERY)) if effect.starts_with(EFFECT_PREFIX) && !has_cost(effect) => {

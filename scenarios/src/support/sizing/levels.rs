@@ -6,6 +6,7 @@ use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::{Plan, traffic};
 use groundhog_sim::units::SimTime;
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 /// A value for each slice of a run. Its times are seconds from the start of the steady traffic.
 #[derive(Clone, Debug, Default)]
@@ -42,13 +43,18 @@ pub struct Series {
     pub offered: History,
     /// The messages that stayed refused.
     pub refused: History,
+    /// The slices after the warm-up.
+    measured: Range<usize>,
 }
 
 impl Series {
-    pub fn of(outcome: &Outcome, traffic_start_s: f64) -> Self {
+    pub fn of(plan: &Plan, outcome: &Outcome, traffic_start_s: f64) -> Self {
         let slice_s = outcome.slice_ns.max(1) as f64 / 1e9;
         let history = |values: &Vec<u64>| History { values: values.clone(), slice_s, traffic_start_s };
-        let mut series = Self::default();
+        let slice_at = |time: SimTime| (time.0 / outcome.slice_ns.max(1)) as usize;
+        let first_slice = traffic::warmup(plan).map_or(0, |warmup| slice_at(warmup.end));
+        let measured = first_slice..slice_at(SimTime::from_us(plan.quiesce_us));
+        let mut series = Self { measured, ..Self::default() };
         for (id, figure) in &outcome.figures {
             match &figure.shape {
                 Shape::Limit { over_time, .. } if !over_time.is_empty() => {
@@ -66,30 +72,12 @@ impl Series {
         }
         series
     }
-}
 
-/// For each gauge that has a time series, its peak in each slice after the warm-up, highest first.
-#[derive(Clone, Debug, Default)]
-pub struct Levels(BTreeMap<&'static str, Vec<u64>>);
-
-impl Levels {
-    pub fn of(plan: &Plan, outcome: &Outcome, series: &Series) -> Self {
-        let slice_at = |time: SimTime| (time.0 / outcome.slice_ns.max(1)) as usize;
-        let first_slice = traffic::warmup(plan).map_or(0, |warmup| slice_at(warmup.end));
-        let end_slice = slice_at(SimTime::from_us(plan.quiesce_us));
-        let mut levels = BTreeMap::new();
-        for (gauge, history) in &series.gauges {
-            let mut measured =
-                Vec::from_iter(history.values.iter().copied().take(end_slice).skip(first_slice));
-            measured.sort_unstable_by(|left, right| right.cmp(left));
-            levels.insert(*gauge, measured);
-        }
-        Self(levels)
-    }
-
-    /// The level that a gauge exceeded in at most `percent` of the slices.
+    /// The level that a gauge exceeded in at most `percent` of the measured slices.
     pub fn exceeded_by(&self, gauge: &str, percent: f64) -> Option<u64> {
-        let levels = self.0.get(gauge)?;
+        let Range { start, end } = self.measured;
+        let mut levels = Vec::from_iter(self.gauges.get(gauge)?.values.iter().copied().take(end).skip(start));
+        levels.sort_unstable_by(|left, right| right.cmp(left));
         levels.get((levels.len() as f64 * percent / 100.0) as usize).copied()
     }
 }

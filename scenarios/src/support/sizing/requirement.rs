@@ -293,6 +293,9 @@ impl Check {
             None if self.column.has_empty_scope(metrics) => format!("the scope of {name} holds no message"),
             None => format!("{name} has no samples"),
             Some(value) if value.is_infinite() => format!("{name} is infinite (undelivered messages)"),
+            Some(_) if metrics.shares_nodes && self.column.is_lower_bound(metrics) => {
+                format!("{name} is {}, but unknown because senders share nodes", self.column.format(metrics))
+            }
             Some(_) => format!("{name} is {}", self.describe_value(metrics)),
         }
     }

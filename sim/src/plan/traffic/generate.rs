@@ -3,7 +3,7 @@
 //! A protection calls [`Traffic::sample`] and then [`Traffic::add_senders`] while it generates a plan. Rates
 //! are stored in millionths of a message per second ([`Notation::ONE`] is one message per second).
 
-use super::log::{Log, sender_nodes};
+use super::log::{Log, SENDING_NODES, sender_nodes};
 use super::schedule::{Arrivals, Schedule};
 use super::{AMOUNT_KEYS, TRAFFIC};
 use crate::plan::generator::adjust::Effect;
@@ -146,13 +146,7 @@ impl Traffic {
         draft.report_effect("plays of traffic.log", 1, plays, assumption, Effect::Harmless);
         let sharing = "each signs for several senders, which share its clock, its disk and its faults";
         let node_count = sender_nodes(self.senders);
-        draft.report_effect(
-            "sending nodes of traffic.log",
-            self.senders,
-            node_count,
-            sharing,
-            Effect::Harmless,
-        );
+        draft.report_effect(SENDING_NODES, self.senders, node_count, sharing, Effect::Harmless);
         let mut dice = draft.dice(TRAFFIC.bytes.path, 0);
         let flows =
             log.flows(&draft.scenario, draft.seed, self.senders, || draft.roll(&TRAFFIC.bytes, &mut dice));

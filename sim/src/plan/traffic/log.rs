@@ -20,6 +20,10 @@ pub const MAX_SENDERS: u64 = 1_000_000;
 /// The number of nodes that sign for the senders of a log, if those are too many for a node each.
 const SHARED_NODES: u64 = 1_000;
 
+/// The key of the adjustment that a plan has if its senders share nodes.
+#[doc(hidden)]
+pub const SENDING_NODES: &str = "sending nodes of traffic.log";
+
 /// The number of nodes that send for this many senders.
 pub fn sender_nodes(senders: u64) -> u64 {
     if senders > TRAFFIC.senders.range.end().unsigned_abs() { SHARED_NODES } else { senders }

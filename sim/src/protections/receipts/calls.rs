@@ -42,6 +42,9 @@ pub(super) struct ObservedCall {
 /// than the workload intended.
 pub(super) struct SendBegan(pub crate::units::MessageId);
 
+/// The observation of how many messages count against `max_backlog`, after the workload's engine has taken one.
+pub(super) struct BacklogLength(pub u64);
+
 /// Reports the calls of one engine to the invariants.
 #[derive(Clone)]
 pub(super) struct Observer {
@@ -283,6 +286,9 @@ impl ObservedReceipts {
         if let (Ok(_), Some(Frame::Message { message, attempt: number })) = (verdict, &frame) {
             let attempt = Attempt { peer: from.identity(), message: message.id, number: *number };
             self.recent().insert(attempt, message, self.seen_capacity);
+            if matches!(self.observer.instance, Instance::Workload) {
+                self.observer.peer.observe(&BacklogLength(self.traffic().backlog as u64));
+            }
         }
         self.observer.observe(Call::Receive { from, frame, verdict });
         verdict

@@ -4,13 +4,14 @@
 //! engine's events.
 
 use super::Config;
+use super::calls::BacklogLength;
 use super::invariants::note;
 use super::keys::RECEIPTS;
 use crate::figures::ByName;
 use crate::ledger::loss::LossCause;
 use crate::ledger::spans::PeriodId;
 use crate::metrics::token_bucket::TokenBucket;
-use crate::metrics::{Gauge, Instrument, LostAnswer, Metrics};
+use crate::metrics::{DEVICE_BACKLOG, Gauge, Instrument, LostAnswer, Metrics, row_of_maxima};
 use crate::program::prelude::*;
 use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::receipts::events::ReceiptEvent;
@@ -42,13 +43,20 @@ pub(super) struct ReceiptsInstrument {
     sends_by_result: BTreeMap<&'static str, u64>,
     /// The sender of each message whose send has not ended.
     senders: FxHashMap<MessageId, NodeId>,
+    longest_backlog: u64,
 }
 
 impl ReceiptsInstrument {
     pub fn new(config: Config) -> Self {
         let sends_by_result =
             ["acknowledged", "timed-out", "retried", "unproven"].map(|result| (result, 0)).into();
-        Self { config, devices: SortedMap::new(), sends_by_result, senders: FxHashMap::default() }
+        Self {
+            config,
+            devices: SortedMap::new(),
+            sends_by_result,
+            senders: FxHashMap::default(),
+            longest_backlog: 0,
+        }
     }
 
     fn count_send(&mut self, report: &ReceiptEvent) {
@@ -177,6 +185,9 @@ impl Instrument for ReceiptsInstrument {
     }
 
     fn observation(&mut self, _: NodeId, value: &dyn Any, _: &mut Metrics) {
+        if let Some(&BacklogLength(messages)) = value.downcast_ref() {
+            self.longest_backlog = self.longest_backlog.max(messages);
+        }
         if let Some(&LostAnswer { message, fault }) = value.downcast_ref()
             && let Some(sender) = self.senders.get(&message)
         {
@@ -187,5 +198,7 @@ impl Instrument for ReceiptsInstrument {
     fn finish(&mut self, figures: &mut ByName<Figure>) {
         let sends = Shape::Counts(std::mem::take(&mut self.sends_by_result));
         figures.insert("sends", Figure::new("Sends, by result", "sends", sends));
+        let longest = row_of_maxima(&["peak"], &[self.longest_backlog]);
+        figures.insert(DEVICE_BACKLOG, Figure::new("Longest backlog of a device", "", longest));
     }
 }

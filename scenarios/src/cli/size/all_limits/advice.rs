@@ -1,10 +1,10 @@
 //! Turns the peaks into recommended values that are consistent with each other, and never below the present ones.
 
-use super::limit::{
-    DISK, DORMANT_PEERS, FLOOR, INBOX_SHARE, Limit, PEER_AGE, PEERS, POOL, SELF_SHARE, SLOTS, STORE_BUDGET,
-    STREAMS, find, find_mut, rounded_up,
-};
 use crate::cli::size::experiment::{keyword_value, max_value};
+use crate::cli::size::limit::{
+    BACKLOG, DEFERRED, DISK, DORMANT_PEERS, FLOOR, INBOX_SHARE, INTRODUCTION_BURST, Limit, PEER_AGE, PEERS,
+    POOL, SELF_SHARE, SLOTS, STORE_BUDGET, STREAMS, find, find_mut, rounded_up,
+};
 use groundhog_sim::plan::Scenario;
 
 /// The budget for the two tables of streams, for each stream of their capacity, as in production.
@@ -37,7 +37,22 @@ pub fn recommend(limits: &mut [Limit], scenario: &Scenario) {
     }
     outlast_fresh_messages(limits);
     fit_shares(limits);
+    make_room(limits, scenario);
+    size_backlog(limits);
+}
+
+/// Raises the table, the store and the disk until they hold the recommended floors and shares.
+pub fn make_room(limits: &mut [Limit], scenario: &Scenario) {
+    hold_shares(limits);
     make_disk_space(limits, scenario);
+}
+
+/// Simulated receipts leave at once, but a whole burst can wait for real ones. Deferred messages count too.
+fn size_backlog(limits: &mut [Limit]) -> Option<()> {
+    let at_once = find(limits, INTRODUCTION_BURST)?.recommended? + find(limits, DEFERRED)?.recommended?;
+    let backlog = find_mut(limits, BACKLOG)?;
+    backlog.recommended = Some(backlog.needed().max(at_once));
+    Some(())
 }
 
 /// A guard must remember a peer for longer than its messages stay fresh.
@@ -53,17 +68,21 @@ pub fn outlast_fresh_messages(limits: &mut [Limit]) -> Option<()> {
 }
 
 /// The streams that the floors, the pool and the two other shares admit together.
-pub fn sum_of_shares(limits: &[Limit], column: Column) -> Option<u64> {
-    let value = |path| column(find(limits, path)?);
-    Some(value(SLOTS)? * value(FLOOR)? + value(POOL)? + value(INBOX_SHARE)? + value(SELF_SHARE)?)
+pub fn sum_of_shares(limits: &[Limit]) -> Option<u64> {
+    let value = |path| find(limits, path)?.recommended;
+    Some(value(SLOTS)? * value(FLOOR)? + value(POOL)? + own_shares(limits)?)
+}
+
+pub fn own_shares(limits: &[Limit]) -> Option<u64> {
+    Some(find(limits, INBOX_SHARE)?.recommended? + find(limits, SELF_SHARE)?.recommended?)
 }
 
 /// A floor protects against a flood only if the table has room for all shares at once, and the store for the
 /// table. So a share is raised only into the room that the largest table has left.
 fn fit_shares(limits: &mut [Limit]) -> Option<()> {
     let largest_table = find(limits, STREAMS)?.highest;
-    // The pool comes last, because a sufficient floor leaves it unused.
-    let shares = [SLOTS, INBOX_SHARE, SELF_SHARE, FLOOR, POOL];
+    // A sufficient floor leaves the pool unused. The slots come last, because they only ever lack headroom.
+    let shares = [INBOX_SHARE, SELF_SHARE, FLOOR, POOL, SLOTS];
     let mut wanted_values = Vec::new();
     for path in shares {
         let share = find_mut(limits, path)?;
@@ -71,7 +90,7 @@ fn fit_shares(limits: &mut [Limit]) -> Option<()> {
         share.recommended = share.present;
     }
     for (path, wanted) in shares.into_iter().zip(wanted_values) {
-        let room = largest_table.saturating_sub(sum_of_shares(limits, RECOMMENDED)?);
+        let room = largest_table.saturating_sub(sum_of_shares(limits)?);
         let streams_per_unit = match path {
             SLOTS => find(limits, FLOOR)?.recommended?,
             FLOOR => find(limits, SLOTS)?.recommended?,
@@ -85,9 +104,13 @@ fn fit_shares(limits: &mut [Limit]) -> Option<()> {
             share.recommended = Some(wanted.min(most));
         }
     }
-    let sum = sum_of_shares(limits, RECOMMENDED)?;
+    Some(())
+}
+
+fn hold_shares(limits: &mut [Limit]) -> Option<()> {
+    let sum = sum_of_shares(limits)?;
     let table = find_mut(limits, STREAMS)?;
-    let capacity = table.recommended?.max(sum.min(largest_table));
+    let capacity = table.recommended?.max(sum.min(table.highest));
     table.recommended = Some(capacity);
     if table.is_raised() {
         let budget = find_mut(limits, STORE_BUDGET)?;

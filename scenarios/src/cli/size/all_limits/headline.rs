@@ -1,65 +1,62 @@
 //! The answer above the table of limits: which limit is hit first and when, and how the load is then served.
 
-use super::limit::FLOOR;
 use super::row::{Basis, Row};
-use crate::support::sizing::metrics::Metrics;
-use groundhog_reports::{count, duration, measurement, simulated};
+use super::study::Runs;
+use crate::cli::size::limit::FLOOR;
+use crate::cli::size::rise::elapsed;
+use groundhog_reports::{count, duration, measurement};
 use groundhog_sim::plan::Scenario;
 use groundhog_sim::traffic::log::Log;
 use serde::Serialize;
 use std::cmp::Ordering;
 
-/// What becomes of the messages at the recommended values. The latencies are those of the delivered ones.
+/// What becomes of the messages. The latencies are those of the delivered ones at the recommended values.
 #[derive(Default, Serialize)]
 pub struct Service {
+    present_undelivered_percent: Option<f64>,
     undelivered_percent: Option<f64>,
     p50_ns: Option<u64>,
     p99_ns: Option<u64>,
     max_ns: Option<u64>,
 }
 
-impl Service {
-    pub fn of(metrics: &Metrics) -> Self {
-        let [p50_ns, p99_ns, max_ns] = [50, 99, 100].map(|percent| metrics.latency_of_delivered(percent));
-        Self { undelivered_percent: Some(100.0 * metrics.share("undelivered")), p50_ns, p99_ns, max_ns }
+/// The service of both sets of values, and its sentences, which each follow a space.
+pub fn service(present: Option<&Runs>, recommended: &Runs) -> (Service, String) {
+    let mut text = String::new();
+    let mut loss_at = |values: &str, Runs { metrics, ending, .. }: &Runs| {
+        let measured = 100.0 * metrics.share("undelivered");
+        let percent = ending.overflow.map_or(measured, |overflow| measured.max(100.0 * overflow.lost_share));
+        let loss = if percent > measured {
+            format!("up to about {percent:.0}% of later messages will be")
+        } else {
+            format!("{}% of the simulated messages are", measurement(percent))
+        };
+        text += &format!(" At the {values}, {loss} undelivered.");
+        percent
+    };
+    let present_percent = present.map(|runs| loss_at("present limits", runs));
+    let values = if present.is_some() { "recommended values" } else { "present and the recommended values" };
+    let undelivered_percent = Some(loss_at(values, recommended));
+    let latencies_ns = [50, 99, 100].map(|percent| recommended.metrics.latency_of_delivered(percent));
+    if let [Some(p50), Some(p99), Some(max)] = latencies_ns.map(|ns| ns.map(duration)) {
+        let doubt =
+            if recommended.metrics.shares_nodes { ", or more, because senders share nodes" } else { "" };
+        text += &format!(" Latency is {p50} at the median, {p99} at p99 and {max} at most{doubt}.");
     }
-
-    /// Sentences that each follow a space.
-    pub fn describe(&self) -> String {
-        let Some(percent) = self.undelivered_percent else { return String::new() };
-        let mut text = format!(
-            " At the recommended values, {}% of the simulated messages are undelivered.",
-            measurement(percent)
-        );
-        if let [Some(p50), Some(p99), Some(max)] =
-            [self.p50_ns, self.p99_ns, self.max_ns].map(|ns| ns.map(duration))
-        {
-            text += &format!(" Latency is {p50} at the median, {p99} at p99 and {max} at most.");
-        }
-        text
-    }
+    let [p50_ns, p99_ns, max_ns] = latencies_ns;
+    let present_undelivered_percent = present_percent.or(undelivered_percent);
+    (Service { present_undelivered_percent, undelivered_percent, p50_ns, p99_ns, max_ns }, text)
 }
 
 pub fn describe_limits(rows: &[Row], scenario: &Scenario) -> String {
-    let mut sentences = Vec::new();
-    if let Some(row) = earliest(rows.iter().filter(|row| row.is_exceeded())) {
-        sentences.push(describe_excess(row, scenario));
-        let others = rows.iter().filter(|other| other.is_exceeded() && other.key != row.key);
-        let others = Vec::from_iter(others.map(|other| other.key));
-        if !others.is_empty() {
-            sentences.push(format!("It also exceeds {}.", others.join(" and ")));
-        }
-    }
     // A full floor refuses nothing while the pool has room.
-    let will_be_exceeded = |row: &&Row| {
-        row.basis == Basis::Estimate && row.share_used > 1.0 && !row.is_exceeded() && row.key != FLOOR
-    };
-    if let Some(row) = earliest(rows.iter().filter(will_be_exceeded)) {
-        let when = when(row.exceeded_at_s, scenario);
-        sentences.push(format!("The use of {} is still rising, and would exceed the limit{when}.", row.key));
-        if row.recommended < Some(row.peak) {
-            sentences.push("No safe value prevents that, and the simulation ends before it.".to_owned());
-        }
+    let rows = Vec::from_iter(rows.iter().filter(|row| row.key != FLOOR || row.share_used <= 1.0));
+    let mut exceeded = Vec::from_iter(rows.iter().filter(|row| row.lost_share > 0.0 || row.share_used > 1.0));
+    exceeded.sort_by(|left, right| by_time_of_excess(left, right));
+    let mut sentences = Vec::from_iter(exceeded.first().map(|row| describe_excess(row, scenario)));
+    if exceeded.len() > 1 {
+        let others = Vec::from_iter(exceeded[1..].iter().map(|row| row.key));
+        sentences.push(format!("The load also needs more of {}.", others.join(" and ")));
     }
     if sentences.is_empty()
         && let Some(row) = rows.first().filter(|row| row.share_used > 0.0)
@@ -83,11 +80,6 @@ pub fn describe_limits(rows: &[Row], scenario: &Scenario) -> String {
     sentences.join(" ")
 }
 
-/// The row that is exceeded first, or the first row if no time is known.
-fn earliest<'r>(rows: impl Iterator<Item = &'r Row>) -> Option<&'r Row> {
-    rows.min_by(|left, right| by_time_of_excess(left, right))
-}
-
 pub fn by_time_of_excess(left: &Row, right: &Row) -> Ordering {
     let time_s = |row: &Row| row.exceeded_at_s.unwrap_or(f64::INFINITY);
     time_s(left).total_cmp(&time_s(right))
@@ -97,6 +89,9 @@ fn describe_excess(row: &Row, scenario: &Scenario) -> String {
     let present = count(row.present.expect("only a finite limit is exceeded"));
     let excess = if row.lost_share > 0.0 {
         format!("the limit of {present} loses {}% of the messages", measurement(100.0 * row.lost_share))
+    } else if Some(row.measured) <= row.present {
+        let when = when(row.exceeded_at_s, scenario);
+        return format!("The use of {} is still rising, and would exceed the limit{when}.", row.key);
     } else {
         let rising = if row.basis == Basis::Estimate { " and still rising" } else { "" };
         format!("its peak is {}{rising}, but the limit is {present}", count(row.measured))
@@ -116,8 +111,4 @@ fn when(time_s: Option<f64>, scenario: &Scenario) -> String {
     } else {
         format!(" after about {} of such traffic", elapsed(time_s))
     }
-}
-
-pub fn elapsed(time_s: f64) -> String {
-    simulated((time_s * 1e3) as u64)
 }

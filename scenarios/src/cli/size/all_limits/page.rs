@@ -1,9 +1,10 @@
 //! What the HTML report of all limits adds to the terminal: the log, the times of the peaks, and charts.
 
-use super::headline::{by_time_of_excess, elapsed};
-use super::limit::{Limit, find};
+use super::headline::by_time_of_excess;
 use super::row::{HEADINGS, Row};
 use super::study::Runs;
+use crate::cli::size::limit::{Limit, find};
+use crate::cli::size::rise::elapsed;
 use crate::support::sizing::levels::History;
 use groundhog_reports::sizing::{TableReport, TimeChart};
 use groundhog_reports::{count, counted, duration, measurement};

@@ -1,12 +1,13 @@
 //! What a reader must know to act on the table of all limits.
 
 use super::advice::{RECOMMENDED, fillable_bytes, sum_of_shares};
-use super::limit::{DISK, FLOOR, HEADROOM_PERCENT, Limit, STREAMS, Usage, find, with_headroom};
 use super::study::{Runs, Study};
 use crate::cli::size::bottleneck::most_frequent;
+use crate::cli::size::limit::{DISK, FLOOR, HEADROOM_PERCENT, Limit, STREAMS, Usage, find, with_headroom};
 use crate::cli::size::objections::fault_name;
+use crate::cli::size::rise::elapsed;
 use crate::support::sizing::steady_state::{cycle_after_script, has_script};
-use groundhog_reports::{adjustment_lines, count, counted, measurement, simulated};
+use groundhog_reports::{adjustment_lines, count, counted};
 use groundhog_sim::plan::keys::TRAFFIC;
 use groundhog_sim::plan::keys::streams::RELAYS;
 
@@ -14,11 +15,6 @@ impl Study<'_> {
     /// The limits that are in the table with a number.
     fn sized(&self) -> impl Iterator<Item = &Limit> {
         self.limits.iter().filter(|limit| limit.peak() > 0 && limit.missing_key.is_none())
-    }
-
-    /// The runs that show what happens at the recommended values.
-    pub fn runs_at_recommended(&self) -> Option<&Runs> {
-        self.confirmed.as_ref().or(self.measured.as_ref().filter(|_| self.is_self_evident))
     }
 
     pub fn describe_headroom(&self) -> String {
@@ -35,21 +31,16 @@ impl Study<'_> {
     }
 
     pub fn describe_confirmation(&self) -> Option<String> {
-        let Runs { seeds, metrics, .. } = self.runs_at_recommended().filter(|_| self.failures.is_empty())?;
+        let Runs { seeds, metrics, .. } =
+            self.at_recommended.as_ref().filter(|_| self.failures.is_empty())?;
         let faults = if self.has_faults { ", both with and without the faults" } else { "" };
         let mut text = format!(
-            "The peaks are from {} with the limits lifted{faults}. ",
-            counted(self.measured_seeds, "seed")
+            "The peaks are from {} with the limits lifted{faults}. At the recommended values, no limit lost a message \
+             in {} of {}.",
+            counted(self.measured_seeds, "seed"),
+            counted(*seeds, if self.question.confirm_seeds == Some(0) { "seed" } else { "other seed" }),
+            counted(metrics.messages as u64, "message")
         );
-        if self.confirmed.is_some() {
-            let messages = counted(metrics.messages as u64, "message");
-            text += &format!(
-                "At the recommended values, no limit lost a message in {} of {messages}.",
-                counted(*seeds, "other seed")
-            );
-        } else {
-            text += "No run exceeded a recommended value, so none was repeated.";
-        }
         for check in &self.checks {
             text += &format!(" {} is met: {}.", check.requirement.text, check.describe_observed(metrics));
         }
@@ -58,11 +49,8 @@ impl Study<'_> {
 
     pub fn notes(&self) -> Vec<String> {
         let mut notes = Vec::new();
-        if self
-            .limits
-            .iter()
-            .any(|limit| limit.measured > 0 && limit.missing_key == Some(TRAFFIC.senders.path))
-        {
+        let lacks_senders = |limit: &Limit| limit.missing_key == Some(TRAFFIC.senders.path);
+        if self.limits.iter().any(|limit| limit.measured > 0 && lacks_senders(limit)) {
             notes.push(
                 "The log names no senders, so the use of some limits is unknown. Name their column with \
                  traffic.columns=sender=NAME, or set traffic.senders if they all send about equally."
@@ -80,7 +68,7 @@ impl Study<'_> {
             notes.push(format!(
                 "~ marks an estimate. The use was still rising at the end of the log, so that rise was continued for \
                  the lifetime of an entry, until {} after the log's start. A longer log gives a better figure.",
-                simulated((rise.until_s * 1e3) as u64)
+                elapsed(rise.until_s)
             ));
         }
         if self.has_flood {
@@ -108,6 +96,9 @@ impl Study<'_> {
                 {
                     "must also hold all floors and shares at once, or a flood could lock out honest senders."
                 }
+                Usage::Argument(_) => {
+                    "is no key, but an argument. It also has room for a burst and the deferred queue."
+                }
                 Usage::Derived => "must exceed guard.max_age_ms + guard.max_skew_ms.",
                 Usage::Evicts => {
                     "is full, and evicts old entries instead of refusing messages. Size it with --vary."
@@ -121,25 +112,11 @@ impl Study<'_> {
 
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
-        let Some(Runs { metrics, adjustments, .. }) = self.confirmed.as_ref().or(self.measured.as_ref())
-        else {
-            return warnings;
-        };
-        if self.runs_at_recommended().is_none() && self.failures.is_empty() {
-            warnings
-                .push("The recommended values are not confirmed, because --confirm-seeds is 0.".to_owned());
-        }
-        let undelivered = metrics.share("undelivered");
-        if undelivered > 0.0 {
-            let is_mostly_refused = 2.0 * metrics.share("refused") > undelivered;
-            let cause =
-                most_frequent(metrics, if is_mostly_refused { "refused-messages." } else { "losses." });
-            let cause =
-                cause.map(|cause| format!(" The most frequent cause is {cause}.")).unwrap_or_default();
-            warnings.push(format!(
-                "{}% of the messages are still undelivered.{cause}",
-                measurement(100.0 * undelivered)
-            ));
+        let Some(Runs { metrics, adjustments, .. }) = &self.at_recommended else { return warnings };
+        let is_mostly_refused = 2.0 * metrics.share("refused") > metrics.share("undelivered");
+        let cause = most_frequent(metrics, if is_mostly_refused { "refused-messages." } else { "losses." });
+        if let Some(cause) = cause.filter(|_| metrics.share("undelivered") > 0.0) {
+            warnings.push(format!("Messages are still undelivered. The most frequent cause is {cause}."));
         }
         warnings.extend(self.held_back_limits());
         warnings.extend(self.overbooked_table());
@@ -188,7 +165,7 @@ impl Study<'_> {
 
     /// The present floors and shares may already be too many for the largest table.
     fn overbooked_table(&self) -> Option<String> {
-        let shares = sum_of_shares(&self.limits, RECOMMENDED)?;
+        let shares = sum_of_shares(&self.limits)?;
         (shares > find(&self.limits, STREAMS)?.recommended?).then(|| {
             format!(
                 "The present floors and shares add up to {} streams, so a flood through many slots can fill {STREAMS}. \

@@ -1,16 +1,17 @@
 //! Presents all limits on the terminal, and as JSON, CSV and HTML.
 
-use super::limit::{HEADROOM_PERCENT, IDS, Limit, PEERS, STREAMS};
+use super::alternatives::Alternative;
 use super::row::{self, Row};
-use super::study::Study;
+use super::study::{SUBJECT, Study};
 use super::{headline, page};
 use crate::cli::size::assumptions;
 use crate::cli::size::experiment::assignment;
-use crate::cli::size::output::LABEL_WIDTH;
+use crate::cli::size::limit::{HEADROOM_PERCENT, Limit, PEERS, STREAMS, find};
+use crate::cli::size::output::{LABEL_WIDTH, Presentation};
 use crate::runner::exit::with_verdict;
 use crate::support::invocation::current_command_line;
 use crate::support::print::text;
-use crate::support::sizing::metrics::{Metric, Metrics};
+use crate::support::sizing::metrics::Metrics;
 use crate::support::sizing::requirement::can_bind;
 use groundhog_reports::sizing::TableReport;
 use groundhog_reports::{Failure, ReportError, count, csv, labelled, table, write_files};
@@ -34,6 +35,7 @@ pub struct Report {
     limits: Vec<Row>,
     /// `None` after a failure.
     settings: Option<Vec<String>>,
+    alternatives: Vec<Alternative>,
     #[serde(flatten)]
     service: headline::Service,
     memory_bytes: Option<u64>,
@@ -50,7 +52,7 @@ pub struct Report {
     #[serde(skip)]
     page: TableReport,
     #[serde(skip)]
-    pub failures: Vec<Failure>,
+    failures: Vec<Failure>,
 }
 
 impl Report {
@@ -63,31 +65,36 @@ impl Report {
             ..Self::default()
         };
         if let Some(measured) = &study.measured {
-            let metrics = &measured.metrics;
             report.limits = row::all(&study.limits);
             report.answer = headline::describe_limits(&report.limits, &study.scenario);
-            if let Some(runs) = study.runs_at_recommended() {
-                report.service = headline::Service::of(&runs.metrics);
-                report.answer += &report.service.describe();
+            if let Some(runs) = &study.at_recommended {
+                let (service, text) = headline::service(study.at_present.as_ref(), runs);
+                report.service = service;
+                report.answer += &text;
+                let is_invented =
+                    |path| find(&study.limits, path).is_some_and(|table| table.missing_key.is_some());
+                if !is_invented(PEERS) && !is_invented(STREAMS) {
+                    report.memory_bytes = runs.metrics.peak("footprint.memory").filter(|bytes| *bytes > 0);
+                }
+                [report.disk_busy_percent, report.cpu_busy_percent, _] =
+                    UTILISATION.map(|gauge| runs.metrics.peak(gauge));
             }
-            if study.failures.is_empty() {
-                report.settings = Some(study.changes().iter().map(assignment).collect());
+            if let Some(Failure { what, saw, .. }) = study.failures.first() {
+                let cause = if what == SUBJECT { format!(": {saw}") } else { String::new() };
+                report.answer = format!("The recommended values are not confirmed{cause}. {}", report.answer);
             } else {
-                report.answer = format!("These values are not confirmed. {}", report.answer);
+                report.settings = Some(study.changes().iter().map(assignment).collect());
             }
             report.answer += &crate::support::traffic_log::doubts(&measured.scenario);
             report.page = page::new(&report.limits, &study.limits, measured);
-            report.memory_bytes = memory_bytes(&study.limits, metrics);
-            [report.disk_busy_percent, report.cpu_busy_percent, _] =
-                UTILISATION.map(|gauge| peak(metrics, gauge));
             report.headroom = Some(study.describe_headroom());
-            report.assumes = assumptions::describe(&measured.scenario, metrics);
+            report.assumes = assumptions::describe(&measured.scenario, &measured.metrics);
             report.confirmed = study.describe_confirmation();
             report.notes = study.notes();
-            report.notes.extend(describe_unknown_gauges(&study.limits, metrics));
+            report.notes.extend(describe_unknown_gauges(&study.limits, &measured.metrics));
             report.warnings = study.warnings();
         }
-        Self { failures: study.failures, ..report }
+        Self { failures: study.failures, alternatives: study.alternatives, ..report }
     }
 
     /// The labels and texts below the table.
@@ -109,26 +116,30 @@ impl Report {
             Vec::from_iter(optional.into_iter().filter_map(|(label, text)| Some((label, text?))));
         details.extend(self.notes.iter().map(|note| ("note", note.clone())));
         details.extend(self.warnings.iter().map(|warning| (WARNING, warning.clone())));
+        details.extend(self.alternatives.iter().map(|alternative| ("trade", alternative.trade.clone())));
         details
     }
 
     /// The labels and texts that can be pasted, and so are never wrapped.
     fn commands(&self) -> Vec<(&'static str, String)> {
-        let settings = self.settings.as_ref().map(|settings| {
-            if settings.is_empty() {
-                "Keep the present values.".to_owned()
-            } else {
-                format!("--set {}", settings.join(" --set "))
-            }
-        });
-        settings
-            .map(|settings| ("settings", settings))
-            .into_iter()
-            .chain([("repeat", self.repeat.clone())])
-            .collect()
+        let options = |settings: &[String]| match settings {
+            [] => "Keep the present values.".to_owned(),
+            _ => format!("--set {}", settings.join(" --set ")),
+        };
+        let mut commands =
+            Vec::from_iter(self.settings.iter().map(|settings| ("settings", options(settings))));
+        commands.extend(self.alternatives.iter().map(|other| ("alternative", options(&other.settings))));
+        commands.push(("repeat", self.repeat.clone()));
+        commands
+    }
+}
+
+impl Presentation for Report {
+    fn failures(&mut self) -> &mut Vec<Failure> {
+        &mut self.failures
     }
 
-    pub fn details_text(&self) -> String {
+    fn details_text(&self) -> String {
         let mut out = String::new();
         for (label, text) in self.details() {
             out += &labelled(label, &text, LABEL_WIDTH, text::width());
@@ -139,25 +150,28 @@ impl Report {
         out
     }
 
-    pub fn terminal_text(&self) -> String {
+    fn terminal_text(&self) -> String {
         let mut out = text::wrapped(&self.answer, text::width(), 0) + "\n\n";
         if !self.limits.is_empty() {
-            out += &table(&row::HEADINGS, &Vec::from_iter(self.limits.iter().map(Row::cells)), text::width());
-            out.push('\n');
+            // One table of that width would wrap its keys.
+            let mut rows = Vec::from_iter(self.limits.iter().map(Row::cells));
+            let fields = Vec::from_iter(rows.iter_mut().map(|cells| vec![cells[0].clone(), cells.remove(5)]));
+            let [headings @ .., field_heading] = row::HEADINGS;
+            out += &(table(&headings, &rows, text::width()) + "\n");
+            out += &(table(&[headings[0], field_heading], &fields, text::width()) + "\n");
         }
         out + &self.details_text()
     }
 
-    pub fn csv(&self) -> String {
+    fn csv(&self) -> String {
         csv(&row::CSV_HEADINGS, &Vec::from_iter(self.limits.iter().map(Row::csv_cells)))
     }
 
-    pub fn to_json(&self) -> Value {
+    fn to_json(&self) -> Value {
         with_verdict("size-limits", json!(self), &self.failures)
     }
 
-    /// Writes every file of `--out`.
-    pub fn write(&self, folder: &Path) -> Result<(), ReportError> {
+    fn write(&self, folder: &Path) -> Result<(), ReportError> {
         let summary = text::as_json(&self.to_json());
         write_files(folder, &[("summary.json".to_owned(), summary), ("limits.csv".to_owned(), self.csv())])?;
         let mut page = self.page.clone();
@@ -180,35 +194,12 @@ fn describe_unknown_gauges(limits: &[Limit], metrics: &Metrics) -> Vec<String> {
             || IMPLIED_GAUGES.contains(&gauge)
             || limits.iter().any(|limit| limit.gauge() == Some(gauge))
     };
-    let unknown =
-        metrics.gauges().filter(|(gauge, used)| used.most > 0 && can_bind(gauge, &[]) && !is_known(gauge));
-    unknown
-        .map(|(gauge, used)| {
-            format!(
-                "{gauge} reached {} of {}; size its key with --vary.",
-                count(used.most),
-                count(used.limit)
-            )
-        })
-        .collect()
-}
-
-fn peak(metrics: &Metrics, name: &str) -> Option<u64> {
-    match metrics.get(name)? {
-        Metric::Gauge(used) => Some(used.most),
-        Metric::Level(level) => Some(level as u64),
-        _ => None,
+    let mut notes = Vec::new();
+    for (gauge, used) in metrics.gauges() {
+        if used.most > 0 && can_bind(gauge, &[]) && !is_known(gauge) {
+            let [peak, limit] = [used.most, used.limit].map(count);
+            notes.push(format!("{gauge} reached {peak} of {limit}; size its key with --vary."));
+        }
     }
-}
-
-fn memory_bytes(limits: &[Limit], metrics: &Metrics) -> Option<u64> {
-    let table = limits.iter().find(|limit| [PEERS, STREAMS, IDS].contains(&limit.path));
-    if table.is_some_and(|table| table.missing_key.is_some()) {
-        return None;
-    }
-    let entries = table.map_or(0, |table| table.peak().min(table.highest));
-    // The footprint of a store is that at the end of a run, when senders may have been forgotten.
-    let records = peak(metrics, "footprint.records")?;
-    let most_records = records.max(entries).max(peak(metrics, "fullest-store").unwrap_or(0));
-    (peak(metrics, "footprint.memory")? * most_records).checked_div(records)
+    notes
 }

@@ -1,11 +1,11 @@
 //! One row of the table of limits.
 
-use super::limit::{Limit, Usage};
+use crate::cli::size::limit::{Limit, Usage};
 use groundhog_reports::count;
 use serde::Serialize;
 
-pub const HEADINGS: [&str; 5] = ["key", "present", "peak", "needed", "recommended"];
-pub const CSV_HEADINGS: [&str; 6] = ["key", "present", "peak", "needed", "recommended", "basis"];
+pub const HEADINGS: [&str; 6] = ["key", "present", "peak", "needed", "recommended", "engine"];
+pub const CSV_HEADINGS: [&str; 7] = ["key", "present", "peak", "needed", "recommended", "basis", "field"];
 
 const UNKNOWN: &str = "unknown";
 
@@ -25,6 +25,7 @@ pub enum Basis {
 #[derive(Serialize)]
 pub struct Row {
     pub key: &'static str,
+    field: Option<&'static str>,
     pub present: Option<u64>,
     pub peak: u64,
     needed: u64,
@@ -63,6 +64,7 @@ impl Row {
         };
         let mut row = Self {
             key: path,
+            field: limit.field,
             present,
             peak: limit.peak(),
             needed: limit.needed(),
@@ -90,11 +92,6 @@ impl Row {
         row
     }
 
-    /// Whether a run has used more than the present value, or lost messages to it.
-    pub fn is_exceeded(&self) -> bool {
-        self.lost_share > 0.0 || (self.share_used > 0.0 && Some(self.measured) > self.present)
-    }
-
     pub fn cells(&self) -> Vec<String> {
         let limit = |value: Option<u64>| value.map_or_else(|| "unlimited".to_owned(), count);
         let [peak, needed] = [self.peak, self.needed].map(count);
@@ -109,7 +106,8 @@ impl Row {
             Some(_) if self.recommended == self.present => UNKNOWN.to_owned(),
             _ => limit(self.recommended),
         };
-        vec![self.key.to_owned(), limit(self.present), peak, needed, recommended]
+        let field = self.field.unwrap_or("-").to_owned();
+        vec![self.key.to_owned(), limit(self.present), peak, needed, recommended, field]
     }
 
     pub fn csv_cells(&self) -> Vec<String> {
@@ -118,6 +116,7 @@ impl Row {
         let mut cells = vec![self.key.to_owned()];
         cells.extend(values.map(|value| value.map(|value| value.to_string()).unwrap_or_default()));
         cells.extend(serde_json::json!(self.basis).as_str().map(str::to_owned));
+        cells.push(self.field.unwrap_or_default().to_owned());
         cells
     }
 }

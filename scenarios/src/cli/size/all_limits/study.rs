@@ -1,16 +1,19 @@
 //! Runs the seeds that measure and confirm all limits of a scenario.
 
-use super::limit::{Driver, Limit, Usage};
+use super::alternatives::Alternative;
 use super::variant::{self, Variant};
-use super::{advice, refill, rise, ungauged};
-use crate::cli::size::Arguments;
+use super::{advice, refill, ungauged};
 use crate::cli::size::confirmation::has_traffic;
-use crate::cli::size::experiment::{scenario_of, unchecked_target_with};
+use crate::cli::size::ending::Ending;
+use crate::cli::size::experiment::{scenario_of, target_with};
+use crate::cli::size::limit::{Driver, Limit, Usage, find};
 use crate::cli::size::long_run::{self, Length, Stretch};
-use crate::cli::size::runs::{Runner, out_of_time_failure, run_command};
+use crate::cli::size::runs::{Runner, out_of_time_failure, require_options, run_command};
 use crate::cli::size::sampling::Randomness;
 use crate::cli::size::trials::ran_to_end;
+use crate::cli::size::{Arguments, rise};
 use crate::runner::options::check_seed_range;
+use crate::support::invocation::current_command_line;
 use crate::support::scenario_file::Setting;
 use crate::support::scenario_file::question::Question;
 use crate::support::sizing::levels::Series;
@@ -37,6 +40,9 @@ const SEEDS_WITHOUT_TRAFFIC: u64 = 8;
 /// The seeds of a failed confirmation are measured too, and further seeds confirm the result.
 const MAX_CONFIRMATIONS: u64 = 3;
 
+/// What a failure is about, unless a run has failed.
+pub const SUBJECT: &str = "limits";
+
 /// The pooled results of some seeds with the same settings.
 pub struct Runs {
     pub scenario: Scenario,
@@ -45,7 +51,9 @@ pub struct Runs {
     /// The time series of each seed.
     pub series: Vec<Series>,
     pub adjustments: Vec<Adjustment>,
-    /// The `run` command that repeats them.
+    /// Set only by [`Study::run_settled`].
+    pub ending: Ending,
+    /// The command that repeats them.
     pub repeat: String,
 }
 
@@ -63,7 +71,7 @@ impl From<CallError> for Stop {
 pub struct Study<'a> {
     pub name: &'a str,
     arguments: &'a Arguments,
-    question: &'a Question,
+    pub question: &'a Question,
     /// The scenario as it was given.
     pub scenario: Scenario,
     randomness: Randomness,
@@ -74,10 +82,12 @@ pub struct Study<'a> {
     pub has_faults: bool,
     pub measured_seeds: u64,
     pub measured: Option<Runs>,
-    /// Other seeds at the recommended values.
-    pub confirmed: Option<Runs>,
-    /// Whether the measurement stayed below every recommended value, so that it stands for a run at those.
-    pub is_self_evident: bool,
+    /// The seeds that judge each set of values.
+    last_seeds: Range<u64>,
+    pub at_recommended: Option<Runs>,
+    /// `None` if no limit is raised.
+    pub at_present: Option<Runs>,
+    pub alternatives: Vec<Alternative>,
     /// The user's requirements, once a run has shown their metrics.
     pub checks: Vec<Check>,
     pub failures: Vec<Failure>,
@@ -100,8 +110,10 @@ impl<'a> Study<'a> {
             has_faults: false,
             measured_seeds: 0,
             measured: None,
-            confirmed: None,
-            is_self_evident: false,
+            last_seeds: 0..0,
+            at_recommended: None,
+            at_present: None,
+            alternatives: Vec::new(),
             checks: Vec::new(),
             failures: Vec::new(),
         };
@@ -147,13 +159,12 @@ impl<'a> Study<'a> {
     }
 
     /// Fails only for invalid input. Anything else that goes wrong is added to `failures`.
-    pub fn run(&mut self, runner: &Runner<'_>) -> Result<()> {
+    pub fn run(mut self, runner: &Runner<'_>) -> Result<Self> {
         match self.measure_and_confirm(runner) {
-            Ok(()) => {}
-            Err(Stop::Failed(failures)) => self.failures = failures,
-            Err(Stop::Invalid(error)) => return Err(error),
+            Ok(()) => Ok(self),
+            Err(Stop::Failed(failures)) => Ok(Self { failures, ..self }),
+            Err(Stop::Invalid(error)) => Err(error),
         }
-        Ok(())
     }
 
     /// The settings that apply the recommended values.
@@ -170,58 +181,69 @@ impl<'a> Study<'a> {
         self.limits.iter().filter_map(Limit::while_measuring).collect()
     }
 
-    /// Whether the load is a log with so many messages that its peaks hardly differ between seeds.
-    fn has_large_log(&self) -> bool {
-        Log::of(&self.scenario)
-            .is_some_and(|log| scaled(&self.scenario, log.messages) as f64 >= LARGE_RUN_MESSAGES)
-    }
-
     fn measure_and_confirm(&mut self, runner: &Runner<'_>) -> Result<(), Stop> {
+        // The peaks of a large log hardly differ between seeds.
+        let logged = Log::of(&self.scenario).map_or(0, |log| scaled(&self.scenario, log.messages));
         let default_seeds = match (has_traffic(&self.scenario), self.randomness.is_random()) {
-            (true, true) if !self.has_large_log() => SEEDS_WITH_TRAFFIC,
+            (true, true) if (logged as f64) < LARGE_RUN_MESSAGES => SEEDS_WITH_TRAFFIC,
             (true, _) => 1,
             (false, _) => SEEDS_WITHOUT_TRAFFIC,
         };
-        let mut seeds = 0..self.question.seeds.map_or(default_seeds, u64::from);
-        let confirm_seeds = self.question.confirm_seeds.map_or(seeds.end, u64::from);
-        check_seed_range(self.arguments.from, seeds.end + MAX_CONFIRMATIONS * confirm_seeds)?;
+        self.last_seeds = 0..self.question.seeds.map_or(default_seeds, u64::from);
+        let confirm_seeds = self.question.confirm_seeds.map_or(self.last_seeds.end, u64::from);
+        check_seed_range(self.arguments.from, self.last_seeds.end + MAX_CONFIRMATIONS * confirm_seeds)?;
         self.prepare(runner)?;
-        self.measure(runner, seeds.clone())?;
-        if Load::of(&self.scenario).is_log() {
-            self.time_exceeded_rates(runner)?;
+        let mut shortage = None;
+        for _ in 0..MAX_CONFIRMATIONS {
+            self.measure(runner, self.last_seeds.clone())?;
+            if confirm_seeds > 0 {
+                self.last_seeds = self.last_seeds.end..self.last_seeds.end + confirm_seeds;
+            }
+            let runs = self.run_settled(runner, &self.changes(), "the recommended values")?;
+            shortage = self.shortage(&runs.metrics);
+            self.at_recommended = Some(runs);
+            if shortage.is_none() || confirm_seeds == 0 {
+                break;
+            }
         }
-        self.is_self_evident = !self.limits.iter().any(is_short);
-        if confirm_seeds == 0 || (self.question.confirm_seeds.is_none() && !self.needs_confirmation()) {
-            return self.check_losses(self.measured.as_ref().expect("the peaks were measured"));
-        }
-        let mut confirmations = 0;
-        loop {
-            seeds = seeds.end..seeds.end + confirm_seeds;
-            runner.progress.describe("confirming the recommended values".to_owned());
-            let runs = self.run_seeds(runner, &self.changes(), seeds.clone(), Variant::AsPlanned)?;
-            confirmations += 1;
-            let result = match self.shortage(&runs.metrics) {
-                None => self.check_losses(&runs).and_then(|()| self.check_service(&runs)),
-                Some(shortage) if confirmations == MAX_CONFIRMATIONS => {
-                    let cause =
-                        format!("{shortage} at the recommended values; raise --seeds, or search with --vary");
-                    Err(failure(Exit::Slow, &cause, &runs))
-                }
-                Some(_) => {
-                    self.is_self_evident = false;
-                    self.measure(runner, seeds.clone())?;
-                    continue;
-                }
-            };
-            self.confirmed = Some(runs);
-            return result;
+        self.try_present_values(runner)?;
+        self.try_alternatives(runner)?;
+        let runs = self.at_recommended.as_ref().expect("the loop has run");
+        let shortage = shortage.map(|shortage| {
+            format!("{shortage} at the recommended values; raise --seeds, or search with --vary")
+        });
+        match self.shortfall(runs).or(shortage) {
+            Some(cause) => Err(failure(Exit::Slow, &cause, runs)),
+            None => self.check_peaks(self.measured.as_ref().expect("the loop has run")),
         }
     }
 
-    /// Whether a run at the recommended values could show something new.
-    fn needs_confirmation(&self) -> bool {
-        let seeds_differ = !self.has_large_log() || self.has_faults;
-        !self.is_self_evident || (seeds_differ && self.limits.iter().any(Limit::is_raised))
+    /// Runs exactly these settings, and raises the metrics to their settled levels.
+    pub fn run_settled(&self, runner: &Runner<'_>, settings: &[Setting], title: &str) -> Result<Runs, Stop> {
+        runner.progress.describe(format!("testing {title}"));
+        let mut runs = self.run_seeds(runner, settings, self.last_seeds.clone(), Variant::AsPlanned)?;
+        let misses = |metrics: &Metrics| self.checks.iter().filter(|check| !check.holds(metrics)).count();
+        let measured_misses = misses(&runs.metrics);
+        runs.ending = Ending::settle(&runs.scenario, &mut runs.metrics, &runs.series);
+        if runs.ending.overflow.is_some() || misses(&runs.metrics) > measured_misses {
+            // `run` would end before it shows that.
+            runs.repeat = current_command_line();
+        }
+        Ok(runs)
+    }
+
+    /// This also shows when an exceeded rate limit first refuses, because all other runs use a higher rate.
+    fn try_present_values(&mut self, runner: &Runner<'_>) -> Result<(), Stop> {
+        if self.limits.iter().any(Limit::is_raised) {
+            let runs = self.run_settled(runner, &[], "the present values")?;
+            for rate in self.limits.iter_mut().filter(|limit| matches!(limit.usage, Usage::Refill(_))) {
+                if Some(rate.measured) > rate.present {
+                    rate.first_loss_s = ungauged::first_loss_s(rate, &runs);
+                }
+            }
+            self.at_present = Some(runs);
+        }
+        Ok(())
     }
 
     /// Sizes the refill rates, on which the use of burst allowances depends, and chooses the length of the runs.
@@ -236,7 +258,7 @@ impl<'a> Study<'a> {
         }
         for limit in &mut self.limits {
             if let Usage::Refill(tokens) = limit.usage {
-                let mean_rate = refill::mean_rate(tokens, &load);
+                let mean_rate = refill::rate(tokens, &load, u64::MAX);
                 limit.mean_rate = Some(mean_rate);
                 limit.measured = mean_rate.ceil() as u64;
             }
@@ -263,7 +285,7 @@ impl<'a> Study<'a> {
         match steady_state::uncovered_cycles(scenario_of(&target), &checks, &Metrics::default()) {
             Some(doubt) => {
                 let cause = format!("the runs would be too short to reach steady state: {doubt}");
-                Err(Stop::Failed(vec![Failure::new(Exit::NothingChecked, "limits", cause)]))
+                Err(Stop::Failed(vec![Failure::new(Exit::NothingChecked, SUBJECT, cause)]))
             }
             None => Ok(()),
         }
@@ -289,9 +311,8 @@ impl<'a> Study<'a> {
         advice::recommend(&mut self.limits, &self.scenario);
         self.measured_seeds += runs.seeds;
         self.checks = self.resolve_requirements(&runs.metrics)?;
-        let result = self.check_service(&runs).and_then(|()| self.check_peaks(&runs));
         self.measured = Some(runs);
-        result
+        Ok(())
     }
 
     /// Sizes the limits that confine a flood in runs without it.
@@ -346,34 +367,34 @@ impl<'a> Study<'a> {
         Ok(checks)
     }
 
-    /// Fails if the nodes do not serve the load, whatever their limits are.
-    fn check_service(&self, runs: &Runs) -> Result<(), Stop> {
-        let metrics = &runs.metrics;
-        let cause = if metrics.delivers_nothing() {
-            "nothing is delivered".to_owned()
-        } else if metrics.is_overloaded {
-            "the backlog keeps growing: the machine or its links cannot carry this load".to_owned()
-        } else if let Some(missed) = self.checks.iter().find(|check| !check.holds(metrics)) {
-            format!("{} is missed: {}", missed.requirement.text, missed.describe_observed(metrics))
-        } else {
-            return Ok(());
-        };
-        Err(failure(Exit::Slow, &cause, runs))
-    }
-
-    /// Fails if a limit has lost messages.
-    fn check_losses(&self, runs: &Runs) -> Result<(), Stop> {
-        let losing = self.limits.iter().filter(|limit| limit.losses(&runs.metrics) > 0.0);
+    /// Why the values of settled runs do not serve the load, with a remedy.
+    pub fn shortfall(&self, Runs { metrics, ending, .. }: &Runs) -> Option<String> {
+        let mut causes = ending.symptoms();
+        let losing = self.limits.iter().filter(|limit| limit.losses(metrics) > 0.0);
         // Several limits can refuse for the same reason. A floor refuses only once the pool has.
-        let Some(limit) = losing.max_by_key(|limit| is_short(limit)) else { return Ok(()) };
-        let remedy = match (limit.missing_key, limit.usage) {
-            (Some(key), _) => format!("set {key} to size it"),
-            (None, Usage::Fixed(_)) => "no key changes it, so lower the load or the faults".to_owned(),
-            (None, _) => "no safe value prevents that, so lower the load or the faults".to_owned(),
+        let losing = losing.max_by_key(|limit| is_short(limit));
+        if let Some(limit) = losing {
+            let percent = measurement(100.0 * limit.losses(metrics));
+            causes.insert(0, format!("{} still loses {percent}% of the messages", limit.path));
+        }
+        for check in self.checks.iter().filter(|check| !check.holds(metrics)) {
+            causes.push(format!(
+                "{} is missed: {}",
+                check.requirement.text,
+                check.describe_observed(metrics)
+            ));
+        }
+        let remedy = match losing.or_else(|| find(&self.limits, ending.overflow?.key)) {
+            Some(Limit { missing_key: Some(key), .. }) => format!("; set {key} to size it"),
+            Some(Limit { usage: Usage::Fixed(_), .. }) => {
+                "; no key changes it, so lower the load or the faults".into()
+            }
+            Some(_) if !self.alternatives.is_empty() => "; the alternative prevents that".into(),
+            Some(_) => "; no tested value prevents that, so lower the load or the faults".into(),
+            None if ending.is_overloaded => "; the machine or its links cannot carry this load".into(),
+            None => String::new(),
         };
-        let percent = measurement(100.0 * limit.losses(&runs.metrics));
-        let cause = format!("{} still loses {percent}% of the messages; {remedy}", limit.path);
-        Err(failure(Exit::Slow, &cause, runs))
+        (!causes.is_empty()).then(|| causes.join(", and ") + &remedy)
     }
 
     /// Fails if the real peaks may be higher than those of these runs.
@@ -407,9 +428,9 @@ impl<'a> Study<'a> {
     }
 
     fn target(&self, limits: &[Setting]) -> Result<Target> {
-        // A check would generate the plan once more, which is slow for a large log. A run reports an invalid one.
+        // A run reports an invalid plan.
         let settings = [limits, &self.lengths].concat();
-        let target = unchecked_target_with(self.name, &self.arguments.plan_options, &settings)?;
+        let target = target_with(self.name, &self.arguments.plan_options, &settings, None)?;
         let names_recovery = self.question.require.iter().any(Requirement::names_recovery);
         let confirmed_kinds = Requirement::kinds_to_confirm(&self.question.require);
         let scoped_metrics = Requirement::scoped_metrics(&self.question.require);
@@ -451,19 +472,22 @@ impl<'a> Study<'a> {
             return Err(Stop::Failed(failures));
         }
         let seeds = pooled.totals.seeds;
+        let options =
+            format!(" --from {first_seed} --seeds {seeds}{}", require_options(&self.question.require));
         Ok(Runs {
             scenario: scenario_of(&target).clone(),
             seeds,
             metrics: pooled.metrics(),
             series,
             adjustments: pooled.totals.adjustments(),
-            repeat: run_command(self.name, &settings, &format!(" --from {first_seed} --seeds {seeds}")),
+            ending: Ending::default(),
+            repeat: run_command(self.name, &settings, &options),
         })
     }
 }
 
 fn failure(exit: Exit, cause: &str, runs: &Runs) -> Stop {
-    Stop::Failed(vec![Failure::new(exit, "limits", cause).repeat(&runs.repeat)])
+    Stop::Failed(vec![Failure::new(exit, SUBJECT, cause).repeat(&runs.repeat)])
 }
 
 /// Whether the measured load exceeds the recommended value.

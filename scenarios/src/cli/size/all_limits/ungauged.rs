@@ -1,12 +1,11 @@
 //! Sizes the limits that have no gauge, such as lifetimes, by the messages that they lose.
 
 use super::advice;
-use super::limit::{DORMANT_PEERS, Limit, PEERS, SEEN_TABLE, Usage, find, with_headroom};
 use super::study::{Runs, Stop, Study};
 use super::variant::Variant;
-use crate::cli::size::other_limit::reasons_of;
+use crate::cli::size::limit::{DORMANT_PEERS, Limit, PEERS, SEEN_TABLE, Usage, find, with_headroom};
 use crate::cli::size::runs::Runner;
-use crate::support::sizing::metrics::{Metric, Metrics};
+use crate::support::sizing::metrics::Metrics;
 use groundhog_sim::traffic::log::{Log, scaled};
 use std::ops::Range;
 
@@ -88,23 +87,6 @@ impl Study<'_> {
         Ok(Some(values[lossless]))
     }
 
-    /// Finds when each exceeded rate limit first refuses a message of a log. The other runs use a higher rate.
-    pub fn time_exceeded_rates(&mut self, runner: &Runner<'_>) -> Result<(), Stop> {
-        for index in 0..self.limits.len() {
-            let rate = &self.limits[index];
-            if !matches!(rate.usage, Usage::Refill(_)) || Some(rate.measured) <= rate.present {
-                continue;
-            }
-            runner.progress.describe(format!("trying the present {}", rate.path));
-            let mut settings = self.lifted();
-            // A rate and its burst refuse for the same reason.
-            settings.retain(|setting| reasons_of(&setting.key).ne(reasons_of(rate.path)));
-            let runs = self.run_seeds(runner, &settings, 0..1, Variant::Calm)?;
-            self.limits[index].first_loss_s = first_loss_s(rate, &runs);
-        }
-        Ok(())
-    }
-
     /// Marks the tables that have evicted entries, by giving them a peak.
     pub fn note_evictions(&mut self, metrics: &Metrics) {
         let senders = Log::of(&self.scenario).and_then(|log| log.senders);
@@ -112,9 +94,9 @@ impl Study<'_> {
         let idle_senders =
             senders.saturating_sub(find(&self.limits, PEERS).map_or(0, |peers| peers.measured));
         for limit in &mut self.limits {
-            let entries = match (limit.path, metrics.get("seen-table")) {
-                (DORMANT_PEERS, _) => idle_senders,
-                (SEEN_TABLE, Some(Metric::Gauge(used))) => used.most,
+            let entries = match limit.path {
+                DORMANT_PEERS => idle_senders,
+                SEEN_TABLE => metrics.peak("seen-table").unwrap_or(0),
                 _ => continue,
             };
             if Some(entries) >= limit.present {
@@ -135,7 +117,7 @@ fn note_losses(limit: &mut Limit, runs: &Runs) {
 }
 
 /// The time of the first refusal, if `limit` is behind all of them.
-fn first_loss_s(limit: &Limit, runs: &Runs) -> Option<f64> {
+pub fn first_loss_s(limit: &Limit, runs: &Runs) -> Option<f64> {
     if limit.losses(&runs.metrics) < runs.metrics.share("refused") {
         return None;
     }

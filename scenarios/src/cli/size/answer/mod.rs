@@ -140,12 +140,17 @@ impl Answer {
             notes: Vec::new(),
             warnings: Vec::new(),
         };
+        // An answer that is withheld has nothing to confirm or to warn about.
+        let mut vouched = finding.filter(|_| status != Status::Inconclusive);
         if let Some((boundary, partial)) = safe_so_far.zip(search.partial_finding.as_ref()) {
             answer.interval = Some(analysis.partial_interval(boundary, partial));
-            answer.confirmation = analysis.confirmation(Some(boundary));
-            answer.proof = analysis.proof(&[boundary.good]);
-            answer.notes = analysis.notes(partial);
-            answer.warnings = analysis.warnings(partial);
+            vouched = Some(partial);
+        }
+        if let Some(finding) = vouched {
+            answer.confirmation = analysis.confirmation(boundary.or(safe_so_far));
+            answer.proof = analysis.proof(&finding.decisive().answer_values());
+            answer.notes = analysis.notes(finding);
+            answer.warnings = analysis.warnings(finding);
         }
         if status == Status::Stopped
             && let Some(Estimate { value, gauge }) = &search.estimate
@@ -154,15 +159,6 @@ impl Answer {
         {
             let value = analysis.readable(*value);
             answer.notes.push(format!("The gauge {gauge} suggests {value}. That is only an estimate."));
-        }
-        // An answer that is withheld has nothing to confirm or to warn about.
-        if let Some(finding) = finding
-            && status != Status::Inconclusive
-        {
-            answer.confirmation = analysis.confirmation(boundary);
-            answer.proof = analysis.proof(&finding.decisive().answer_values());
-            answer.notes = analysis.notes(finding);
-            answer.warnings = analysis.warnings(finding);
         }
         answer
     }
@@ -225,12 +221,7 @@ impl Analysis<'_> {
         match (status, boundary) {
             (Status::Stopped, _) => "the search was stopped before it had an answer.".to_owned(),
             (Status::Measured, _) => format!("the table has the measurements for each {key}."),
-            (_, Some(Boundary { good, bad })) => {
-                let extreme = if good < bad { "highest" } else { "lowest" };
-                let bad_outcome = if self.certainly_fails(bad) { "fails" } else { "may fail" };
-                let [good, bad] = [good, bad].map(|value| self.readable(value));
-                format!("the {extreme} {listed}{key} that meets {required} is {good}; {bad} {bad_outcome}.")
-            }
+            (_, Some(boundary)) => self.describe_boundary(boundary, listed),
             (Status::AllPass, _) => format!("every tested {key} {values} meets {required}: {UNBRACKETED}."),
             _ => format!("no tested {key} {values} {}.", self.why_none_passes(&required)),
         }
@@ -238,12 +229,18 @@ impl Analysis<'_> {
 
     /// The end of the sentence for a search in which no value passed.
     fn why_none_passes(&self, required: &str) -> String {
+        let lost_share = |trial: &Trial| trial.ending.overflow.map_or(0.0, |overflow| overflow.lost_share);
+        let fails_later = |trial: &&Trial| lost_share(trial) > 0.0 || trial.missing_headroom.is_some();
+        let passing_so_far =
+            self.trials.iter().filter(|trial| trial.meets_requirements()).filter(fails_later);
+        if let Some(best) =
+            passing_so_far.min_by(|left, right| lost_share(left).total_cmp(&lost_share(right)))
+        {
+            let symptoms = bottleneck::symptoms(best, self.checks).join(" and ");
+            return format!("keeps meeting {required}: at {}, {symptoms}", self.readable(best.value));
+        }
         if let Some(limit) = other_limit::find(self.experiment.varied.path(), self.checks, self.search) {
-            return format!(
-                "meets {required}: another limit binds, {} ({})",
-                limit.names.join(" or "),
-                limit.reason
-            );
+            return format!("meets {required}: another limit binds, {limit}");
         }
         let is_unproven = |trial: &Trial| {
             trial.verdict() == Verdict::Unsure && self.checks.iter().all(|check| check.holds(&trial.metrics))
@@ -268,9 +265,26 @@ impl Analysis<'_> {
         format!("set {}={duration_ms}", TRAFFIC.duration_ms.path)
     }
 
-    /// Whether the answer may say that `value` "fails" instead of "may fail".
-    fn certainly_fails(&self, value: i64) -> bool {
-        self.last_trial(value).verdict() == Verdict::Fail
+    /// `listed` is a word for the values of a list, and ends with a space.
+    fn describe_boundary(&self, Boundary { good, bad }: Boundary, listed: &str) -> String {
+        let key = self.experiment.varied.path();
+        let extreme = if good < bad { "highest" } else { "lowest" };
+        let good = self.readable(good);
+        format!(
+            "the {extreme} {listed}{key} that meets {} is {good}; {}.",
+            self.requirements(),
+            self.describe_bad(bad)
+        )
+    }
+
+    fn describe_bad(&self, value: i64) -> String {
+        let outcome = if self.last_trial(value).verdict() == Verdict::Fail { "fails" } else { "may fail" };
+        format!("{} {outcome}", self.readable(value))
+    }
+
+    /// `LOW to HIGH`, for two values in any order.
+    fn range(&self, one: i64, other: i64) -> String {
+        format!("{} to {}", self.readable(one.min(other)), self.readable(one.max(other)))
     }
 
     /// Describes the range in which noise decides the verdict. `None` for a list of values, or an exact
@@ -289,9 +303,7 @@ impl Analysis<'_> {
         let most_seeds = self.trials.iter().filter(is_evidence).map(|trial| trial.seeds).max();
         let seeds = counted(most_seeds.unwrap_or_default(), "seed");
         let interval = match clearly_bad {
-            Some(other) => {
-                format!("{} to {}", self.readable(good.min(other)), self.readable(good.max(other)))
-            }
+            Some(other) => self.range(good, other),
             None => format!("{} to the end of the range", self.readable(good)),
         };
         if !self.checks.iter().any(Check::is_worst_case) {

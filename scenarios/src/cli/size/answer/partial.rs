@@ -40,18 +40,16 @@ impl Analysis<'_> {
     }
 
     pub(super) fn partial_sentence(&self, so_far: SoFar) -> String {
-        let key = self.experiment.varied.path();
-        let required = self.requirements();
-        let Boundary { good, bad } = so_far.bracket;
-        let extreme = if good < bad { "highest" } else { "lowest" };
-        let bad_outcome = if self.certainly_fails(bad) { "fails" } else { "may fail" };
-        let [good, bad] = [good, bad].map(|value| self.readable(value));
         if so_far.safe.is_some() {
             return format!(
-                "the search was stopped early. So far, the {extreme} {key} that meets {required} is {good}; {bad} \
-                 {bad_outcome}."
+                "the search was stopped early. So far, {}",
+                self.describe_boundary(so_far.bracket, "")
             );
         }
+        let key = self.experiment.varied.path();
+        let required = self.requirements();
+        let good = self.readable(so_far.bracket.good);
+        let bad = self.describe_bad(so_far.bracket.bad);
         let confirmed =
             self.search.partial_finding.as_ref().filter(|finding| finding.confirmed.boundary().is_some());
         match confirmed
@@ -60,7 +58,7 @@ impl Analysis<'_> {
             Some(objection) => format!("the search was stopped early, and there is no answer: {objection}."),
             None => format!(
                 "the search was stopped before it had a safe answer. For {key}, {good} met {required} but is not \
-                 confirmed; {bad} {bad_outcome}."
+                 confirmed; {bad}."
             ),
         }
     }
@@ -68,19 +66,12 @@ impl Analysis<'_> {
     /// Describes the interval that a finished search would have narrowed.
     pub(super) fn partial_interval(&self, boundary: Boundary, finding: &Finding) -> String {
         let Boundary { good, bad } = boundary;
+        let range = self.range(good, bad);
         if self.search.is_random() && self.checks.iter().any(Check::is_worst_case) {
-            let [low, high] = [good.min(bad), good.max(bad)].map(|value| self.readable(value));
             let seeds = counted(self.search.passing_trial(good).seeds, "seed");
-            return format!(
-                "{low} to {high}. The answer held in each of {seeds}, but may lack its safety margin."
-            );
+            return format!("{range}. The answer held in each of {seeds}, but may lack its safety margin.");
         }
-        self.interval(boundary, finding.clearly_bad).unwrap_or_else(|| {
-            format!(
-                "{} to {}. The answer is the safe end.",
-                self.readable(good.min(bad)),
-                self.readable(good.max(bad))
-            )
-        })
+        self.interval(boundary, finding.clearly_bad)
+            .unwrap_or(format!("{range}. The answer is the safe end."))
     }
 }

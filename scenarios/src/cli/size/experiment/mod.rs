@@ -128,11 +128,6 @@ impl<'a> Experiment<'a> {
         })
     }
 
-    /// The `--by` settings of each search.
-    pub fn by_combinations(&self) -> Vec<Vec<Setting>> {
-        by_combinations(&self.by)
-    }
-
     /// The scenario with the settings of one trial.
     pub fn target(&self, settings: &[Setting]) -> Result<Target> {
         let mut settings = settings.to_vec();
@@ -141,7 +136,7 @@ impl<'a> Experiment<'a> {
         }
         let names_recovery = self.requirements.iter().any(Requirement::names_recovery)
             || self.show.iter().any(Selector::is_recovery);
-        let target = target_with(self.name, self.plan_options, &settings, self.first_seed)?;
+        let target = target_with(self.name, self.plan_options, &settings, Some(self.first_seed))?;
         let confirmed_kinds = Requirement::kinds_to_confirm(&self.requirements);
         let mut scoped_metrics = Requirement::scoped_metrics(&self.requirements);
         scoped_metrics.extend(self.show.iter().filter_map(|metric| metric.scoped.clone()));
@@ -211,7 +206,7 @@ fn read_values(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) -> R
         values.clear();
         for setting in vary.settings() {
             let settings: Vec<Setting> = by_settings.iter().cloned().chain([setting]).collect();
-            let target = target_with(name, &arguments.plan_options, &settings, arguments.from)?;
+            let target = target_with(name, &arguments.plan_options, &settings, Some(arguments.from))?;
             let (key, value) = VariedKey::read(scenario_of(&target), &vary.key).ok_or_else(|| {
                 format!("--vary {}: expected a numeric key and numbers; --by takes any key", vary.key)
             })?;
@@ -233,7 +228,7 @@ fn read_values(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) -> R
 fn refusal_bound(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) -> Result<Option<Requirement>> {
     // Any trial will do, so take the first value of each axis.
     let settings: Vec<Setting> = by.iter().chain([vary]).flat_map(|axis| axis.settings().take(1)).collect();
-    let target = target_with(name, &arguments.plan_options, &settings, arguments.from)?;
+    let target = target_with(name, &arguments.plan_options, &settings, Some(arguments.from))?;
     let scenario = scenario_of(&target);
     let Some(key) = key_of(scenario, REFUSAL_BOUND) else { return Ok(None) };
     let is_an_axis = settings.iter().any(|setting| setting.key == REFUSAL_BOUND);
@@ -251,42 +246,25 @@ fn refusal_bound(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) ->
 }
 
 /// Every combination of the values of `by`. The last key changes fastest.
-fn by_combinations(by: &[Axis]) -> Vec<Vec<Setting>> {
+pub fn by_combinations(by: &[Axis]) -> Vec<Vec<Setting>> {
     let Some((last, others)) = by.split_last() else { return vec![Vec::new()] };
-    let mut combinations = Vec::new();
-    for prefix in by_combinations(others) {
-        for setting in last.settings() {
-            let mut combination = prefix.clone();
-            combination.push(setting);
-            combinations.push(combination);
-        }
-    }
-    combinations
+    let extend =
+        |prefix: Vec<Setting>| last.settings().map(move |setting| [&prefix[..], &[setting]].concat());
+    by_combinations(others).into_iter().flat_map(extend).collect()
 }
 
-/// Loads the scenario `name` with `settings` in addition to those of the command line.
+/// Loads the scenario `name` with `settings` in addition to those of the command line. With a `seed`, it also checks
+/// that plan, which is slow for a large log.
 pub fn target_with(
     name: &str,
-    plan_options: &PlanOptions,
+    options: &PlanOptions,
     settings: &[Setting],
-    seed: u64,
+    seed: Option<u64>,
 ) -> Result<Target> {
-    load_with(plan_options, settings, |options| options.target(name, seed))
-}
-
-/// Like [`target_with`], without generating a plan to check it.
-pub fn unchecked_target_with(name: &str, plan_options: &PlanOptions, settings: &[Setting]) -> Result<Target> {
-    load_with(plan_options, settings, |options| options.unchecked_target(name))
-}
-
-fn load_with(
-    plan_options: &PlanOptions,
-    settings: &[Setting],
-    load: impl FnOnce(&PlanOptions) -> Result<Target>,
-) -> Result<Target> {
-    let mut plan_options = plan_options.clone();
-    plan_options.set.extend_from_slice(settings);
-    load(&plan_options).map_err(|error| format!("trial with {}: {error}", assignments(settings)).into())
+    let mut options = options.clone();
+    options.set.extend_from_slice(settings);
+    let target = seed.map_or_else(|| options.unchecked_target(name), |seed| options.target(name, seed));
+    target.map_err(|error| format!("trial with {}: {error}", assignments(settings)).into())
 }
 
 /// The scenario of a trial. Every trial sets the varied key, and a fixed plan fails to load with any setting,

@@ -1,6 +1,6 @@
 //! Narrows the range of a search to the values that the simulator can run.
 
-use super::{VariedKey, scenario_of, target_with, unchecked_target_with};
+use super::{VariedKey, scenario_of, target_with};
 use crate::cli::size::Arguments;
 use crate::support::Result;
 use crate::support::scenario_file::Setting;
@@ -26,7 +26,7 @@ pub fn runnable_part(
 ) -> Option<(VariedKey, NarrowedRange)> {
     let options = &arguments.plan_options;
     let load = |by: &[Setting], varied: Option<Setting>| {
-        unchecked_target_with(name, options, &[by, varied.as_slice()].concat())
+        target_with(name, options, &[by, varied.as_slice()].concat(), None)
     };
     let by = combinations.first()?;
     let loaded = vary.settings().map(Some).chain([None]).find_map(|varied| load(by, varied).ok())?;
@@ -34,27 +34,23 @@ pub fn runnable_part(
     let [low, high] = &vary.values[..] else { return None };
     let requested = [parse(varied, low)?, parse(varied, high)?];
 
-    let loads =
-        |value| combinations.iter().try_for_each(|by| load(by, Some(varied.setting(value))).map(drop));
-    let has_valid_plan = |value| -> Result<()> {
+    let check = |value, seed| -> Result<()> {
         let settings = |by: &Vec<Setting>| [by, &[varied.setting(value)][..]].concat();
-        combinations
-            .iter()
-            .try_for_each(|by| target_with(name, options, &settings(by), arguments.from).map(drop))
+        combinations.iter().try_for_each(|by| target_with(name, options, &settings(by), seed).map(drop))
     };
     let mut ends = requested;
     if let VariedKey::Section(key) = varied {
         ends = ends.map(|end| end.clamp(*key.range.start(), *key.range.end()));
     }
     // Most limits show in the settings alone, which is much cheaper than generating the plans.
-    for check in [&loads as &dyn Fn(i64) -> Result<()>, &has_valid_plan] {
-        let is_valid = |value| check(value).is_ok();
+    for seed in [None, Some(arguments.from)] {
+        let is_valid = |value| check(value, seed).is_ok();
         let valid = ends.into_iter().find(|end| is_valid(*end))?;
         ends = ends.map(|end| if end == valid { end } else { furthest(valid, end, is_valid) });
     }
     let (end, excluded) = ends.into_iter().zip(requested).rfind(|(end, requested)| end != requested)?;
     let next = if excluded > end { end + 1 } else { end - 1 };
-    let reason = format!("the simulator cannot run the rest: {}", has_valid_plan(next).err()?);
+    let reason = format!("the simulator cannot run the rest: {}", check(next, Some(arguments.from)).err()?);
     (ends[0] < ends[1]).then_some((varied, NarrowedRange { ends, reason }))
 }
 

@@ -72,7 +72,7 @@ fn use_of(trial: &Trial, gauge: &str) -> Option<LimitUse> {
 fn room(trial: &Trial, gauge: &str, allowed_percent: f64) -> Option<u128> {
     let LimitUse { most, limit } = use_of(trial, gauge).filter(|used| used.most < used.limit)?;
     let quantile =
-        if allowed_percent > 0.0 { trial.levels.exceeded_by(gauge, allowed_percent) } else { None };
+        if allowed_percent > 0.0 { trial.series[0].exceeded_by(gauge, allowed_percent) } else { None };
     Some(limit.saturating_sub(quantile.unwrap_or(most)).into())
 }
 

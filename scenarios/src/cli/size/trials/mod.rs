@@ -11,13 +11,14 @@ mod simulation;
 pub use estimate::Estimate;
 pub use simulation::{ran_to_end, run_experiment};
 
+use super::ending::Ending;
 use super::experiment::{Experiment, NarrowedRange};
 use super::sampling::Randomness;
 use crate::support::Result;
 use crate::support::scenario_file::Setting;
 use crate::support::sizing::column::{Column, Selector};
 use crate::support::sizing::confidence::Assessment;
-use crate::support::sizing::levels::Levels;
+use crate::support::sizing::levels;
 use crate::support::sizing::metrics::{Metric, Metrics};
 use crate::support::sizing::requirement::{Check, Side};
 use crate::support::sizing::search::{Finding, Phase, Reading};
@@ -63,10 +64,10 @@ pub struct Trial {
     pub stretch_factor: Option<f64>,
     /// Every setting that `size` has added to those of the question.
     pub overrides: Vec<Setting>,
-    /// The metrics of all its seeds together.
+    /// The metrics of all its seeds together. With requirements, they are at their settled levels.
     pub metrics: Metrics,
-    /// The levels of the gauges in its first seed.
-    pub levels: Levels,
+    /// The time series of its first seed, or of each seed of a log.
+    pub series: Vec<levels::Series>,
     /// The verdict on each requirement. After an early end, only the one that caused it fails.
     pub assessments: Vec<Assessment>,
     /// The settings that were not applied as requested.
@@ -75,10 +76,9 @@ pub struct Trial {
     pub violated: Option<&'static str>,
     /// The number of seeds that violated any invariant.
     pub violating_seeds: u64,
-    /// Whether it fails because its backlog kept growing.
-    pub is_overloaded: bool,
-    /// Whether it fails because no message arrived, which meets many requirements.
-    pub delivers_nothing: bool,
+    pub ending: Ending,
+    /// Why it does not pass although its log does, as a clause.
+    pub missing_headroom: Option<String>,
     /// The name of the resource whose relief helps most, if that was tested.
     pub bottleneck: Option<&'static str>,
     /// Whether a larger lane window relieves it, if that was tested.
@@ -127,12 +127,16 @@ impl Trial {
     }
 
     /// Whether it fails whatever its requirements are.
-    const fn is_broken(&self) -> bool {
-        self.violated.is_some() || self.is_overloaded || self.delivers_nothing
+    fn is_broken(&self) -> bool {
+        self.violated.is_some() || !self.ending.symptoms().is_empty()
     }
 
     pub fn passed(&self) -> bool {
-        !self.is_broken() && self.assessments.iter().all(|verdict| verdict.holds)
+        !self.is_broken() && self.missing_headroom.is_none() && self.meets_requirements()
+    }
+
+    pub fn meets_requirements(&self) -> bool {
+        self.assessments.iter().all(|verdict| verdict.holds)
     }
 
     /// Whether it fails by more than noise can explain.
@@ -168,7 +172,8 @@ impl Trial {
     fn reading(&self) -> Option<Reading> {
         let reading =
             self.assessments.iter().filter_map(|assessment| assessment.reading).reduce(Reading::max)?;
-        let is_unexplained = self.verdict() == Verdict::Fail && reading.excess < 0.0;
+        let is_unexplained =
+            (self.verdict() == Verdict::Fail || self.missing_headroom.is_some()) && reading.excess < 0.0;
         (!is_unexplained).then_some(reading)
     }
 }
@@ -238,10 +243,8 @@ impl SearchTrials {
 
     /// Its `--by` values, separated by commas.
     pub fn by_values(&self) -> Option<String> {
-        self.by_settings
-            .iter()
-            .map(|setting| setting.value.clone())
-            .reduce(|all, value| format!("{all},{value}"))
+        let values = Vec::from_iter(self.by_settings.iter().map(|setting| setting.value.as_str()));
+        (!values.is_empty()).then(|| values.join(","))
     }
 
     pub fn is_random(&self) -> bool {

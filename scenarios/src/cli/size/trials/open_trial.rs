@@ -3,9 +3,10 @@
 use super::long_runs::Scales;
 use super::{SearchTrials, Trial};
 use crate::cli::size::confirmation;
+use crate::cli::size::ending::Ending;
 use crate::cli::size::experiment::{Experiment, Values, scenario_of};
 use crate::cli::size::long_run::{self, Length, Stretch};
-use crate::cli::size::runs::{OverTime, run_command};
+use crate::cli::size::runs::{OverTime, require_options, run_command};
 use crate::cli::size::sampling::Randomness;
 use crate::runner::campaign::tally::TargetResults;
 use crate::support::Result;
@@ -14,7 +15,6 @@ use crate::support::scenario_file::Setting;
 use crate::support::sizing::confidence::{Assessment, Method, Sample};
 use crate::support::sizing::early_end;
 use crate::support::sizing::evidence::Looks;
-use crate::support::sizing::levels::Levels;
 use crate::support::sizing::metrics::Metrics;
 use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::Phase;
@@ -115,13 +115,13 @@ impl OpenTrial {
             stretch_factor,
             overrides,
             metrics: Metrics::default(),
-            levels: Levels::default(),
+            series: Vec::new(),
             assessments: Vec::new(),
             adjustments: Vec::new(),
             violated: None,
             violating_seeds: 0,
-            is_overloaded: false,
-            delivers_nothing: false,
+            ending: Ending::default(),
+            missing_headroom: None,
             bottleneck: None,
             waits_for_lane: false,
             repeat: String::new(),
@@ -181,9 +181,10 @@ impl OpenTrial {
         }
     }
 
-    pub fn add_samples(&mut self, checks: &[Check], metrics_of_seed: &Metrics, over_time: OverTime) {
-        if self.samples.iter().all(Vec::is_empty) {
-            self.trial.levels = over_time.levels;
+    pub fn add_samples(&mut self, checks: &[Check], mut metrics_of_seed: Metrics, over_time: OverTime) {
+        Ending::settle(&self.trial.scenario, &mut metrics_of_seed, std::slice::from_ref(&over_time.series));
+        if self.trial.series.is_empty() || Load::of(&self.trial.scenario).is_log() {
+            self.trial.series.push(over_time.series);
         }
         if metrics_of_seed.has_ended_early {
             let decisive = early_end::decisive_check(checks).expect("a requirement has ended the run");
@@ -191,7 +192,7 @@ impl OpenTrial {
             return;
         }
         for (samples, check) in self.samples.iter_mut().zip(checks) {
-            samples.extend(Sample::of(&self.trial.scaled(check), metrics_of_seed, over_time.batches));
+            samples.extend(Sample::of(&self.trial.scaled(check), &metrics_of_seed, over_time.batches));
         }
     }
 
@@ -208,11 +209,22 @@ impl OpenTrial {
         trial.adjustments = totals.adjustments();
         trial.violated = totals.causes.keys().next().copied();
         trial.violating_seeds = totals.causes.values().map(|cause| cause.seeds).sum();
-        trial.is_overloaded = trial.metrics.is_overloaded
-            && checks.iter().any(|check| !OVERLOAD_METRICS.contains(&check.column.name.as_str()));
-        trial.delivers_nothing = !checks.is_empty() && trial.metrics.delivers_nothing();
-        let seed_options = format!("{} --seeds {}", passed_options(&["from"]), trial.seeds);
-        trial.repeat = run_command(experiment.name, &self.settings, &seed_options);
+        if !checks.is_empty() {
+            trial.ending = Ending::settle(&trial.scenario, &mut trial.metrics, &trial.series);
+            trial.ending.is_overloaded &=
+                checks.iter().any(|check| !OVERLOAD_METRICS.contains(&check.column.name.as_str()));
+        }
+        if trial.randomness.is_sample && experiment.options.confirm {
+            trial.missing_headroom =
+                trial.ending.missing_headroom(experiment.varied.path(), checks, &trial.metrics);
+        }
+        // A stretched trial allows a higher total than its requirement states.
+        let unchanged = checks
+            .iter()
+            .filter(|check| trial.scaled(check).requirement.threshold <= check.requirement.threshold);
+        let requirements = require_options(unchanged.map(|check| &check.requirement));
+        let options = format!("{} --seeds {}{requirements}", passed_options(&["from"]), trial.seeds);
+        trial.repeat = run_command(experiment.name, &self.settings, &options);
         // The ordinary trials have shown the undiluted value.
         if trial.is_stretched() {
             return Ok(());
@@ -295,7 +307,7 @@ impl OpenTrial {
         Standing {
             passes: trial.passed(),
             fails_clearly: trial.fails_clearly() && !is_exception,
-            may_pass: is_exception || by_requirements.may_pass,
+            may_pass: is_exception || (by_requirements.may_pass && trial.missing_headroom.is_none()),
             may_fail: is_exception || by_requirements.may_fail,
             ..by_requirements
         }
@@ -303,23 +315,14 @@ impl OpenTrial {
 }
 
 fn workload(trial: &Trial, checks: &[Check]) -> Workload {
+    let assessments = || trial.assessments.iter();
     Workload {
         variation: trial.randomness.variation(),
         messages: trial.messages_per_run(),
-        samples_per_seed: trial
-            .assessments
-            .iter()
-            .map(|assessment| assessment.samples_per_seed)
-            .min()
-            .unwrap_or(1),
+        samples_per_seed: assessments().map(|assessment| assessment.samples_per_seed).min().unwrap_or(1),
         has_worst_case: checks.iter().any(Check::is_worst_case),
         has_mean: !checks.iter().all(Check::is_worst_case),
-        seeds_for_share: trial
-            .assessments
-            .iter()
-            .map(|assessment| assessment.seeds_for_share)
-            .max()
-            .unwrap_or(0),
+        seeds_for_share: assessments().map(|assessment| assessment.seeds_for_share).max().unwrap_or(0),
     }
 }
 

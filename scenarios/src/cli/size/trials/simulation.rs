@@ -10,7 +10,7 @@ use super::open_trial::OpenTrial;
 use super::pace::{Pace, Work};
 use super::{Estimate, Measurements, SearchTrials, Trial};
 use crate::cli::size::confirmation::has_flat_traffic;
-use crate::cli::size::experiment::{Experiment, Values};
+use crate::cli::size::experiment::{Experiment, Values, by_combinations};
 use crate::cli::size::runs::{Runner, out_of_time_failure};
 use crate::cli::size::{long_run, other_limit};
 use crate::runner::campaign::tally::TargetResults;
@@ -35,7 +35,7 @@ const MESSAGES_PER_SENDER: f64 = 4.0;
 /// far.
 pub fn run_experiment(runner: &Runner<'_>, experiment: &Experiment<'_>) -> Result<Measurements> {
     let mut measurements = Measurements::default();
-    let combinations = experiment.by_combinations();
+    let combinations = by_combinations(&experiment.by);
     for (searches_left, by_settings) in (1..=combinations.len()).rev().zip(combinations) {
         let mut simulation = Simulation {
             runner,
@@ -300,7 +300,7 @@ impl Simulation<'_> {
         }
         let checks = &self.measurements.checks;
         for ((trial_index, metrics), over_time) in
-            trial_of_run.into_iter().zip(&metrics_by_run).zip(series_by_run)
+            trial_of_run.into_iter().zip(metrics_by_run).zip(series_by_run)
         {
             open_trials[trial_index].add_samples(checks, metrics, over_time);
         }

@@ -14,6 +14,7 @@ use groundhog_sim::metrics::{
     MET_TRAFFIC, OUTCOMES, QUARTERS, RANGE_PREFIX, RECOVERY, REFUSED_MESSAGES, RISING_GAUGES, Removal,
     SETTING, STEADY_LATENCY, THROUGHPUT, TimeRange, UNDELIVERED_CLASSES, WARMUP, WARMUP_REFUSALS,
 };
+use groundhog_sim::traffic::log::SENDING_NODES;
 use std::collections::BTreeMap;
 
 /// Figures with such an id carry bookkeeping, not measurements.
@@ -112,6 +113,7 @@ impl Metrics {
             is_overloaded: !has_ended_early && keeps_rising(lowest_backlog_by_quarter),
             has_ended_early,
             fault_sizes: totals.fault_sizes(),
+            shares_nodes: totals.adjustments().iter().any(|adjusted| adjusted.key == SENDING_NODES),
             has_admitted_mail: count_in(totals, OUTCOMES, ADMITTED_MAIL) > 0,
             seeds,
             ..Self::default()

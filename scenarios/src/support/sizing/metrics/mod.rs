@@ -67,6 +67,8 @@ pub struct Metrics {
     pub other_outcomes: BTreeMap<String, u64>,
     /// The number of messages behind each latency, including the undelivered ones.
     latency_counts: BTreeMap<String, u64>,
+    /// Whether senders share nodes. Those skip work, such as a first lease, so each latency is a lower bound.
+    pub shares_nodes: bool,
     /// Whether a receiver admitted mail, which is service even if its application never took any.
     has_admitted_mail: bool,
     /// The samples of each percentile, by metric name.
@@ -133,7 +135,16 @@ impl Metrics {
         self.counters.iter().copied()
     }
 
-    fn add(&mut self, name: &str, metric: Metric) {
+    /// The highest level of a gauge or a size.
+    pub fn peak(&self, name: &str) -> Option<u64> {
+        match self.get(name)? {
+            Metric::Gauge(used) => Some(used.most),
+            Metric::Level(level) => Some(level as u64),
+            _ => None,
+        }
+    }
+
+    pub fn add(&mut self, name: &str, metric: Metric) {
         self.by_name.insert(metric_name(name), metric);
     }
 }

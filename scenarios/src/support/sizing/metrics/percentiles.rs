@@ -96,6 +96,9 @@ impl Metrics {
             self.latency_counts.insert(name.clone(), delivered.len() + undelivered);
             if let Some(top) = ns.filter(|ns| ns.is_finite()).map(|ns| ns as u64) {
                 self.ranges.insert(name.clone(), [delivered.lowest_equivalent(top), top]);
+                if self.shares_nodes {
+                    self.lower_bounds.push(name.clone());
+                }
             }
             if !is_max {
                 self.percentiles.insert(

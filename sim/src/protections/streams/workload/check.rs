@@ -1,7 +1,7 @@
 //! Validates the streams-specific parts of a plan: its limits, ring, links, actions and faults. Plans can be
 //! written by hand, so each error names the entry that is wrong and the reason.
 
-use super::acts::ActionContext;
+use super::acts::{Act, ActionContext, ParsedAct};
 use super::fault::ParsedFault;
 use crate::plan::PlanError;
 use crate::plan::check::{MAX_CALENDAR_SPAN_MS, MAX_WAIT_US, SHARE_TOO_HIGH, ensure, ensure_in_range};
@@ -9,6 +9,8 @@ use crate::plan::message_limits::MessageTotal;
 use crate::protections::streams::{
     ChunksPlan, HOP_BUDGET, LinkTemplate, LinksPlan, Plan, ReferencesPlan, RingPlan,
 };
+use crate::sorted::SortedSet;
+use crate::units::NodeId;
 use groundhog_engine::streams::chunks::{CHUNK_DATA_MAX_BYTES, CHUNK_DATA_MIN_BYTES};
 use groundhog_engine::streams::transaction::LIFETIME_MAX_MS;
 
@@ -93,22 +95,45 @@ impl Plan {
         ensure(all_exist && is_strictly_sorted, "ring", problem)
     }
 
-    /// Checks that a node has at most one link to each peer, and a slot for each link.
+    /// Checks that a node has at most one link to each peer, and a slot for each link unless it only relays.
     fn check_slots(&self) -> Result<(), PlanError> {
         // A link with a number above 0 is a further link between the same two nodes.
         let invalid_link = self.links.iter().position(|link| link.a == link.b || link.number > 0);
         let problem = "streams keeps one connection with each peer, and none with itself";
         ensure(invalid_link.is_none(), format_args!("link {}", invalid_link.unwrap_or(0)), problem)?;
         let slots = self.config.slot_limits().slots;
+        let pure_relays = self.pure_relays();
         let mut links_per_node = vec![0; self.nodes.len()];
         for (index, link) in self.links.iter().enumerate() {
             for node in [link.a, link.b] {
                 links_per_node[node.index()] += 1;
                 let problem = format_args!("{node} has more links than its {slots} connection slots");
-                ensure(links_per_node[node.index()] <= slots, format_args!("link {index}"), problem)?;
+                let has_room = links_per_node[node.index()] <= slots || pure_relays.contains(&node);
+                ensure(has_room, format_args!("link {index}"), problem)?;
             }
         }
         Ok(())
+    }
+
+    /// The relays that certainly admit nothing. Only an admission is charged to a slot, so the receiver's number of
+    /// slots need not limit their links.
+    fn pure_relays(&self) -> SortedSet<NodeId> {
+        if self.ring.is_some() || self.config.links.chunks.is_some() || self.config.mail.is_some() {
+            return SortedSet::new();
+        }
+        let mut relays = SortedSet::new();
+        let mut destinations = SortedSet::new();
+        for action in &self.actions {
+            let (via, to) = match self.parsed_act(action) {
+                ParsedAct::Plain(Act::Send(burst)) => (burst.via, burst.to),
+                ParsedAct::Plain(Act::Flood(flood)) => (flood.via, flood.to),
+                ParsedAct::Plain(Act::Reconnect { .. }) => continue,
+                _ => return SortedSet::new(),
+            };
+            relays.extend(via);
+            destinations.insert(to);
+        }
+        relays.iter().copied().filter(|relay| !destinations.contains(relay)).collect()
     }
 
     /// Checks each action, and the limit on the total number of messages. Each copy of a message counts.

@@ -74,9 +74,14 @@ impl Process {
             return;
         }
         // The connection was opened.
+        let Ok(connection) = self.engine.connect(account) else {
+            // A checked plan gives more links than slots only to a relay that admits nothing.
+            return assert!(
+                self.plan.ring.is_none(),
+                "a member of a ring connects only if it has a free slot"
+            );
+        };
         self.reassembly_model().connect(account);
-        let connection =
-            self.engine.connect(account).expect("no node is connected to more peers than it has slots");
         if self.plan.config.links.chunks.is_some() {
             // A peer can have two connections for a moment. Closing one must not expose its chunks to eviction.
             drop(self.engine.connect(account));

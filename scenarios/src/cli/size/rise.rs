@@ -1,9 +1,9 @@
 //! Estimates the peaks that a log is too short to show, by continuing their rise for the lifetime of an entry.
 
+use super::experiment::max_value;
 use super::limit::{
     DISK, FLOOR, IDS, Limit, PEER_AGE, PEERS, POOL, Rise, SLOTS, STORE_BUDGET, STREAMS, find,
 };
-use crate::cli::size::experiment::max_value;
 use groundhog_engine::guard::CLEANUP_MS;
 use groundhog_engine::streams::RELAY_INBOX_MAX_MS;
 use groundhog_sim::plan::Scenario;
@@ -48,6 +48,10 @@ pub fn estimate(limits: &mut [Limit], scenario: &Scenario) {
         limit.has_turnover = limit.path == IDS
             || (new_senders.is_some() && [PEERS, STREAMS, FLOOR, POOL].contains(&limit.path));
     }
+}
+
+pub fn elapsed(time_s: f64) -> String {
+    groundhog_reports::simulated((time_s * 1e3) as u64)
 }
 
 /// How long a silent sender is remembered, if the protection remembers senders.

@@ -1,7 +1,7 @@
 //! The limits of the built-in protections: the key of each, how its use is measured, and what that depends on.
 
-use crate::cli::size::experiment::{key_of, max_value};
-use crate::cli::size::other_limit::reasons_of;
+use super::experiment::{key_of, max_value};
+use super::other_limit::reasons_of;
 use crate::support::scenario_file::Setting;
 use crate::support::sizing::levels::{History, Series};
 use crate::support::sizing::metrics::{Metric, Metrics};
@@ -31,9 +31,13 @@ pub const POOL: &str = "config.slot_pool";
 pub const INBOX_SHARE: &str = "config.inbox_share";
 pub const SELF_SHARE: &str = "config.self_share";
 pub const SEEN_TABLE: &str = "receipts.seen_capacity";
+pub const DEFERRED: &str = "receipts.deferred_capacity";
+pub const INTRODUCTION_BURST: &str = "receipts.introduction_burst";
+pub const BACKLOG: &str = "max_backlog";
+const PEER_REASSEMBLY: &str = "peers.peer_reassembly_bytes";
 
 /// How the use of a limit is found.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub enum Usage {
     /// The peak of a gauge while the limit is lifted.
     Lifted(&'static str),
@@ -47,7 +51,10 @@ pub enum Usage {
     Searched,
     /// No key sets it, so it is listed only if it loses messages for this reason.
     Fixed(&'static str),
+    /// No key sets it, because runs leave it unlimited. This metric has its peak.
+    Argument(&'static str),
     /// Only other limits require a value of it.
+    #[default]
     Derived,
     /// A full table evicts an entry and refuses nothing, so it is only listed.
     Evicts,
@@ -61,8 +68,9 @@ pub enum Tokens {
 }
 
 /// The most detailed property of the load that decides the use of a limit.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Driver {
+    #[default]
     Messages,
     /// Who sends each message.
     Senders,
@@ -70,47 +78,58 @@ pub enum Driver {
     Relays,
 }
 
-const LIMITS: [(&str, Usage, Driver); 38] = {
+/// Each ends with what sets it in the engine, if anything does. A refill rate comes just before its burst.
+const LIMITS: [(&str, Usage, Driver, &str); 38] = {
     use {Driver::*, Tokens::*, Usage::*};
     [
-        (IDS, Lifted("held-ids"), Messages),
-        ("registry.max_lifetime_s", Searched, Messages),
-        ("registry.valid_for_s", Searched, Messages),
-        (PEERS, Lifted("peers"), Senders),
-        (DORMANT_PEERS, Evicts, Senders),
-        ("guard.max_age_ms", Searched, Messages),
-        ("guard.max_skew_ms", Searched, Messages),
-        (PEER_AGE, Derived, Messages),
-        ("receipts.waits", Lifted("waits"), Senders),
-        ("receipts.handlers", Lifted("running-handlers"), Messages),
-        ("receipts.deferred_capacity", Lifted("deferred"), Messages),
-        ("receipts.deferred_ceiling_ms", Searched, Messages),
-        ("receipts.introductions_per_s", Refill(Introductions), Messages),
-        ("receipts.introduction_burst", Lifted("introduction-burst"), Messages),
-        (SEEN_TABLE, Evicts, Messages),
-        (STREAMS, Lifted("fullest-table"), Senders),
-        (STORE_BUDGET, Lifted("largest-store"), Senders),
-        (SLOTS, Unlifted("connection-slots"), Relays),
-        (FLOOR, Unlifted("busiest-connection"), Relays),
-        (POOL, Lifted("shared-pool"), Relays),
-        (INBOX_SHARE, Lifted("relay-inbox"), Senders),
-        (SELF_SHARE, Lifted("own-signalling"), Senders),
-        ("config.quota_messages_per_s", Refill(MessagesOfStream), Senders),
-        ("config.quota_message_burst", Lifted("quota-messages"), Senders),
-        ("config.quota_bytes_per_s", Refill(BytesOfStream), Senders),
-        ("config.quota_byte_burst", Lifted("quota-bytes"), Senders),
-        ("config.quota_records", AtMost("fullest-table"), Senders),
-        ("config.transaction_lifetime_ms", Searched, Messages),
-        ("config.delegation_lifetime_ms", Searched, Messages),
-        ("config.custody_entries", Lifted("mail-in-custody"), Messages),
-        ("mail.carrier_bytes", Lifted("carrier-bytes"), Messages),
-        ("mail.lifetime_ms", Searched, Messages),
-        ("peers.mailbox_messages", Lifted("mailbox"), Messages),
-        ("peers.references_received", Searched, Messages),
-        ("peers.pending_messages", Lifted("pending-messages"), Messages),
-        ("peers.reassembly_bytes", Lifted("reassembly-bytes"), Messages),
-        ("peers.peer_reassembly_bytes", Lifted("peer-reassembly-bytes"), Messages),
-        (DISK, Lifted("disk-space"), Senders),
+        (IDS, Lifted("held-ids"), Messages, "RegistryConfig::max_entries"),
+        ("registry.max_lifetime_s", Searched, Messages, "RegistryConfig::max_lifetime_s"),
+        ("registry.valid_for_s", Searched, Messages, "Message::expires_at_s"),
+        (PEERS, Lifted("peers"), Senders, "GuardConfig::limits.max_peers"),
+        (DORMANT_PEERS, Evicts, Senders, "JournalOptions::max_dormant_peers"),
+        ("guard.max_age_ms", Searched, Messages, "GuardConfig::limits.max_age_ms"),
+        ("guard.max_skew_ms", Searched, Messages, "GuardConfig::limits.max_skew_ms"),
+        (PEER_AGE, Derived, Messages, "GuardConfig::limits.max_peer_age_ms"),
+        ("receipts.waits", Lifted("waits"), Senders, "ReceiptsConfig::waits"),
+        ("receipts.handlers", Lifted("running-handlers"), Messages, "ReceiptsConfig::handlers"),
+        (DEFERRED, Lifted("deferred"), Messages, "ReceiptsConfig::deferred_capacity"),
+        ("receipts.deferred_ceiling_ms", Searched, Messages, "ReceiptsConfig::deferred_ceiling_ms"),
+        (
+            "receipts.introductions_per_s",
+            Refill(Introductions),
+            Messages,
+            "ReceiptsConfig::introductions_per_s",
+        ),
+        (INTRODUCTION_BURST, Lifted("introduction-burst"), Messages, "ReceiptsConfig::introduction_burst"),
+        (SEEN_TABLE, Evicts, Messages, "ReceiptsConfig::seen_capacity"),
+        (STREAMS, Lifted("fullest-table"), Senders, "StreamsConfig::capacity"),
+        (STORE_BUDGET, Lifted("largest-store"), Senders, "StreamsConfig::storage"),
+        (SLOTS, Unlifted("connection-slots"), Relays, "StreamsConfig::slots.slots"),
+        (FLOOR, Unlifted("busiest-connection"), Relays, "StreamsConfig::slots.floor"),
+        (POOL, Lifted("shared-pool"), Relays, "StreamsConfig::slots.pool"),
+        (INBOX_SHARE, Lifted("relay-inbox"), Senders, "StreamsConfig::slots.inbox"),
+        (SELF_SHARE, Lifted("own-signalling"), Senders, "StreamsConfig::slots.self_share"),
+        ("config.quota_messages_per_s", Refill(MessagesOfStream), Senders, "LaneQuota::messages_per_s"),
+        ("config.quota_message_burst", Lifted("quota-messages"), Senders, "LaneQuota::message_burst"),
+        ("config.quota_bytes_per_s", Refill(BytesOfStream), Senders, "LaneQuota::bytes_per_s"),
+        ("config.quota_byte_burst", Lifted("quota-bytes"), Senders, "LaneQuota::byte_burst"),
+        ("config.quota_records", AtMost("fullest-table"), Senders, "LaneQuota::records"),
+        ("config.transaction_lifetime_ms", Searched, Messages, "Draft::lifetime_ms"),
+        ("config.delegation_lifetime_ms", Searched, Messages, "Delegation::sign"),
+        ("config.custody_entries", Lifted("mail-in-custody"), Messages, "Tuning::custody_entries"),
+        ("mail.carrier_bytes", Lifted("carrier-bytes"), Messages, "CarrierConfig::budget_bytes"),
+        ("mail.lifetime_ms", Searched, Messages, "CarrierConfig::lifetime_ms"),
+        ("peers.mailbox_messages", Lifted("mailbox"), Messages, ""),
+        ("peers.references_received", Searched, Messages, "ReceivedReferences::new"),
+        (
+            "peers.pending_messages",
+            Lifted("pending-messages"),
+            Messages,
+            "ReassemblyLimits::pending_messages",
+        ),
+        ("peers.reassembly_bytes", Lifted("reassembly-bytes"), Messages, "ReassemblyLimits::cost_bytes"),
+        (PEER_REASSEMBLY, Lifted("peer-reassembly-bytes"), Messages, "ReassemblyLimits::peer_cost_bytes"),
+        (DISK, Lifted("disk-space"), Senders, ""),
     ]
 };
 
@@ -152,11 +171,13 @@ impl Rise {
 }
 
 /// A limit of one scenario.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Limit {
     pub path: &'static str,
     pub usage: Usage,
     pub driver: Driver,
+    /// What sets it in the engine.
+    pub field: Option<&'static str>,
     /// `None` if it is unlimited.
     pub present: Option<u64>,
     /// `None` if it should stay unlimited.
@@ -187,7 +208,7 @@ impl Limit {
     pub fn all(scenario: &Scenario) -> Vec<Self> {
         let is_off = |path: &str| max_value(scenario, path) == 0;
         let mut limits = Vec::new();
-        for (path, usage, driver) in LIMITS {
+        for (path, usage, driver, field) in LIMITS {
             let Some(key) = key_of(scenario, path) else { continue };
             if (OPTIONAL.contains(&path) && is_off(path))
                 || (path.starts_with("config.quota_") && is_off("config.quota_messages_per_s"))
@@ -202,41 +223,29 @@ impl Limit {
                 (lowest, _) => Some(lowest.max(0).unsigned_abs()),
             };
             let highest = key.range.end().unsigned_abs().min(MAX_LIFTED);
-            limits.push(Self::new(path, usage, driver, present, highest));
+            let field = (!field.is_empty()).then_some(field);
+            limits.push(Self { driver, field, ..Self::new(path, usage, present, highest) });
         }
         if key_of(scenario, POOL).is_some() {
-            let fixed = |(name, value, reason)| {
-                Self::new(name, Usage::Fixed(reason), Driver::Messages, Some(value), value)
-            };
+            let fixed = |(name, value, reason)| Self::new(name, Usage::Fixed(reason), Some(value), value);
             limits.extend(FIXED_LIMITS.map(fixed));
+        }
+        if key_of(scenario, DEFERRED).is_some() {
+            let backlog = Self::new(BACKLOG, Usage::Argument("device-backlog.peak"), None, MAX_LIFTED);
+            limits.push(Self { field: Some("Receipts::receive_within"), ..backlog });
         }
         limits
     }
 
-    fn new(path: &'static str, usage: Usage, driver: Driver, present: Option<u64>, highest: u64) -> Self {
-        Self {
-            path,
-            usage,
-            driver,
-            present,
-            recommended: present,
-            highest,
-            measured: 0,
-            history: None,
-            rise: None,
-            has_turnover: false,
-            mean_rate: None,
-            lost_share: 0.0,
-            first_loss_s: None,
-            missing_key: None,
-            is_lifted: matches!(usage, Usage::Lifted(_)),
-            is_settled: matches!(usage, Usage::Refill(_) | Usage::Searched | Usage::Derived),
-        }
+    fn new(path: &'static str, usage: Usage, present: Option<u64>, highest: u64) -> Self {
+        let is_lifted = matches!(usage, Usage::Lifted(_));
+        let is_settled = matches!(usage, Usage::Refill(_) | Usage::Searched | Usage::Derived);
+        Self { path, usage, present, recommended: present, highest, is_lifted, is_settled, ..Self::default() }
     }
 
     pub const fn gauge(&self) -> Option<&'static str> {
         match self.usage {
-            Usage::Lifted(gauge) | Usage::Unlifted(gauge) => Some(gauge),
+            Usage::Lifted(gauge) | Usage::Unlifted(gauge) | Usage::Argument(gauge) => Some(gauge),
             Usage::AtMost(gauge) if self.is_lifted => Some(gauge),
             _ => None,
         }
@@ -249,13 +258,12 @@ impl Limit {
     /// Raises the peak to that of some runs.
     pub fn observe(&mut self, metrics: &Metrics, series_of_runs: &[Series]) {
         let Some(gauge) = self.gauge() else { return };
-        let Some(Metric::Gauge(used)) = metrics.get(gauge) else { return };
-        if used.most > self.measured {
-            self.measured = used.most;
+        if let Some(peak) = metrics.peak(gauge).filter(|peak| *peak > self.measured) {
+            self.measured = peak;
             let mut histories = series_of_runs.iter().filter_map(|series| series.gauges.get(gauge));
-            self.history = histories.find(|history| history.values.contains(&used.most)).cloned();
+            self.history = histories.find(|history| history.values.contains(&peak)).cloned();
         }
-        if self.path == SLOTS && self.present == Some(0) {
+        if let (SLOTS, Some(0), Some(Metric::Gauge(used))) = (self.path, self.present, metrics.get(gauge)) {
             // Other keys determine its default.
             self.present = Some(used.limit);
         }
@@ -263,10 +271,8 @@ impl Limit {
 
     /// Whether runs at the recommended value used all of it.
     pub fn is_full(&self, metrics: &Metrics) -> bool {
-        let Some(Metric::Gauge(used)) = self.gauge().and_then(|gauge| metrics.get(gauge)) else {
-            return false;
-        };
-        self.recommended.is_some_and(|value| used.most >= value.max(1))
+        let peak = self.gauge().and_then(|gauge| metrics.peak(gauge));
+        self.recommended.is_some_and(|value| peak >= Some(value.max(1)))
     }
 
     /// The share of the messages that runs have lost for a reason that this limit can be behind.
@@ -313,7 +319,8 @@ impl Limit {
 
     /// The setting for the recommended value, unless that is the present one.
     pub fn change(&self) -> Option<Setting> {
-        self.recommended.filter(|value| Some(*value) != self.present).map(|value| self.setting(value))
+        let is_change = self.recommended != self.present && !matches!(self.usage, Usage::Argument(_));
+        if is_change { self.recommended.map(|value| self.setting(value)) } else { None }
     }
 
     /// The setting for the runs that measure the peaks.
@@ -351,7 +358,7 @@ mod tests {
     #[test]
     fn every_key_and_reason_exists() {
         let keys = keys::all();
-        for (path, usage, _) in LIMITS {
+        for (path, usage, ..) in LIMITS {
             assert!(keys.iter().any(|shared| shared.key.path == path), "{path}");
             let has_gauge = !matches!(usage, Usage::Searched | Usage::AtMost(_));
             assert!(has_gauge || reasons_of(path).next().is_some(), "{path}");
