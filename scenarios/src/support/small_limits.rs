@@ -2,6 +2,7 @@
 //! size it would never reach.
 
 use crate::support::scenario_file::conflict;
+use groundhog_sim::plan::keys::LINKS;
 use groundhog_sim::plan::{Dice, Draw, Key, Scenario};
 use std::num::NonZeroU64;
 
@@ -65,6 +66,11 @@ pub fn sample(scenario: &Scenario, dice: &mut Dice) -> Vec<(&'static Key, i64)> 
         if dice.per_mille(SHRUNK_PER_MILLE) && is_smaller(scenario, key, value) {
             limits.push((key, value));
         }
+    }
+    // Such a buffer holds one frame. Only a link of limited bandwidth ever fills it.
+    let has_bandwidth = scenario.distribution(&LINKS.bandwidth_bytes_per_s).bounds().1 > 0;
+    if has_bandwidth && scenario.protection.id() == "streams" && dice.per_mille(SHRUNK_PER_MILLE) {
+        limits.push((&LINKS.send_buffer_bytes, 1));
     }
     if conflict(&applied(scenario, &limits)).is_some() { Vec::new() } else { limits }
 }

@@ -228,6 +228,15 @@ fn the_answer_says_that_rows_were_skipped() {
 }
 
 #[test]
+fn a_number_of_senders_outweighs_the_addresses_in_lines_of_no_known_format() {
+    let line = |second| format!("2026-01-31T12:00:{second:02}.5Z from 10.0.0.{}\n", second % 2);
+    let folder = Folder::with("log.txt", String::from_iter((0..20).map(line)));
+    let run = "run steady-guard --seed 0 --set traffic.log=log.txt";
+    folder.run(&format!("{run} --require peers==2"), exit::SUCCESS);
+    folder.run(&format!("{run} --require peers==3 --set traffic.senders=3"), exit::SUCCESS);
+}
+
+#[test]
 fn a_setting_that_a_log_cannot_honour_is_refused() {
     let folder = folder_with(&bursty());
     for (setting, expected) in [

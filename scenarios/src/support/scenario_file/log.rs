@@ -41,6 +41,7 @@ pub(super) fn apply(
         return Err(error(&TRAFFIC.scale, "expected a single value, not a distribution".to_owned()));
     }
     let mut columns = Columns::parse(&columns).map_err(|message| error(&TRAFFIC.columns, message))?;
+    columns.has_given_senders = is_set(&TRAFFIC.senders);
     if scenario.protection.id() != "streams" {
         columns.ignore_classes();
     }

@@ -65,6 +65,8 @@ pub struct Columns {
     named: BTreeMap<Field, String>,
     /// The columns that have a value in most rows. They are preferred to others for the same field.
     filled: BTreeSet<String>,
+    /// Whether the user has set the number of senders, which outweighs an address that is only guessed to be one.
+    pub has_given_senders: bool,
 }
 
 pub fn is_value(text: &str) -> bool {
@@ -87,7 +89,7 @@ impl Columns {
                 return Err(format!("`{}` is named twice", field.name()));
             }
         }
-        Ok(Self { named, filled: BTreeSet::new() })
+        Ok(Self { named, ..Self::default() })
     }
 
     pub fn ignore_classes(&mut self) {

@@ -136,7 +136,11 @@ impl Reader {
                 }
             }
             Format::FreeText(text) => {
-                let events = Vec::from_iter(texts.iter().filter_map(|line| text.values(line)));
+                let mut events = Vec::from_iter(texts.iter().filter_map(|line| text.values(line)));
+                if columns.has_given_senders {
+                    arrivals.columns.name(Field::Sender, "");
+                    events.iter_mut().for_each(|[_, address]| *address = "");
+                }
                 let example = events.iter().find(|[_, address]| !address.is_empty()).or(events.first());
                 arrivals.remarks.example = example.map(|values| values.map(str::to_owned));
             }

@@ -4,6 +4,7 @@ mod blame;
 mod edited_plans;
 mod excuses;
 mod guard_records;
+mod lanes;
 mod large;
 mod measured;
 mod node_state;

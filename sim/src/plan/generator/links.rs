@@ -28,9 +28,13 @@ pub(super) fn report_unused_keys(draft: &Draft) {
     if known_keys.all(|key| key.path != keys::streams::CONFIG.lane_window.path) {
         draft.report_unused(&[keys::LINKS.send_buffer_bytes.path], "only the streams protection has lanes");
     }
-    let is_narrowing = |fault: &Fault| matches!(fault.kind, FaultKind::Link { fault: LinkFault::Bandwidth { .. }, .. });
+    let is_narrowing =
+        |fault: &Fault| matches!(fault.kind, FaultKind::Link { fault: LinkFault::Bandwidth { .. }, .. });
     let may_be_on = |key: &Key| draft.scenario.distribution(key).bounds().1 > 0;
-    if !may_be_on(&keys::LINKS.bandwidth_bytes_per_s) && !may_be_on(&keys::NETWORK.narrow) && !draft.faults.iter().any(is_narrowing) {
+    if !may_be_on(&keys::LINKS.bandwidth_bytes_per_s)
+        && !may_be_on(&keys::NETWORK.narrow)
+        && !draft.faults.iter().any(is_narrowing)
+    {
         draft.report_unused(&[keys::LINKS.send_buffer_bytes.path], "set links.bandwidth_bytes_per_s");
     }
 }

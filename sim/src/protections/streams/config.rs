@@ -6,7 +6,9 @@
 
 mod options;
 
-pub(super) use options::{cancel_mail_per_mille, nodes_without_store, read_tuning, send_buffer_bytes, to_plan_entry};
+pub(super) use options::{
+    cancel_mail_per_mille, nodes_without_store, read_tuning, send_buffer_bytes, to_plan_entry,
+};
 
 use super::model::specified;
 use super::workload::{link_features, mail};

@@ -92,7 +92,13 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
     usual: &[("count", 1), ("copies", 1), ("mails", 1), ("stopped_us", 1)],
     config: Entry::of(&Config::default()),
     // The fields of `config` that the shrinker may reset to their defaults, but must not reduce.
-    settings: vec!["lease_length", "custody_entries", "nodes_without_store", "lane_window", "send_buffer_bytes"],
+    settings: vec![
+        "lease_length",
+        "custody_entries",
+        "nodes_without_store",
+        "lane_window",
+        "send_buffer_bytes",
+    ],
     bugs: [groundhog_engine::store::bugs::ALL, groundhog_engine::streams::bugs::ALL].concat(),
     detected_by: Some(invariants::catalogue::detected_by),
     // The world itself checks the last five, so the catalogue does not have them.

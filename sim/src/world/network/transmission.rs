@@ -95,7 +95,9 @@ impl Network {
     ) -> Option<SimTime> {
         let link = &self.links[self.connected_link(from, to, generation)? as usize];
         let direction = &link.directions[link.side(from, generation)];
-        Some(SimTime(direction.busy_until.0.saturating_sub(direction.conditions.transmission_ns(bytes as usize))))
+        Some(SimTime(
+            direction.busy_until.0.saturating_sub(direction.conditions.transmission_ns(bytes as usize)),
+        ))
     }
 
     /// Whether a frame's link would lose it even without a fault.

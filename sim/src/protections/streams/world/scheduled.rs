@@ -24,15 +24,31 @@ pub(super) enum ScheduledEvent {
     /// A receiver's signal reaches the sender. The [`Notice`] is its content, such as flow-control credit.
     Signal(Signal, Notice),
     /// Sends another copy of a message. `copy` starts at 1.
-    SendCopy { message: MessageId, copy: u32 },
+    SendCopy {
+        message: MessageId,
+        copy: u32,
+    },
     /// A caller's deadline has passed. Wakes the sending task, which drops the caller's message.
-    CallerGivesUp { node: NodeId, life: Life, class: Class },
+    CallerGivesUp {
+        node: NodeId,
+        life: Life,
+        class: Class,
+    },
     /// A ring member runs a maintenance pass, which refreshes its view of the ring.
-    Maintain { node: NodeId, life: Life },
+    Maintain {
+        node: NodeId,
+        life: Life,
+    },
     /// A member that announced its departure stops.
-    FinishLeaving { node: NodeId, life: Life },
+    FinishLeaving {
+        node: NodeId,
+        life: Life,
+    },
     /// One member hands over the mail for which another has become responsible.
-    HandOff { from: NodeId, to: NodeId },
+    HandOff {
+        from: NodeId,
+        to: NodeId,
+    },
 }
 
 impl ScheduledEvent {

@@ -206,7 +206,8 @@ impl StreamsWorld<'_> {
         }
         let SendingSide { generation, buffer_check_at, .. } = *sending;
         let now = self.now();
-        let has_room_at = self.network().drains_to(buffer_bytes.get(), (direction.from, direction.to), generation);
+        let has_room_at =
+            self.network().drains_to(buffer_bytes.get(), (direction.from, direction.to), generation);
         let Some(has_room_at) = has_room_at.filter(|at| *at > now) else { return false };
         // The end of a fault can speed up the link before then.
         let check_at = has_room_at.min(now.plus_ns(RETRY_NS));

@@ -1,0 +1,41 @@
+//! With a send buffer, the lanes of a connection compete for its link.
+
+use super::Scripted;
+use crate::common::exit;
+
+/// Each frame takes 10 ms on the link of [`link`].
+const BULK: &str =
+    "do = 'send', at_us = '1s', node = 0, to = 1, class = 'storage', count = 12, bytes = 10000";
+const CONTROL: &str = "do = 'send', at_us = '1.001s', node = 0, to = 1, class = 'control'";
+
+fn link(buffer_bytes: u32) -> String {
+    format!("links = {{ bandwidth_bytes_per_s = 1000000, send_buffer_bytes = {buffer_bytes} }}")
+}
+
+#[test]
+fn control_waits_for_the_frames_that_the_buffer_has_taken() {
+    // An unlimited buffer takes the lane's whole window.
+    for (buffer_bytes, frames) in [(1, 1), (15_000, 2), (45_000, 5), (0, 8)] {
+        let line = format!(
+            "run test.toml --require max{{class=control}}>{}ms --require max{{class=control}}<{}ms \
+             --require max{{class=storage}}<135ms",
+            10 * frames - 1,
+            10 * frames + 9
+        );
+        Scripted::new(&link(buffer_bytes), &[BULK, CONTROL]).assert(&line, exit::SUCCESS, "13 delivered");
+    }
+}
+
+#[test]
+fn a_stalled_channel_fills_no_buffer() {
+    let stall = "do = 'stalled-channel', at_us = '900ms', from = 0, to = 1, channel = 1, lasts_us = '1s'";
+    let control = CONTROL.replace("1.001s", "1.2s");
+    let line = "run test.toml --require max{class=control}<10ms --require p50{class=storage}>800ms";
+    Scripted::new(&link(1), &[BULK, &control, stall]).assert(line, exit::SUCCESS, "13 delivered");
+}
+
+#[test]
+fn a_buffer_without_a_bandwidth_is_reported() {
+    let scenario = Scripted::new("links.send_buffer_bytes = 1", &[CONTROL]);
+    scenario.assert("run test.toml", exit::SUCCESS, "set links.bandwidth_bytes_per_s");
+}
