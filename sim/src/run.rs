@@ -30,6 +30,7 @@ pub use crate::world::nondeterminism::Nondeterminism;
 pub use crate::world::options::{POLL_BUDGET, RunOptions};
 use crate::world::panics::{THREAD_NAME, install_panic_hook, last_panic};
 use crate::world::probe::{Probe, Probed};
+use crate::world::run_state::Part;
 use crate::world::{Shared, World};
 use groundhog_engine::identity::tally::{TALLY, Tally};
 use std::panic::AssertUnwindSafe;
@@ -116,6 +117,11 @@ pub fn run_within(plan: &Plan, options: RunOptions, tolerance: Tolerance) -> Res
     Ok(outcome)
 }
 
+/// A check of a protection that needs further runs, and so must wait for the end of this one. The protection leaves it
+/// in the run's [`Part`]. It gets the flag that stops a run, and returns the explanation of a violation that it adds.
+pub(crate) type LaterCheck =
+    Box<dyn FnOnce(&Plan, &Arc<AtomicBool>, &mut Outcome) -> Option<Explanation> + Send>;
+
 /// Everything that a run produces. Each entry point returns a part of it.
 struct FinishedRun {
     outcome: Outcome,
@@ -126,8 +132,7 @@ struct FinishedRun {
     moments: Moments,
     unseen_recoveries: Vec<UnseenRecovery>,
     excused: Excused,
-    #[cfg(feature = "external")]
-    lost_retries: Vec<crate::program::LostRetry>,
+    later_check: Option<LaterCheck>,
     /// For a repeat of this run.
     saboteur: Option<Saboteur>,
 }
@@ -235,13 +240,9 @@ fn run_with(plan: &Plan, options: RunOptions, inquiry: Inquiry, logs: Logs) -> R
     let mut probe_options = repeat_options(&options, LASTING);
     let mut first = run_on_thread(Arc::clone(&plan), options, inquiry, logs)?;
     test_excuses(&plan, &liveness_options, &mut first)?;
-    #[cfg(feature = "external")]
-    first.explanations.extend(crate::external::judge_lost_retries(
-        &plan,
-        &first.lost_retries,
-        &liveness_options.stop,
-        &mut first.outcome,
-    ));
+    if let Some(check) = first.later_check.take() {
+        first.explanations.extend(check(&plan, &liveness_options.stop, &mut first.outcome));
+    }
     let unseen = std::mem::take(&mut first.unseen_recoveries);
     if plan.ending().probes_recovery && first.outcome.has_passed() && !is_sweep && !unseen.is_empty() {
         if !plan.ending().needs_probes {
@@ -379,8 +380,7 @@ async fn drive_to_outcome(
             moments,
             unseen_recoveries,
             excused: std::mem::take(&mut world.liveness.excused),
-            #[cfg(feature = "external")]
-            lost_retries: crate::world::run_state::Part::of(world).with(std::mem::take),
+            later_check: Part::of(world).with(Option::take),
             saboteur: world.sample_saboteur(),
             outcome,
         }

@@ -3,6 +3,7 @@
 
 use crate::support::scenario_file::conflict;
 use groundhog_sim::plan::keys::LINKS;
+use groundhog_sim::plan::keys::streams::LANES;
 use groundhog_sim::plan::{Dice, Draw, Key, Scenario};
 use std::num::NonZeroU64;
 
@@ -70,7 +71,7 @@ pub fn sample(scenario: &Scenario, dice: &mut Dice) -> Vec<(&'static Key, i64)> 
     // Such a buffer holds one frame. Only a link of limited bandwidth ever fills it.
     let has_bandwidth = scenario.distribution(&LINKS.bandwidth_bytes_per_s).bounds().1 > 0;
     if has_bandwidth && scenario.protection.id() == "streams" && dice.per_mille(SHRUNK_PER_MILLE) {
-        limits.push((&LINKS.send_buffer_bytes, 1));
+        limits.push((&LANES.send_buffer_bytes, 1));
     }
     if conflict(&applied(scenario, &limits)).is_some() { Vec::new() } else { limits }
 }

@@ -39,7 +39,7 @@ fn a_peak_is_measured_beyond_its_limit_and_every_format_has_it() {
     assert!(summary["memory_bytes"].as_u64() > Some(0));
 
     let missed = folder.assert_prints(&format!("{size} --require p50<1us"), METRIC_MISSED, "not confirmed");
-    assert!(!missed.contains("max_entries=38"), "{missed}");
+    assert!(!missed.contains("settings --set"), "{missed}");
     folder.assert_prints(&format!("{size} --by registry.tries=1,2"), ERROR, "add --vary");
 }
 
@@ -98,7 +98,7 @@ fn a_full_disk_refuses() {
     folder.assert_prints(
         &format!("run s.toml --seed 0 {full} --require refused<=0.1%"),
         METRIC_MISSED,
-        "refused is",
+        "refused<=0.1% 90%",
     );
 }
 

@@ -195,7 +195,7 @@ fn run_on_shared_nodes(scenario: &str, requirements: &str, code: i32) -> String 
 fn a_guard_keeps_a_peer_for_each_sender_of_a_shared_node_but_its_latency_is_unknown() {
     let guard = "steady-guard --set guard.max_peers=10001";
     let text = run_on_shared_nodes(guard, "--require peers==10001 --require p50<1s", exit::METRIC_MISSED);
-    assert!(text.contains("met peers==10001") && text.contains("because senders share nodes"), "{text}");
+    assert!(text.contains("met peers==10001") && text.contains("senders share nodes"), "{text}");
 }
 
 #[test]

@@ -50,7 +50,6 @@ pub use command::{ExternalProgram, SetupError};
 #[doc(hidden)]
 pub use diagnosis::first_contact::{RefusedContact, try_first_contact};
 pub use diagnosis::invariants::NOT_TESTED_WITHOUT_TRACE;
-pub(crate) use diagnosis::lost_retries::judge_lost_retries;
 #[doc(hidden)]
 pub use diagnosis::service_invariants::with_short_wait;
 pub use diagnosis::{Diagnosis, Investigation, OperationLog, SmallCases, diagnose};

@@ -6,7 +6,7 @@ use crate::common::exit;
 /// Each frame takes 10 ms on the link of [`link`].
 const BULK: &str =
     "do = 'send', at_us = '1s', node = 0, to = 1, class = 'storage', count = 12, bytes = 10000";
-const CONTROL: &str = "do = 'send', at_us = '1.001s', node = 0, to = 1, class = 'control'";
+const CONTROL: &str = "do = 'send', at_us = '1.021s', node = 0, to = 1, class = 'control'";
 
 fn link(buffer_bytes: u32) -> String {
     format!("links = {{ bandwidth_bytes_per_s = 1000000, send_buffer_bytes = {buffer_bytes} }}")
@@ -29,7 +29,7 @@ fn control_waits_for_the_frames_that_the_buffer_has_taken() {
 #[test]
 fn a_stalled_channel_fills_no_buffer() {
     let stall = "do = 'stalled-channel', at_us = '900ms', from = 0, to = 1, channel = 1, lasts_us = '1s'";
-    let control = CONTROL.replace("1.001s", "1.2s");
+    let control = CONTROL.replace("1.021s", "1.2s");
     let line = "run test.toml --require max{class=control}<10ms --require p50{class=storage}>800ms";
     Scripted::new(&link(1), &[BULK, &control, stall]).assert(line, exit::SUCCESS, "13 delivered");
 }

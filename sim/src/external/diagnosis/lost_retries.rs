@@ -35,7 +35,7 @@ enum Judgement {
 
 /// Adds to the `outcome` of a pass either a violation, whose explanation it returns, or the number of losses that
 /// could not be judged.
-pub(crate) fn judge_lost_retries(
+pub fn judge_lost_retries(
     plan: &Plan,
     retries: &[LostRetry],
     stop: &Arc<AtomicBool>,

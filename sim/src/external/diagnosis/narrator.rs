@@ -386,7 +386,11 @@ fn with_story(
         story.background.iter().map(suspect(true)).chain(in_requests.map(suspect(false))).collect();
     calls.order_by_key(|suspect| Reverse((suspect.call.names(story.message), suspect.call.is_reply_lost)));
     Diagnosis {
-        story: story.describe(interrupted, is_lost, diagnosis.overtaking.as_ref()),
+        story: story.describe(
+            interrupted,
+            is_lost,
+            diagnosis.overtaking.as_ref().map(|overtaking| &overtaking.newer),
+        ),
         interrupted: interrupted.cloned(),
         calls,
         ..diagnosis

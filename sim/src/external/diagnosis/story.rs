@@ -1,7 +1,6 @@
 //! The *story* of one message to an HTTP service: each request with its calls and its status, the calls of workers,
 //! and the crashes in between. A call is attributed to a request only if no other can have made it.
 
-use super::overtaking::Overtaking;
 use super::record::{Call, Crash, Decision, Ending, Record, Request};
 use crate::external::boot::event::Chunk;
 use crate::external::command::ExternalProgram;
@@ -156,7 +155,7 @@ impl<'r> Story<'r> {
         &self,
         interrupted: Option<&Handling>,
         is_lost: bool,
-        overtaking: Option<&Overtaking>,
+        overtaker: Option<&Request>,
     ) -> Vec<String> {
         let actors = self.actors();
         let shown: Vec<&Handling> = if actors.len() < self.requests.len() { actors } else { Vec::new() };
@@ -195,7 +194,7 @@ impl<'r> Story<'r> {
         if is_lost && let Some((at, fault)) = self.fault_after_work() {
             lines.push((at, format!("t={at}, {fault}")));
         }
-        if let Some(Overtaking { newer: Request { message, node, asked_at, .. }, .. }) = overtaking {
+        if let Some(Request { message, node, asked_at, .. }) = overtaker {
             let name = self.record.messages[message].name.clone().unwrap_or_else(|| message.to_string());
             lines.push((*asked_at, format!("t={asked_at}, the newer message {name} overtakes it at {node}")));
         }

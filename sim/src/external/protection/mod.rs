@@ -16,6 +16,7 @@ use crate::external::boot::with_world;
 use crate::external::command::request_file::{Acted, RequestFile};
 use crate::external::command::{ExternalProgram, settings};
 use crate::external::diagnosis::invariants::{NoExit, NumberOnce};
+use crate::external::diagnosis::lost_retries::judge_lost_retries;
 use crate::external::diagnosis::service_invariants::{Acknowledged, CommittedOnce, InTime, NotLost};
 use crate::external::gate::{self, faults, generate, server};
 use crate::external::node::{self, http};
@@ -31,6 +32,7 @@ use crate::program::plan_fields::PlanFields;
 use crate::program::prelude::*;
 use crate::program::{Abilities, LostRetriesQuery, REFUSES_AFTER_DISK_ERROR, default_invariants, protected};
 use crate::protection::{EXTERNAL_ID, Protected, Protection, Setup, Vocabulary};
+use crate::run::LaterCheck;
 use crate::words::round_time;
 use crate::world::liveness::{FailedRetry, Reason};
 use crate::world::network::Frame;
@@ -230,7 +232,10 @@ impl Protection for Supervised {
         http::end_run(world);
         let query = LostRetriesQuery::default();
         world.observe(NodeId(0), &query);
-        Part::of(world).with(|retries| *retries = query.0.take());
+        let retries = query.0.take();
+        let check: LaterCheck =
+            Box::new(move |plan, stop, outcome| judge_lost_retries(plan, &retries, stop, outcome));
+        Part::of(world).with(|later| *later = Some(check));
     }
 
     fn stop_processes(&self, world: &mut World) {

@@ -138,7 +138,7 @@ impl Draft {
     }
 
     /// Reports the keys at `paths` as unused if all the keys in `any_of` are off.
-    pub(super) fn check_dependency(&self, paths: &[&str], any_of: &[&str]) {
+    pub(crate) fn check_dependency(&self, paths: &[&str], any_of: &[&str]) {
         let vocabulary = self.scenario.protection.vocabulary();
         let enablers: Vec<&Key> = vocabulary.keys().filter(|key| any_of.contains(&key.path)).collect();
         // A key is off at its minimum, or at 0 if it can be negative.

@@ -8,7 +8,7 @@ pub use crate::compat::keys::links::*;
 use super::adjust::MORE_NODES;
 use super::{Draft, Hub, Span};
 use crate::plan::keys;
-use crate::plan::{Dice, Fault, FaultKind, Key, LinkFault, LinkPlan};
+use crate::plan::{Dice, FaultKind, Key, LinkFault, LinkPlan};
 use crate::sorted::{SharedSort, SortedSet};
 use crate::units::NodeId;
 
@@ -21,22 +21,6 @@ const MAX_SCRIPTED_HUBS: usize = 64;
 /// The ends of a link in the order in which a plan stores them: the lower id first.
 fn sorted_ends(one: NodeId, other: NodeId) -> (NodeId, NodeId) {
     (one.min(other), one.max(other))
-}
-
-pub(super) fn report_unused_keys(draft: &Draft) {
-    let mut known_keys = draft.scenario.protection.vocabulary().keys();
-    if known_keys.all(|key| key.path != keys::streams::CONFIG.lane_window.path) {
-        draft.report_unused(&[keys::LINKS.send_buffer_bytes.path], "only the streams protection has lanes");
-    }
-    let is_narrowing =
-        |fault: &Fault| matches!(fault.kind, FaultKind::Link { fault: LinkFault::Bandwidth { .. }, .. });
-    let may_be_on = |key: &Key| draft.scenario.distribution(key).bounds().1 > 0;
-    if !may_be_on(&keys::LINKS.bandwidth_bytes_per_s)
-        && !may_be_on(&keys::NETWORK.narrow)
-        && !draft.faults.iter().any(is_narrowing)
-    {
-        draft.report_unused(&[keys::LINKS.send_buffer_bytes.path], "set links.bandwidth_bytes_per_s");
-    }
 }
 
 impl Draft {

@@ -252,7 +252,6 @@ fn report_unused_keys(draft: &Draft) {
     draft.report_unused_series_keys();
     draft.check_dependencies(keys::SHARED);
     crashes::report_unused_keys(draft);
-    links::report_unused_keys(draft);
 }
 
 fn number_actions(actions: &mut [Action]) {

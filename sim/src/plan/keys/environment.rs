@@ -116,10 +116,7 @@ declare! {
         /// Maximum random extra latency of a frame, in microseconds.
         jitter_us = 500, WAIT_US;
         /// Bandwidth of each direction in bytes a second; 0 is unlimited.
-        bandwidth_bytes_per_s = 0, SIZE;
-        /// The lanes of the streams protection send only while at most this many bytes wait for the link's bandwidth, so control can overtake the rest; 0 is unlimited.
-        send_buffer_bytes = 0, 0..=1_073_741_824
-            => "small-send-buffers" x 8 "Send buffers that make lanes compete for a link.";
+        bandwidth_bytes_per_s = 0, SIZE, example: Some("100000");
         /// Number of channels per connection.
         channels = 2, 1..=4;
         /// Share of links whose channels deliver in order, per 1,000.

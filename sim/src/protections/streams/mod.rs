@@ -84,6 +84,7 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
         keys::streams::StoreKeys::SECTION,
         keys::TrafficKeys::SECTION,
         keys::streams::RelayKeys::SECTION,
+        keys::streams::LaneKeys::SECTION,
     ])),
     // For the shrinker: the JSON fields that hold a node, and those that hold a point in time.
     nodes: &["node", "to", "via", "origin", "destination", "peer", "of", "outside"],

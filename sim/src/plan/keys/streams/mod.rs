@@ -13,6 +13,7 @@ pub(crate) const PROPERTIES: &[&[Properties]] = &[
     ConfigKeys::PROPERTIES,
     LoadKeys::PROPERTIES,
     RelayKeys::PROPERTIES,
+    LaneKeys::PROPERTIES,
     PeerKeys::PROPERTIES,
     RingKeys::PROPERTIES,
     SceneKeys::PROPERTIES,

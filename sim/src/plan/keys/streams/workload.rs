@@ -106,6 +106,15 @@ declare! {
 }
 
 declare! {
+    /// How the lanes of a connection share its link.
+    LANES LaneKeys links {
+        /// A sender takes its next frame only while at most this many bytes wait for the link's bandwidth, so control can overtake the rest; 0 is unlimited.
+        send_buffer_bytes = 0, 0..=1_073_741_824
+            => "small-send-buffers" x 8 "Send buffers that make lanes compete for a link.";
+    }
+}
+
+declare! {
     /// Link-local namespaces, delegation references, chunking and dropped connections.
     PEERS PeerKeys peers {
         /// Bursts of a namespace with its own replay protection; with 0 there is no such namespace.

@@ -4,8 +4,7 @@
 use super::{CONFIG, Config};
 use crate::plan::check::{ensure, ensure_in_range};
 use crate::plan::generator::adjust::MORE_NODES;
-use crate::plan::keys::LINKS;
-use crate::plan::keys::streams::MAIL;
+use crate::plan::keys::streams::{LANES, MAIL};
 use crate::plan::{Draft, Entry, Key, Plan, PlanError};
 use crate::protections::streams::model::specified;
 use crate::units::NodeId;
@@ -77,7 +76,7 @@ pub fn to_plan_entry(draft: &Draft, config: &Config) -> Entry {
 }
 
 fn sample_send_buffer_bytes(draft: &Draft) -> u32 {
-    let key = &LINKS.send_buffer_bytes;
+    let key = &LANES.send_buffer_bytes;
     // As with an interval between faults, a smaller value is the heavier one.
     match draft.roll(key, &mut draft.dice(key.path, 0)) {
         0 => 0,

@@ -215,8 +215,15 @@ pub(crate) fn generate(shared: &mut plan::Draft) {
 
 /// Reports the keys that this plan does not use.
 fn report_unused_keys(draft: &Draft<'_>) {
-    use keys::streams::{PROPERTIES, RING, RingKeys};
+    use keys::streams::{LANES, PROPERTIES, RING, RingKeys};
     draft.check_dependencies(PROPERTIES);
+    let is_narrowing = |kind: &plan::FaultKind| {
+        matches!(kind, plan::FaultKind::Link { fault: plan::LinkFault::Bandwidth { .. }, .. })
+    };
+    if !draft.faults.iter().any(|fault| is_narrowing(&fault.kind)) {
+        let narrowing_keys = [keys::LINKS.bandwidth_bytes_per_s.path, keys::NETWORK.narrow.path];
+        draft.check_dependency(&[LANES.send_buffer_bytes.path], &narrowing_keys);
+    }
     draft.check_section_dependency(RingKeys::SECTION.name, &[RING.successors.path]);
     draft.check_hubs(PROPERTIES);
     if draft.ring.is_some() {

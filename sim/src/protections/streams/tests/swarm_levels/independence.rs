@@ -103,7 +103,8 @@ fn assert_nothing_else_changed(kind: Kind, lower: &Plan, higher: &Plan) {
     // A node's entry in the plan includes the errors of its clock.
     let may_change_nodes = matches!(scope, Scope::Clocks | Scope::SecondRuntimes);
     check(may_change_nodes || lower.nodes == higher.nodes, "nodes");
-    check(lower.profile == higher.profile && lower.config == higher.config, "machine profile or config");
+    check(lower.profile == higher.profile, "machine profile");
+    check(scope == Scope::Config || lower.config == higher.config, "config");
     check((lower.quiesce_us, lower.end_us) == (higher.quiesce_us, higher.end_us), "times");
 
     // Joins add traffic too: the first contacts of the new members.

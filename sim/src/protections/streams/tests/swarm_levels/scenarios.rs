@@ -7,6 +7,7 @@ use crate::protections::streams::tests::generated_plans::scenario_with_common_fa
 pub(super) fn base_scenario() -> Scenario {
     let mut scenario = scenario_with_common_faults(10, 2_000);
     scenario.draws.insert("links.hubs", Draw::Fixed(2));
+    scenario.draws.insert("links.send_buffer_bytes", Draw::Fixed(8_000));
     scenario
 }
 

@@ -18,6 +18,8 @@ pub(super) enum Scope {
     Replays,
     /// The properties of links.
     Links,
+    /// The configuration.
+    Config,
     /// How often a burst sends each message and which calls it cancels, and therefore which copy is replayed.
     Messages,
     /// All crashes. A crash that a node's own progress triggers can affect the timing of later ones. Crashes
@@ -49,6 +51,7 @@ pub(super) fn scope_of(kind: Kind) -> Scope {
     }
     match kind {
         "unordered-channels" | "steady-loss" | "steady-duplicates" => Scope::Links,
+        "small-send-buffers" => Scope::Config,
         "copies" | "cancelled-reservations" | "cancelled-admissions" => Scope::Messages,
         "deaths-in-commit" | "deaths-in-open" | "deaths-at-operations" | "deaths-at-polls" => Scope::Crashes,
         "deaths-at-times"
