@@ -13,14 +13,14 @@ fn link(buffer_bytes: u32) -> String {
 }
 
 #[test]
-fn control_waits_for_the_frames_that_the_buffer_has_taken() {
-    // An unlimited buffer takes the lane's whole window.
-    for (buffer_bytes, frames) in [(1, 1), (15_000, 2), (45_000, 5), (0, 8)] {
+fn control_waits_for_the_buffer_and_at_most_one_frame() {
+    // An unlimited buffer takes the rest of the lane's window of 8 frames.
+    for (buffer_bytes, buffer_ms) in [(1, 0), (15_000, 15), (45_000, 45), (0, 70)] {
+        // An idle link and the receiver's disk take up to 4 ms.
+        let longest_ms = buffer_ms + 10 + 4;
         let line = format!(
-            "run test.toml --require max{{class=control}}>{}ms --require max{{class=control}}<{}ms \
-             --require max{{class=storage}}<135ms",
-            10 * frames - 1,
-            10 * frames + 9
+            "run test.toml --require max{{class=control}}>{buffer_ms}ms \
+             --require max{{class=control}}<{longest_ms}ms --require max{{class=storage}}<135ms"
         );
         Scripted::new(&link(buffer_bytes), &[BULK, CONTROL]).assert(&line, exit::SUCCESS, "13 delivered");
     }
