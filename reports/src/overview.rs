@@ -22,6 +22,10 @@ use std::collections::BTreeMap;
 /// The metric for the time that the replicas of a shared server took to accept a message again.
 const RECONNECTION: &str = "reconnection";
 
+const REFUSED: &str = "refused";
+const PEAK_USE: &str = "peak use";
+const CHANGED_LIMITS: &str = "changed limits";
+
 /// Whether a metric needs no table of its own, because these lines show it or only `size` reads it.
 pub(crate) fn covers_metric(id: &str, figure: &Figure) -> bool {
     match &figure.shape {
@@ -59,7 +63,7 @@ pub(crate) fn period_lines(totals: &Totals, omitted: Option<&str>) -> Vec<(Strin
 
 /// The invariants that judge undelivered messages, each with what it shows. The first that a run has checked is named.
 const CHECKS_OF_LOSSES: [(&str, &str); 5] = [
-    ("streams/honest", "no message was taken for a duplicate or deleted unless its loss was necessary"),
+    ("streams/honest", "no new message was mistaken for a replay, except where the design allows it"),
     ("guard/true-refusal", "the reasons of refusals were true"),
     ("registry/true-refusal", "the reasons of refusals were true"),
     ("receipts/each-attempt-once", "no new attempt was taken for a duplicate"),
@@ -128,19 +132,29 @@ pub(crate) fn load_lines(totals: &Totals) -> Vec<(&'static str, String)> {
 /// Like [`load_lines`], but only with the limits of which at least `min_percent` was used.
 pub(crate) fn load_lines_with_limits_from(totals: &Totals, min_percent: u8) -> Vec<(&'static str, String)> {
     let lines = [
-        ("throughput", throughput(totals)),
-        ("refused", counts_by_frequency(totals, REFUSED_MESSAGES)),
+        (THROUGHPUT, throughput(totals)),
+        (REFUSED, counts_by_frequency(totals, REFUSED_MESSAGES)),
         ("delegations", expired_delegations(totals)),
-        ("backlog", backlog(totals)),
+        (BACKLOG, backlog(totals)),
         (RECONNECTION, reconnection(totals)),
         ("redeliveries", redeliveries(totals)),
         ("timeouts", timeouts(totals)),
         ("exits", exits(totals)),
-        ("peak use", peak_use(totals, min_percent)),
-        ("changed limits", changed_limits(totals)),
+        (PEAK_USE, peak_use(totals, min_percent)),
+        (CHANGED_LIMITS, changed_limits(totals)),
         ("excused", excused([totals])),
     ];
     lines.into_iter().filter_map(|(label, text)| Some((label, text?))).collect()
+}
+
+/// Whether even a short summary has the line of [`load_lines`] with this label.
+pub(crate) fn is_essential(totals: &Totals, label: &str) -> bool {
+    match label {
+        // Steady traffic is run to measure these.
+        THROUGHPUT | BACKLOG | REFUSED | PEAK_USE => has_steady_traffic(totals),
+        CHANGED_LIMITS => false,
+        _ => true,
+    }
 }
 
 /// The violations that deviations excused in all scenarios, if there are several scenarios.

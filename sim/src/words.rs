@@ -16,6 +16,13 @@ pub fn counted(number: u64, singular: &str) -> String {
     format!("{} {singular}{}", count(number), if number == 1 { "" } else { "s" })
 }
 
+/// The name of a kind of fault in a sentence or a table: `clock step` for `clock-step`.
+#[doc(hidden)]
+pub fn fault_name(id: &str) -> String {
+    // That id is also the action of a script, and says nothing of what goes wrong.
+    if id == "mail-taking" { "untaken mail".to_owned() } else { id.replace('-', " ") }
+}
+
 /// Formats an ordinal: `1st`, `2nd`, `3rd`, `4th`.
 pub fn nth(number: u64) -> String {
     let ending = match (number % 10, number % 100) {

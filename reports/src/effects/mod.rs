@@ -14,8 +14,9 @@ use groundhog_sim::cases::{CHECKED, UNSERVED};
 use groundhog_sim::figures::{Cell, LimitUse, Shape};
 use groundhog_sim::metrics::{
     CUSTODY_STALL, EFFECT_PREFIX, FLOOD, FULL_DISK, FaultEffect, LARGEST_FLOOD, LOCKOUT, LOWER_BOUNDS,
-    MAIL_TAKING, OTHER_CAUSES, OVER_BUDGET, RANGE_PREFIX, Removal, TimeRange, lockout_ns,
+    OTHER_CAUSES, OVER_BUDGET, RANGE_PREFIX, Removal, TimeRange, lockout_ns,
 };
+pub(crate) use groundhog_sim::words::fault_name as label;
 use std::cmp::Reverse;
 
 /// The name of a count in the metric, and its value.
@@ -67,10 +68,6 @@ impl Standing {
             Self::NeverStruck => "never struck",
         }
     }
-}
-
-pub(crate) fn label(kind: &str) -> String {
-    kind.replace('-', " ")
 }
 
 impl Effect {
@@ -235,10 +232,11 @@ pub(crate) fn cost_table(effects: &[Effect], is_detailed: bool) -> Section {
     Section::plain(headings, rows)
 }
 
-/// The labelled lines below the table: the other kinds, the other undelivered messages, and remarks.
-pub(crate) fn lines(totals: &Totals, effects: &[Effect]) -> Vec<(String, String)> {
+/// The labelled lines below the table: the other kinds, the other undelivered messages, and remarks. If `is_short`,
+/// those that only explain a row of the table are left out.
+pub(crate) fn lines(totals: &Totals, effects: &[Effect], is_short: bool) -> Vec<(String, String)> {
     let mut lines = Vec::new();
-    for effect in effects {
+    for effect in effects.iter().filter(|effect| !is_short || !effect.has_cost()) {
         let sentence =
             |change| (EXPERIMENT.to_owned(), format!("without the {}, {change}", label(effect.kind)));
         lines.extend(effect.disagreement.as_ref().map(sentence));
@@ -256,12 +254,11 @@ pub(crate) fn lines(totals: &Totals, effects: &[Effect]) -> Vec<(String, String)
     lines.extend(lockout_remark(totals).map(|remark| (LOCKOUT.to_owned(), remark)));
     for effect @ Effect { kind, measured, .. } in effects {
         let mut remarks = Vec::from_iter(match *kind {
+            // The flood has then tested a limit, so there is nothing to warn of.
+            FLOOD if is_short && column_sum(totals, ATTACKERS, "streams refused") > Some(0) => None,
             FLOOD => flood_remark(totals),
             FULL_DISK => disk_space(totals).map(full_disk_remark),
-            CUSTODY_STALL => custody_remark(totals, effect),
-            MAIL_TAKING if effect.has_cost() => {
-                Some("an application took no mail, or took it late".to_owned())
-            }
+            CUSTODY_STALL if !is_short => custody_remark(totals, effect),
             _ => None,
         });
         if measured.overrun_ns > 0 {
@@ -270,7 +267,7 @@ pub(crate) fn lines(totals: &Totals, effects: &[Effect]) -> Vec<(String, String)
         }
         lines.push((label(kind), remarks.join("; ")));
     }
-    if let Some(kinds) = kinds_with(effects, |range| range.is_probed && !range.is_never_served) {
+    if !is_short && let Some(kinds) = kinds_with(effects, |range| range.is_probed && !range.is_never_served) {
         let remark =
             format!("a second run timed the recovery from the {kinds}, by repeating failed messages");
         lines.push(("probed".to_owned(), remark));

@@ -26,8 +26,11 @@ pub(super) fn table(totals: &Totals, run: Option<Run<'_>>) -> Markup {
             row.push(periods.map_or_else(String::new, |(_, spans)| when(spans, outcome.covered)).into());
         }
     }
-    let lines =
-        Vec::from_iter(lines(totals, &effects).into_iter().map(|(label, text)| (capitalised(&label), text)));
+    let lines = Vec::from_iter(
+        lines(totals, &effects, /* is_short */ false)
+            .into_iter()
+            .map(|(label, text)| (capitalised(&label), text)),
+    );
     let lines = Vec::from_iter(lines.iter().map(|(label, text)| (label.as_str(), html! { (text) })));
     html! {
         div.effects {

@@ -57,6 +57,11 @@ pub(crate) fn summary(totals: &Totals) -> Option<String> {
     Some(line)
 }
 
+/// Whether an invariant has skipped every case.
+pub(crate) fn has_unchecked_invariant(totals: &Totals) -> bool {
+    by_invariant(totals).iter().any(|(_, cases)| cases.checked == 0 && cases.skipped > 0)
+}
+
 /// Names the nodes that never served some route again, by reason.
 pub(crate) fn unserved(totals: &Totals) -> Option<String> {
     let Shape::Table { columns, rows } = &totals.figures.get(UNSERVED)?.figure.shape else { return None };

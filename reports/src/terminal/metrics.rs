@@ -34,6 +34,7 @@ impl SummaryWriter {
         let is_brief = !self.options.verbose && totals.exit().is_failed();
         if let Some(description) = descriptions.get(totals.scenario.as_str())
             && !is_brief
+            && !self.is_short
             && !description.is_empty()
         {
             self.item("about", description);
@@ -50,15 +51,21 @@ impl SummaryWriter {
         if is_brief {
             return self.item("simulated", &format!("{simulated}; -v prints the statistics"));
         }
-        self.item("simulated", &simulated);
+        if !self.is_short {
+            self.item("simulated", &simulated);
+        }
         self.item("messages", &describe_messages(totals));
         self.fault_lines(totals);
         let min_percent = if self.options.verbose { 0 } else { CLOSE_PERCENT };
         for (label, text) in overview::load_lines_with_limits_from(totals, min_percent) {
-            self.item(label, &text);
+            if !self.is_short || overview::is_essential(totals, label) {
+                self.item(label, &text);
+            }
         }
         // A case is one occasion on which an invariant applied.
-        if let Some(cases) = cases::summary(totals) {
+        if let Some(cases) = cases::summary(totals)
+            && (!self.is_short || cases::has_unchecked_invariant(totals))
+        {
             self.item("cases", &cases);
         }
         if self.options.verbose && totals.signatures == Crypto::KeyedHash {
@@ -75,7 +82,7 @@ impl SummaryWriter {
             self.table(&table);
             self.text.push('\n');
         }
-        for (label, text) in effects::lines(totals, &effects) {
+        for (label, text) in effects::lines(totals, &effects, self.is_short) {
             self.item(&label, &text);
         }
         if self.options.verbose || effects.is_empty() {

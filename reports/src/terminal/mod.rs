@@ -59,6 +59,7 @@ fn single_run_summary(
     descriptions: &BTreeMap<&str, &str>,
 ) -> String {
     let mut writer = SummaryWriter::new(options);
+    writer.is_short = !options.verbose && report.exit == Exit::Passed;
     let verdict = report.exit.coloured(options.colour);
     writer.text = format!("{verdict}   {}   seed {}\n", one_line(&plan.scenario), plan.seed);
     if let Some(cut) = &outcome.cut {
@@ -89,6 +90,7 @@ fn campaign_summary(
     descriptions: &BTreeMap<&str, &str>,
 ) -> String {
     let mut writer = SummaryWriter::new(options);
+    writer.is_short = !options.verbose && report.exit == Exit::Passed;
     let shows_metrics = options.verbose || report.scenarios.len() == 1;
     writer.part_rows(report);
     for scenario in report.scenarios {

@@ -20,11 +20,14 @@ pub(super) struct SummaryWriter {
     pub text: String,
     width: usize,
     pub options: TerminalOptions,
+    /// Whether to leave out the statistics that only explain a pass. Warnings always stay.
+    pub is_short: bool,
 }
 
 impl SummaryWriter {
     pub fn new(options: TerminalOptions) -> Self {
-        Self { text: String::new(), width: usize::from(options.width.max(MIN_WIDTH)), options }
+        let width = usize::from(options.width.max(MIN_WIDTH));
+        Self { text: String::new(), width, options, is_short: false }
     }
 
     /// A label with wrapped text beside it.

@@ -174,7 +174,7 @@ fn missed_traffic(experiment: &Experiment<'_>, trials: &[&Trial]) -> Option<Stri
 
 /// A kind of fault as a noun that can follow "no".
 pub fn fault_name(kind: &str) -> String {
-    if kind.starts_with("no-") { format!("{kind} fault") } else { kind.replace('-', " ") }
+    if kind.starts_with("no-") { format!("{kind} fault") } else { groundhog_sim::words::fault_name(kind) }
 }
 
 /// Objects if a passing value was not tested in its steady state.

@@ -204,7 +204,7 @@ impl Period {
 
     /// When it was in effect in a run that ended at `end`, with a label such as `stalled channel 2, node 3->7`.
     pub fn span(&self, end: SimTime) -> Span {
-        let kind = self.kind.replace('-', " ");
+        let kind = crate::words::fault_name(self.kind);
         let label = match (&self.planned, self.site) {
             (Some(planned), _) => planned.description.label(),
             (None, Site::Node(node)) if self.parent.is_some() => format!("downtime ({kind}), {node}"),

@@ -1,7 +1,7 @@
 //! Coverage points for five kinds of fault that coincide with honest traffic, and with each other, at one
 //! node.
 //!
-//! The five are clock skew, a stalled lane, a crash during a batch, a flood and full custody. Each point
+//! The five are clock skew, a stalled channel or handler, a crash during a batch, a flood and full custody. Each point
 //! requires a set of them. The points are counted from observed events, and only in plans with both
 //! a flood and a crash.
 //!
@@ -56,20 +56,20 @@ points! {
     "combined/crash" = CRASH, "A node crashed during a batch while it was receiving honest traffic.";
     "combined/flood" = FLOOD, "A node received honest traffic during an origin flood.";
     "combined/custody" = CUSTODY, "A node received honest traffic during a custody stall.";
-    "combined/skew-and-lanes" = SKEW | LANES, "Honest traffic met clock skew and a stalled lane at one node.";
+    "combined/skew-and-lanes" = SKEW | LANES, "Honest traffic met clock skew and a stalled channel or handler at one node.";
     "combined/skew-and-crash" = SKEW | CRASH, "Honest traffic met clock skew and a mid-batch crash at one node.";
     "combined/skew-and-flood" = SKEW | FLOOD, "Honest traffic met clock skew and an origin flood at one node.";
     "combined/skew-and-custody" = SKEW | CUSTODY, "Honest traffic met clock skew and a custody stall at one node.";
-    "combined/lanes-and-crash" = LANES | CRASH, "Honest traffic met a stalled lane and a mid-batch crash at one node.";
-    "combined/lanes-and-flood" = LANES | FLOOD, "Honest traffic met a stalled lane and an origin flood at one node.";
-    "combined/lanes-and-custody" = LANES | CUSTODY, "Honest traffic met a stalled lane and a custody stall at one node.";
+    "combined/lanes-and-crash" = LANES | CRASH, "Honest traffic met a stalled channel or handler and a mid-batch crash at one node.";
+    "combined/lanes-and-flood" = LANES | FLOOD, "Honest traffic met a stalled channel or handler and an origin flood at one node.";
+    "combined/lanes-and-custody" = LANES | CUSTODY, "Honest traffic met a stalled channel or handler and a custody stall at one node.";
     "combined/crash-and-flood" = CRASH | FLOOD, "Honest traffic met a mid-batch crash and an origin flood at one node.";
     "combined/crash-and-custody" = CRASH | CUSTODY, "Honest traffic met a mid-batch crash and a custody stall at one node.";
     "combined/flood-and-custody" = FLOOD | CUSTODY, "Honest traffic met an origin flood and a custody stall at one node.";
     "combined/mail-refused" = REFUSAL | SKEW | LANES | FLOOD,
-        "Full custody refused mail while honest traffic met clock skew, a stalled lane and an origin flood at that node.";
+        "Full custody refused mail while honest traffic met clock skew, a stalled channel or handler and an origin flood at that node.";
     "combined/all-five" = SKEW | LANES | CRASH | FLOOD | CUSTODY,
-        "A node crashed during a batch while honest traffic met clock skew, a stalled lane, an origin flood and a custody stall there.";
+        "A node crashed during a batch while honest traffic met clock skew, a stalled channel or handler, an origin flood and a custody stall there.";
 }
 
 /// The conditions at one node. The times are those of the latest arrivals in its current incarnation.
