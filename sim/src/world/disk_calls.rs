@@ -13,10 +13,10 @@
 
 use super::World;
 use super::completions::SlotKey;
-use super::crash_triggers::CrashAtOperation;
+use super::faults::crash_triggers::CrashAtOperation;
 use super::disk::Request;
-use super::disk_faults::DiskEffect;
-use super::survival::Survival;
+use super::storage::faults::DiskEffect;
+use super::storage::survival::Survival;
 use super::timeline::QueueEntry;
 use crate::ledger::event::Event;
 use crate::ledger::narrator::Annotation;
@@ -53,7 +53,7 @@ pub struct DiskCallMeta {
     pub(super) slowed: Option<(FaultId, SimTime)>,
     /// The stuck disk that has failed it on its release, whatever else has struck it.
     pub(super) failed_by: Option<FaultId>,
-    /// Whether its error is a [second one](super::second_errors).
+    /// Whether its error is a [second one](super::storage::second_errors).
     pub(super) has_second_error: bool,
     /// A crash of the plan that strikes at this operation.
     pub(super) planned_crash: Option<CrashAtOperation>,

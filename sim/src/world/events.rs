@@ -2,7 +2,7 @@
 //! checks the invariants, and the trackers of recovery, crash points and metrics.
 
 use super::World;
-use super::view::DiskView;
+use super::checks::view::DiskView;
 use crate::ledger::event::{Event, Observation};
 use crate::metrics::{CapacityMeter, Gauge, MessageLog, Meter, UnseenRecovery};
 use crate::units::NodeId;

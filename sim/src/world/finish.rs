@@ -1,8 +1,9 @@
 //! Builds the outcome of a run that has ended: runs the final checks, adds the metrics, and explains the
 //! violations.
 
-use super::view::DiskView;
-use super::{World, footprint};
+use super::checks::view::DiskView;
+use super::World;
+use super::storage::footprint;
 use crate::ledger::effects::Explanation;
 use crate::ledger::totals::cryptography_figure;
 use crate::metrics::MET_TRAFFIC;

@@ -9,95 +9,73 @@
 //! *True time* is the simulation's own time, which no clock fault affects.
 
 mod access;
-mod audits;
 mod causes;
+mod checks;
 pub mod clock;
 pub(crate) mod completions;
-mod crash_points;
-mod crash_triggers;
 pub mod disk;
 mod disk_calls;
-mod disk_faults;
-mod disk_timing;
 mod driver;
 mod end;
 mod events;
-mod fault_triggers;
 mod faults;
 mod finish;
-mod footprint;
-pub(crate) mod history_tracker;
-mod lifecycle;
-mod links;
-#[cfg_attr(
-    not(feature = "default"),
-    allow(dead_code, unused_imports, reason = "only the built-in protections use all of it")
-)]
-pub(crate) mod liveness;
+mod frames;
 pub(crate) mod logs;
-mod machine;
 pub mod network;
-pub(crate) mod node_copy;
-mod node_handle;
+mod nodes;
 pub mod nondeterminism;
 pub(crate) mod options;
 mod pacer;
-pub(crate) mod panics;
-pub mod probe;
-pub mod processor;
-mod quiescence;
-mod ready_tasks;
 pub(crate) mod recently_accepted;
-mod record;
-mod resources;
-#[cfg_attr(not(feature = "default"), allow(dead_code, reason = "only the built-in stores use all of it"))]
-pub(crate) mod restarts;
-mod results;
 #[cfg(feature = "external")]
 pub(crate) mod run_state;
-mod second_errors;
 mod setup;
 mod shared;
 pub(crate) mod slab;
 mod storage;
-mod survival;
-mod tasks;
+mod sweeps;
 pub(crate) mod timeline;
-mod timers;
-pub(crate) mod view;
 
 #[doc(hidden)]
 pub use crate::compat::renamed::world::*;
 pub(crate) use causes::AnswerTo;
 #[cfg(feature = "external")]
-pub(crate) use disk_faults::CallErrors;
+pub(crate) use storage::faults::CallErrors;
+pub(crate) use checks::{liveness, view};
+#[cfg_attr(not(feature = "default"), allow(unused_imports, reason = "only the built-in stores use it"))]
+pub(crate) use checks::restarts;
+pub(crate) use nodes::{node_copy, panics};
+pub(crate) use sweeps::history_tracker;
 
 #[cfg(feature = "streams")]
 #[doc(hidden)]
 pub use crate::compat::paths::world::*;
 
 pub use driver::{drive, stop_all_nodes};
-pub use lifecycle::{StateProvider, Status};
-pub use links::Direction;
-pub use machine::Wait;
-pub use node_handle::Node;
+pub use nodes::lifecycle::{StateProvider, Status};
+pub use frames::Direction;
+pub use nodes::machine::Wait;
+pub use nodes::handle::Node;
+pub use nodes::processor;
+pub use sweeps::probe;
 pub use shared::Shared;
 
-use self::audits::Audits;
+use self::checks::Audits;
 use self::completions::Slots;
-use self::crash_points::CrashPointLister;
+use self::sweeps::crash_points::CrashPointLister;
 use self::end::RunEnd;
 use self::events::Meters;
 use self::faults::ActiveFaults;
-use self::lifecycle::NodeState;
-use self::links::Links;
-use self::liveness::Liveness;
-use self::node_copy::NodeCopier;
+use self::nodes::lifecycle::NodeState;
+use self::frames::Links;
+use self::checks::liveness::Liveness;
+use self::nodes::node_copy::NodeCopier;
 use self::pacer::Pacer;
 use self::storage::Storage;
-use self::tasks::Tasks;
+use self::nodes::tasks::Tasks;
 use self::timeline::{QueueEntry, Timeline};
-use self::timers::Timer;
+use self::nodes::timers::Timer;
 use self::view::DiskView;
 use crate::ledger::Ledger;
 use crate::plan::Plan;

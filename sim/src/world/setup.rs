@@ -2,23 +2,23 @@
 //!
 //! The type of that queue is `Timeline`. It holds what is still due, unlike the timeline in a report.
 
-use super::audits::Audits;
+use super::checks::Audits;
 use super::completions::Slots;
-use super::crash_points::CrashPointLister;
+use super::sweeps::crash_points::CrashPointLister;
 use super::end::RunEnd;
 use super::events::Meters;
 use super::faults::ActiveFaults;
-use super::lifecycle::NodeState;
-use super::links::Links;
-use super::liveness::Liveness;
+use super::nodes::lifecycle::NodeState;
+use super::frames::Links;
+use super::checks::liveness::Liveness;
 use super::nondeterminism::InjectedNondeterminism;
 use super::options::RunOptions;
 use super::pacer::Pacer;
-use super::probe::Probe;
-use super::ready_tasks::ReadyTasks;
-use super::results::ExposedResults;
+use super::sweeps::probe::Probe;
+use super::nodes::ready_tasks::ReadyTasks;
+use super::faults::results::ExposedResults;
 use super::storage::Storage;
-use super::tasks::Tasks;
+use super::nodes::tasks::Tasks;
 use super::timeline::{QueueEntry, Timeline};
 use super::{Shared, World};
 use crate::executor;

@@ -1,0 +1,39 @@
+//! The checks that run outside the ledger because they read the world itself, and what invariants see of it.
+
+#[cfg_attr(
+    not(feature = "default"),
+    allow(dead_code, unused_imports, reason = "only the built-in protections use all of it")
+)]
+pub(crate) mod liveness;
+pub(super) mod record;
+mod resources;
+#[cfg_attr(not(feature = "default"), allow(dead_code, reason = "only the built-in stores use all of it"))]
+pub(crate) mod restarts;
+pub(crate) mod view;
+
+use self::resources::ResourceAudit;
+use self::restarts::RestartAudit;
+use self::view::Explanations;
+use crate::invariants::of_world::{RESOURCES, RESTART};
+use crate::invariants::{About, InvariantSelection};
+use crate::plan::Plan;
+
+/// An audit is present if its invariant is checked.
+pub(super) struct Audits {
+    pub resources: Option<ResourceAudit>,
+    pub restarts: Option<Box<RestartAudit>>,
+    pub explanations: Explanations,
+}
+
+impl Audits {
+    pub fn new(plan: &Plan, selection: &InvariantSelection) -> Self {
+        let is_checked = |about: About| {
+            plan.protection.vocabulary().invariants.contains(&about) && selection.takes(about.id, about.kind)
+        };
+        Self {
+            resources: is_checked(RESOURCES).then(ResourceAudit::default),
+            restarts: is_checked(RESTART).then(Box::default),
+            explanations: Explanations::default(),
+        }
+    }
+}

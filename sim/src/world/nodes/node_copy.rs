@@ -1,0 +1,108 @@
+//! Copies a node's disk and tables at a given time of a run, without changing any event.
+
+use crate::world::disk::Disk;
+use crate::world::{Node, World};
+use crate::units::{NodeId, SimTime};
+use groundhog_engine::host::disk::DiskPath;
+use groundhog_engine::units::{MonotonicNs, WallMs};
+use std::any::Any;
+use std::sync::Arc;
+
+/// A node's disk and tables at one time.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct DiskCopy {
+    /// The disk.
+    pub disk: Disk,
+    /// The directory of the protection's store.
+    pub store_root: DiskPath,
+    /// If the run ended before the requested time, when it did. The copy is then of that moment.
+    pub ended_at: Option<SimTime>,
+    /// `None` unless the node is ready and has a built-in protection.
+    pub memory: Option<Memory>,
+}
+
+/// What a running node holds.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Memory {
+    /// The engine's snapshot, whose type depends on the protection.
+    pub snapshot: Arc<dyn Any + Send + Sync>,
+    /// The node's wall clock.
+    pub wall: WallMs,
+    /// The node's monotonic clock.
+    pub monotonic: MonotonicNs,
+}
+
+/// It is called while the world is locked, so it must not use the node's host.
+type TakeSnapshot = Box<dyn Fn(MonotonicNs) -> Option<Arc<dyn Any + Send + Sync>> + Send>;
+
+pub(in crate::world) struct NodeCopier {
+    node: NodeId,
+    before: SimTime,
+    take_snapshot: Option<TakeSnapshot>,
+    copy: Option<DiskCopy>,
+}
+
+impl Node {
+    /// Registers how to copy the tables of this boot. It does not keep `state` alive.
+    #[cfg_attr(not(feature = "default"), allow(dead_code, reason = "only the built-in protections use it"))]
+    pub(crate) fn on_snapshot<S: Send + Sync + 'static, T: Any + Send + Sync>(
+        &self,
+        state: &Arc<S>,
+        snapshot: fn(&S, MonotonicNs) -> T,
+    ) {
+        self.alive(|world| {
+            if let Some(copier) = world.node_copier.as_mut().filter(|copier| copier.node == self.id()) {
+                let state = Arc::downgrade(state);
+                copier.take_snapshot =
+                    Some(Box::new(move |now| Some(Arc::new(snapshot(&*state.upgrade()?, now)))));
+            }
+        });
+    }
+}
+
+impl World {
+    pub(crate) fn request_node_copy(&mut self, node: NodeId, before: SimTime) {
+        self.node_copier = Some(Box::new(NodeCopier { node, before, take_snapshot: None, copy: None }));
+    }
+
+    /// Call this when time has advanced, and nothing has happened at the new time yet.
+    #[inline]
+    pub(in crate::world) fn copy_node_if_due(&mut self) {
+        if let Some(copier) = &self.node_copier
+            && self.timeline.now() >= copier.before
+        {
+            self.copy_node_once(None);
+        }
+    }
+
+    /// Copies the node now, if the run has not reached the requested time.
+    pub(in crate::world) fn copy_node_at_end(&mut self) {
+        self.copy_node_once(Some(self.timeline.now()));
+    }
+
+    fn copy_node_once(&mut self, ended_at: Option<SimTime>) {
+        let Some(mut copier) = self.node_copier.take_if(|copier| copier.copy.is_none()) else { return };
+        let node = copier.node;
+        // Time has advanced to the next event, which may be long after the requested time.
+        let time = ended_at.unwrap_or(copier.before);
+        let clock = &self.nodes[node.index()].clock;
+        let wall = clock.wall_now(time);
+        let monotonic = clock.monotonic_now(time);
+        let take_snapshot = copier.take_snapshot.take().filter(|_| self.is_ready(node));
+        let snapshot = take_snapshot.and_then(|take_snapshot| take_snapshot(monotonic));
+        copier.copy = Some(DiskCopy {
+            disk: self.storage.disks[node.index()].clone(),
+            store_root: self.storage.store_root.clone(),
+            ended_at,
+            memory: snapshot.map(|snapshot| Memory { snapshot, wall, monotonic }),
+        });
+        self.node_copier = Some(copier);
+    }
+
+    pub(crate) fn take_node_copy(&mut self) -> Option<DiskCopy> {
+        self.copy_node_at_end();
+        self.node_copier.take()?.copy
+    }
+}

@@ -1,0 +1,266 @@
+//! When a disk operation completes: its service time, and the queue in front of the disk.
+//!
+//! A *call* is an operation in flight, identified by the key of its slot in `Storage::calls`. Its *class*
+//! is its kind of operation, except that an `O_DSYNC` write counts as a flush. Each node has two FIFO queues,
+//! one for flushes and one for all other calls. A queue's *depth* limits how many calls it serves at once. A
+//! fault can slow a call, which is then served for longer, or make it stuck, so that it enters no queue.
+//!
+//! Waiting flushes can be merged and served as one. A flush never joins one that has already started, because
+//! that one need not cover its data.
+
+use crate::world::World;
+use crate::world::completions::SlotKey;
+use crate::world::disk::{Disk, Request};
+use crate::world::disk_calls::DiskCallMeta;
+use crate::world::nodes::processor::Processor;
+use crate::world::timeline::QueueEntry;
+use crate::plan::disk_model::{DiskModel, QUANTILES};
+use crate::plan::processor_model::MAX_RESUME_WAIT_NS;
+use crate::plan::{DiskOperation, Plan};
+use crate::random::Purpose;
+use crate::units::NodeId;
+use groundhog_engine::host::disk::{DiskRequest, FileRequest};
+use std::collections::VecDeque;
+
+/// The number of bytes whose transfer takes the profile's `transfer_ns`.
+const TRANSFER_UNIT_BYTES: u64 = 4096;
+
+/// The service time during a boot, if the protection specifies that booting takes no disk time. It is not 0,
+/// because a long boot in which time never advances would count as a livelock.
+const INSTANT_LATENCY_NS: u64 = 1;
+
+#[derive(Debug, Default)]
+pub(in crate::world) struct DiskQueues {
+    flushes: Queue,
+    others: Queue,
+    /// The extra time that the next directory flush takes. Each creation, rename or removal adds to it.
+    unflushed_names_ns: u64,
+    /// The cores that run only disk operations.
+    spare_cores: Option<Processor>,
+}
+
+impl DiskQueues {
+    fn queue_for(&mut self, class: DiskOperation) -> &mut Queue {
+        if is_flush(class) { &mut self.flushes } else { &mut self.others }
+    }
+}
+
+#[derive(Debug, Default)]
+struct Queue {
+    /// The calls that are being served. A merged flush is represented by its first call.
+    serving: Vec<SlotKey>,
+    waiting: VecDeque<WaitingCall>,
+}
+
+#[derive(Debug)]
+struct WaitingCall {
+    key: SlotKey,
+    class: DiskOperation,
+}
+
+impl Queue {
+    /// Stops serving `key`, if it is being served, and returns the calls to serve instead: the first waiting
+    /// call and, if `merge` is set, all waiting calls of the same class.
+    fn release(&mut self, key: SlotKey, merge: bool) -> Option<Vec<SlotKey>> {
+        let position = self.serving.iter().position(|serving| *serving == key)?;
+        self.serving.swap_remove(position);
+        let WaitingCall { key: first, class } = self.waiting.pop_front()?;
+        self.serving.push(first);
+        let mut group = vec![first];
+        if merge {
+            group.extend(self.waiting.iter().filter(|call| call.class == class).map(|call| call.key));
+            self.waiting.retain(|call| call.class != class);
+        }
+        Some(group)
+    }
+}
+
+const fn is_flush(class: DiskOperation) -> bool {
+    matches!(class, DiskOperation::Flush | DiskOperation::FlushDirectory)
+}
+
+impl World {
+    /// Starts to serve a call, or queues it if the disk is busy.
+    pub(in crate::world) fn schedule_disk_call(&mut self, key: SlotKey) {
+        let call = self.storage.calls.meta(key).expect("the slot is open");
+        let class = call.queue_class();
+        // A depth of 0 means that the disk serves any number of calls at once.
+        let depth = match self.plan.disk_model() {
+            Some(model) if is_flush(class) => model.concurrent_flushes(),
+            Some(model) => model.queue_depth,
+            None => 0,
+        };
+        if depth > 0 {
+            let queue = self.storage.queues.entry(call.node).or_default().queue_for(class);
+            if queue.serving.len() >= depth as usize {
+                call.queued = true;
+                queue.waiting.push_back(WaitingCall { key, class });
+                return;
+            }
+            queue.serving.push(key);
+        }
+        self.serve_disk_calls(&[key]);
+    }
+
+    /// Serves the next call in the queue of a completed one. A completed creation, rename or removal also
+    /// adds to the time of the next directory flush.
+    pub(in crate::world) fn advance_disk_queue(&mut self, node: NodeId, class: DiskOperation, completed: SlotKey) {
+        if let Some(model) = self.plan.disk_model()
+            && model.flush_name_ns > 0
+            && matches!(class, DiskOperation::Create | DiskOperation::Rename | DiskOperation::Remove)
+        {
+            let queues = self.storage.queues.entry(node).or_default();
+            queues.unflushed_names_ns = queues.unflushed_names_ns.saturating_add(model.flush_name_ns);
+        }
+        let Some(queues) = self.storage.queues.get_mut(&node) else { return };
+        let merge = is_flush(class) && self.plan.disk_model().is_some_and(|model| model.merge_flushes);
+        if let Some(group) = queues.queue_for(class).release(completed, merge) {
+            self.serve_disk_calls(&group);
+        }
+    }
+
+    /// Schedules the completion of calls that are served as one. A fault that slows one of them slows them
+    /// all.
+    fn serve_disk_calls(&mut self, group: &[SlotKey]) {
+        let factors = group.iter().filter_map(|key| Some(self.storage.calls.meta(*key)?.effect.slow_factor));
+        let slow_factor = factors.max().unwrap_or(1);
+        let node = self.storage.calls.meta(group[0]).expect("the slot is open").node;
+        let latency_ns = self.take_group_latency_ns(group);
+        let served_at = self.now().plus_ns(latency_ns.saturating_mul(slow_factor));
+        // Record the busy time of the disk for the metrics.
+        self.meters.capacity.use_disk(node, self.timeline.now()..served_at);
+        let completes_at = served_at.plus_ns(self.spend_processor_time(node, group));
+        for key in group {
+            let call = self.storage.calls.meta(*key).expect("the slot is open");
+            call.queued = false;
+            // Every call records the group's factor, so that it is rescheduled when the faults end.
+            call.effect.slow_factor = slow_factor;
+            self.timeline.schedule(completes_at, QueueEntry::Disk(*key));
+        }
+    }
+
+    /// Occupies cores with the system calls of a group, and returns how much later its result is seen.
+    ///
+    /// The kernel prefers a thread that has slept, so the calls delay the node's tasks rather than wait for them.
+    /// But a flush ends a request of a real store, whose task then needs a core.
+    fn spend_processor_time(&mut self, node: NodeId, group: &[SlotKey]) -> u64 {
+        let model = self.plan.processor_model();
+        let call = self.storage.calls.meta(group[0]).expect("the slot is open");
+        let is_flush = is_flush(call.queue_class());
+        let cost_ns = model.disk_cost_ns(call.queue_class());
+        if cost_ns == 0 {
+            return 0;
+        }
+        let now = self.timeline.now();
+        let cores = &mut self.nodes[node.index()].processor;
+        let queued_ns = cores.free_at().0.saturating_sub(now.0);
+        let spare_cores = &mut self.storage.queues.entry(node).or_default().spare_cores;
+        if model.spare_cores > 0 {
+            spare_cores.get_or_insert_with(|| Processor::new(model.spare_cores));
+        }
+        for _ in group {
+            match spare_cores {
+                Some(spare) if spare.free_at() <= cores.free_at().max(now) => {
+                    spare.occupy_unawaited(now, cost_ns);
+                }
+                _ => self.meters.capacity.use_core(node, cores.occupy_unawaited(now, cost_ns)),
+            }
+        }
+        if is_flush { queued_ns.min(MAX_RESUME_WAIT_NS) } else { 0 }
+    }
+
+    /// The service time of calls that are served as one, without faults. A directory flush also takes over
+    /// the time that has accumulated in `unflushed_names_ns`, and resets that sum.
+    fn take_group_latency_ns(&mut self, group: &[SlotKey]) -> u64 {
+        let first = self.storage.calls.meta(group[0]).expect("the slot is open");
+        let node = first.node;
+        let first_ns = first.latency_ns(&self.plan, &self.storage.disks[node.index()]);
+        let ns_per_merged_flush = self.plan.disk_model().map_or(0, |model| model.merged_flush_ns);
+        let merged_flushes = group.len() as u64 - 1;
+        let mut latency_ns = first_ns + ns_per_merged_flush * merged_flushes;
+        if first.queue_class() == DiskOperation::FlushDirectory
+            && let Some(queues) = self.storage.queues.get_mut(&node)
+        {
+            latency_ns = latency_ns.saturating_add(std::mem::take(&mut queues.unflushed_names_ns));
+        }
+        if self.storage.has_instant_boots && !self.is_ready(node) { INSTANT_LATENCY_NS } else { latency_ns }
+    }
+}
+
+impl DiskCallMeta {
+    /// The class that selects the queue and the latency. An `O_DSYNC` write waits like a flush.
+    pub(in crate::world) fn queue_class(&self) -> DiskOperation {
+        if self.dsync { DiskOperation::Flush } else { self.request.operation() }
+    }
+
+    /// Shortens the time of a full flush if this call flushes only data.
+    fn scale_flush_ns(&self, plan: &Plan, ns: u64) -> u64 {
+        let per_mille = plan.disk_model().and_then(|model| model.flush_data_per_mille);
+        match (&self.request, per_mille) {
+            (Request::File(FileRequest::FlushData { .. }), Some(per_mille)) => {
+                ns * u64::from(per_mille.get()) / 1_000
+            }
+            _ => ns,
+        }
+    }
+
+    /// The number of bytes transferred, if this is a read or a write.
+    fn transferred_bytes(&self, disk: &Disk) -> Option<u64> {
+        let file_length = |file| disk.length(file).unwrap_or(0);
+        match self.request {
+            Request::Basic(DiskRequest::Read { file }) => Some(file_length(file)),
+            Request::File(FileRequest::ReadAt { file, offset, length }) => {
+                Some(file_length(file).saturating_sub(offset).min(length as u64))
+            }
+            _ => self.request.payload().map(|(_, bytes)| bytes.len() as u64),
+        }
+    }
+
+    /// The service time, without faults or queueing.
+    pub(in crate::world) fn latency_ns(&self, plan: &Plan, disk: &Disk) -> u64 {
+        let latency = &plan.profile.disk_latency;
+        let default_model = DiskModel::default();
+        let model = plan.disk_model().unwrap_or(&default_model);
+        let transferred_bytes = self.transferred_bytes(disk);
+        let transfer_ns = transferred_bytes
+            .map_or(0, |bytes| latency.transfer_ns * bytes.div_ceil(TRANSFER_UNIT_BYTES).max(1));
+        let (fixed_ns, flush_distribution) = match self.queue_class() {
+            DiskOperation::Flush => (latency.flush_ns, Some(&model.flush)),
+            DiskOperation::FlushDirectory => (latency.flush_directory_ns, Some(&model.flush_directory)),
+            // A read or a write costs only its transfer.
+            _ if transferred_bytes.is_some() => (0, None),
+            _ => (self.modelled_metadata_ns(model, disk).unwrap_or(latency.metadata_ns), None),
+        };
+        // The random value is derived from the seed and from this call's identity.
+        let random = self.identity(plan.seed).draw(Purpose::DiskLatency);
+        // A flush samples the model's distribution, with `fixed_ns` as its minimum. A distribution that the
+        // model leaves unspecified has no highest value.
+        if let Some(distribution) = flush_distribution
+            && distribution.highest_ns().is_some()
+        {
+            // Quantiles are scaled to integers, with `QUANTILES` as 100 %.
+            let quantile = random.between(0, QUANTILES);
+            return transfer_ns + self.scale_flush_ns(plan, distribution.latency_ns(fixed_ns, quantile));
+        }
+        // Any other latency gets uniform jitter.
+        let base_ns = self.scale_flush_ns(plan, fixed_ns) + transfer_ns;
+        let max_jitter_ns = u128::from(base_ns) * u128::from(latency.jitter_per_mille) / 1_000;
+        let max_jitter_ns = u64::try_from(max_jitter_ns).expect("a latency in nanoseconds is below 2^64");
+        base_ns + random.below(max_jitter_ns + 1)
+    }
+
+    /// The latency that the disk model sets for a creation or a rename. In the model, 0 means "not set".
+    fn modelled_metadata_ns(&self, model: &DiskModel, disk: &Disk) -> Option<u64> {
+        match self.queue_class() {
+            DiskOperation::Create if model.create_ns > 0 => Some(model.create_ns),
+            _ if model.replace_ns > 0 && self.replaces_a_file(disk) => Some(model.replace_ns),
+            DiskOperation::Rename if model.rename_ns > 0 => Some(model.rename_ns),
+            _ => None,
+        }
+    }
+
+    /// Whether this is a rename to a name that exists.
+    fn replaces_a_file(&self, disk: &Disk) -> bool {
+        matches!(&self.request, Request::Basic(DiskRequest::Rename { to, .. }) if disk.inode_at(to).is_some())
+    }
+}
