@@ -29,7 +29,9 @@ pub(crate) mod saboteur;
 pub(crate) mod space;
 
 pub(crate) use nodes::{ROLLBACK_REFUSED, stored_state_subject};
-pub(crate) use reasons::{FailedRetry, Reason, Symptom, has_read_corruption};
+#[cfg(feature = "external")]
+pub(crate) use reasons::has_read_corruption;
+pub(crate) use reasons::{FailedRetry, Reason, Symptom};
 pub(crate) use rest::{Answer, Visit, visitor_keys};
 pub(crate) use retries::RefusalReport;
 
