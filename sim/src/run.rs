@@ -22,6 +22,7 @@ use crate::world::history_tracker::{HistoryRequest, Moments};
 #[doc(hidden)]
 pub use crate::world::liveness::experiment::plan_without_excuses;
 use crate::world::liveness::{Excused, experiment::Experiment, saboteur::Saboteur};
+use crate::world::node_copy::NodeCopier;
 #[doc(hidden)]
 pub use crate::world::node_copy::{DiskCopy, Memory};
 use crate::world::nondeterminism::InjectedNondeterminism;
@@ -339,12 +340,14 @@ fn simulate(
     world.with(|world| state.attach_to(world));
     world.with(|world| match inquiry {
         Inquiry::Nothing | Inquiry::CrashPoints(_) => {}
-        Inquiry::Messages => world.keep_message_log(matches!(logs, Logs::Captured)),
+        Inquiry::Messages => world.meters.keep_message_log(matches!(logs, Logs::Captured)),
         Inquiry::History(request) => world.begin_history(request),
-        Inquiry::Disk { node, before } => world.request_node_copy(node, before),
-        Inquiry::Losses(tolerance) => world.limit_losses(tolerance),
-        Inquiry::Recoveries(unseen) => world.probe_recoveries(unseen),
-        Inquiry::Sabotage(saboteur) => world.add_saboteur(saboteur),
+        Inquiry::Disk { node, before } => world.node_copier = Some(NodeCopier::new(node, before)),
+        Inquiry::Losses(tolerance) => world.meters.limit_losses(&world.plan, tolerance),
+        Inquiry::Recoveries(unseen) => {
+            world.liveness.begin_probes(unseen, &mut world.meters, &mut world.timeline)
+        }
+        Inquiry::Sabotage(saboteur) => world.liveness.add_saboteur(saboteur, &mut world.timeline),
     });
     // Building the world is no cost of the nodes.
     TALLY.set(Tally::default());

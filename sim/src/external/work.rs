@@ -103,7 +103,7 @@ fn state(world: &World) -> Part<Work> {
 }
 
 pub fn arm(world: &mut World, index: usize, fault: WorkFault) {
-    world.detach_fault(index);
+    world.faults.detach(index);
     let has_jobs =
         world.plan.actions.iter().any(|action| matches!(action.act.read(), Ok(Attack::Jobs { .. })));
     state(world).with(|work| {

@@ -5,6 +5,7 @@ use super::clock::Clock;
 use super::disk::Disk;
 use super::network::Network;
 use super::nondeterminism::InjectedNondeterminism;
+use super::storage::Survival;
 use crate::ledger::actor::Actor;
 use crate::plan::{Death, LinkPlan};
 use crate::units::{Life, NodeId};
@@ -28,7 +29,7 @@ impl World {
 
     /// The node's disk.
     pub fn disk(&self, node: NodeId) -> &Disk {
-        &self.storage.disks[node.index()]
+        self.storage.disk(node)
     }
 
     /// The node's disk, for changes that take no simulated time and record no events. A fault should use
@@ -36,12 +37,12 @@ impl World {
     pub fn disk_mut(&mut self, node: NodeId) -> &mut Disk {
         // The caller may change the disk, so the cached states that a crash could leave become invalid.
         self.invalidate_crash_states();
-        &mut self.storage.disks[node.index()]
+        self.storage.disk_mut(node)
     }
 
     /// The network.
     pub const fn network(&self) -> &Network {
-        &self.links.network
+        self.links.network()
     }
 
     /// Adds a link that the plan does not list. Use [`World::connect`] to open a connection over it.
@@ -49,7 +50,7 @@ impl World {
     /// # Panics
     /// If the link does not join two nodes of the plan.
     pub fn add_link(&mut self, link: LinkPlan) {
-        self.links.network.on_demand(link);
+        self.links.add(link);
     }
 
     /// Like [`World::crash_and_reboot`], but attributes the crash to the fault at `fault_index` in the plan.
@@ -57,7 +58,8 @@ impl World {
     /// # Panics
     /// If the node is down.
     pub fn crash_for_fault(&mut self, fault_index: usize, node: NodeId, crash_kind: Death, down_us: u64) {
-        self.end_incarnation(crash_kind, down_us, self.survival(fault_index, node));
+        let survival = Survival::of_fault(&self.plan, fault_index, node, self.life(node));
+        self.end_incarnation(crash_kind, down_us, survival);
     }
 
     /// Records that a fault holds up the node's work until it next crashes or exits.
@@ -71,31 +73,13 @@ impl World {
         self.nodes[node.index()].fault_ended_by_boot = fault_index;
     }
 
-    /// Leaves a fault to the protection, so that it does not end with the others.
-    #[cfg(feature = "external")]
-    pub(crate) fn detach_fault(&mut self, fault_index: usize) {
-        self.faults.is_active[fault_index] = false;
-    }
-
-    /// Sets whether a fault that has begun is still without effect. The outcome omits the faults that are
-    /// without effect at the end.
-    #[cfg(feature = "external")]
-    pub(crate) fn set_fault_without_effect(&mut self, fault: crate::units::FaultId, is_without_effect: bool) {
-        if is_without_effect {
-            self.faults.without_effect.insert(fault);
-        } else {
-            self.faults.without_effect.remove(&fault);
-        }
-    }
-
     /// Whether a fault has delayed the node's disk, paused it or changed its clocks at any time from `since` on.
     #[cfg(feature = "external")]
     pub(crate) fn was_disturbed(&self, node: NodeId, since: crate::units::SimTime) -> bool {
         let state = &self.nodes[node.index()];
-        let mut disk_calls = self.storage.calls.open_slots();
         state.disturbed_at >= Some(since)
             || state.clock.is_paused()
-            || disk_calls.any(|(_, call)| call.node == node && call.effect.is_delayed)
+            || self.storage.open_calls().any(|call| call.node == node && call.is_delayed())
     }
 
     /// Describes the current callback. If two runs diverge during it, the determinism check prints the

@@ -1,13 +1,14 @@
 //! Writes to the record of [`Causes`] where faults take effect. None of this changes a run or its fingerprint.
 
 use super::World;
-use super::network::{FrameHandle, Outgoing};
+use super::clock::Clock;
+use super::network::Outgoing;
 use crate::ledger::causes::{Causes, ClockError, Queue, Trail};
 use crate::ledger::effects::{Effect, EffectCause};
 use crate::ledger::loss::LossCause;
 use crate::ledger::spans::{Attack, PeriodId, Site};
 use crate::metrics::{LostAnswer, Metrics};
-use crate::plan::{ClockFault, LinkFault};
+use crate::plan::{ClockFault, LinkFault, NodePlan};
 use crate::sorted::SharedSort;
 use crate::units::{FaultId, Lane, MessageId, NodeId, SimTime};
 use groundhog_engine::store::name::FileName;
@@ -42,11 +43,11 @@ impl World {
 
     /// `None` if the protection has no instrument.
     pub(crate) fn metrics(&mut self) -> Option<&mut Metrics> {
-        Some(self.meters.messages.as_mut()?.metrics_at(self.timeline.now()))
+        self.meters.metrics(self.timeline.now())
     }
 
     pub(crate) fn causes(&mut self) -> Option<&mut Causes> {
-        self.metrics().map(Metrics::causes)
+        self.meters.causes(self.timeline.now())
     }
 
     /// Passes the period of a planned fault to `record`.
@@ -85,17 +86,18 @@ impl World {
             causes.node_mut(node).stopping = causes.spans.latest(Site::Node(node), action.kind);
         }
     }
+}
 
+impl Causes {
     /// Records which fault has made a frame miss the arrival time `extra.start` of a healthy link.
-    pub(super) fn record_slow_frame(
+    pub(super) fn add_slow_frame(
         &mut self,
         (from, to): (NodeId, NodeId),
         (lane, channel): (Lane, u8),
         extra: Range<SimTime>,
     ) {
-        let Some(causes) = self.causes() else { return };
         let mut start = extra.start;
-        let mut faults = Vec::from_iter(causes.spans.link_faults(from, to, Some(channel)));
+        let mut faults = Vec::from_iter(self.spans.link_faults(from, to, Some(channel)));
         // Each delay adds its own time, and a low bandwidth accounts for the rest.
         faults.order_by_key(|(_, fault)| matches!(fault, LinkFault::Bandwidth { .. }));
         for (by, fault) in faults {
@@ -105,85 +107,59 @@ impl World {
                 _ => continue,
             };
             // The frame catches up when the fault ends.
-            let end = end.min(causes.spans.get(by).deadline());
-            causes.hold(Queue::Lane { from, to, lane }, start..end, by);
+            let end = end.min(self.spans.get(by).deadline());
+            self.hold(Queue::Lane { from, to, lane }, start..end, by);
             start = start.max(end);
         }
     }
 
-    pub(super) fn record_stalled_frame(&mut self, handle: FrameHandle) {
-        let Some(&Outgoing { from, to, lane, channel, .. }) = self.links.network.outgoing(handle) else {
-            return;
-        };
-        self.record_stall(
-            (from, to),
-            channel,
-            LinkFault::StallChannel { channel },
-            Queue::Lane { from, to, lane },
-        );
-    }
-
-    pub(super) fn record_stall(
-        &mut self,
-        ends: (NodeId, NodeId),
-        channel: u8,
-        stall: LinkFault,
-        queue: Queue,
-    ) {
-        let Some(causes) = self.causes() else { return };
-        let faults = causes.spans.link_faults(ends.0, ends.1, Some(channel));
+    pub(super) fn add_stall(&mut self, ends: (NodeId, NodeId), channel: u8, stall: LinkFault, queue: Queue) {
+        let faults = self.spans.link_faults(ends.0, ends.1, Some(channel));
         for (by, _) in Vec::from_iter(faults.filter(|(_, fault)| *fault == stall)) {
-            causes.hold_to_end(queue, by);
+            self.hold_to_end(queue, by);
         }
     }
 
-    pub(super) fn record_clock_fault(&mut self, node: NodeId, id: FaultId, fault: ClockFault) {
-        self.record_cause(id, |causes, by| {
-            let end = causes.spans.get(by).deadline();
-            match fault {
-                ClockFault::Step { by_ms } => {
-                    causes.add_clock_error(node, ClockError::Offset { ms: by_ms }, Causes::FOREVER, by);
-                }
-                ClockFault::Drift { ppm } => causes.add_clock_error(node, ClockError::Drift { ppm }, end, by),
-                ClockFault::Freeze => causes.add_clock_error(node, ClockError::Freeze, end, by),
-                ClockFault::Pause => causes.hold_to_end(Queue::Machine(node), by),
-                ClockFault::BehindAtBoot { .. } => {}
+    pub(super) fn add_clock_fault(&mut self, node: NodeId, fault: ClockFault, by: PeriodId) {
+        let end = self.spans.get(by).deadline();
+        match fault {
+            ClockFault::Step { by_ms } => {
+                self.add_clock_error(node, ClockError::Offset { ms: by_ms }, Self::FOREVER, by)
             }
-        });
+            ClockFault::Drift { ppm } => self.add_clock_error(node, ClockError::Drift { ppm }, end, by),
+            ClockFault::Freeze => self.add_clock_error(node, ClockError::Freeze, end, by),
+            ClockFault::Pause => self.hold_to_end(Queue::Machine(node), by),
+            ClockFault::BehindAtBoot { .. } => {}
+        }
     }
 
     /// Records the errors with which a node's clock has booted. That of its plan is corrected at `correct_at`.
-    pub(super) fn record_boot_errors(&mut self, node: NodeId, correct_at: Option<SimTime>) {
-        for (fault, behind_ms) in Vec::from_iter(self.clock(node).behind_since_boot()) {
-            let error = ClockError::Offset { ms: 0_i64.saturating_sub_unsigned(behind_ms) };
-            self.record_cause(fault, |causes, by| {
-                causes.add_clock_error(node, error, causes.spans.get(by).deadline(), by)
-            });
+    pub(super) fn add_boot_errors(&mut self, node: &NodePlan, clock: &Clock, correct_at: Option<SimTime>) {
+        for (fault, behind_ms) in clock.behind_since_boot() {
+            if let Some(by) = self.spans.of_fault(fault) {
+                let error = ClockError::Offset { ms: 0_i64.saturating_sub_unsigned(behind_ms) };
+                self.add_clock_error(node.id, error, self.spans.get(by).deadline(), by);
+            }
         }
-        let error = ClockError::Offset { ms: self.plan.nodes[node.index()].clock.wrong_at_boot_ms };
         if let Some(until) = correct_at
-            && let Some(causes) = self.causes()
-            && let Some(by) = causes.spans.latest(Site::Node(node), "clock-wrong-at-boot")
+            && let Some(by) = self.spans.latest(Site::Node(node.id), "clock-wrong-at-boot")
         {
-            causes.add_clock_error(node, error, until, by);
+            self.add_clock_error(node.id, ClockError::Offset { ms: node.clock.wrong_at_boot_ms }, until, by);
         }
     }
 
     /// Records that a disk call has failed, because of `fault` or else because the disk is read-only.
-    pub(super) fn record_failed_call(&mut self, node: NodeId, fault: Option<FaultId>) {
-        let is_read_only = self.disk(node).is_read_only();
-        let Some(causes) = self.causes() else { return };
-        let fault = fault.and_then(|fault| causes.spans.of_fault(fault));
-        let state = causes.node_mut(node);
+    pub(super) fn add_failed_call(&mut self, node: NodeId, fault: Option<FaultId>, is_read_only: bool) {
+        let fault = fault.and_then(|fault| self.spans.of_fault(fault));
+        let state = self.node_mut(node);
         state.read_only = if is_read_only { state.read_only.or(fault) } else { None };
         state.failed_call = state.failed_call.or(state.read_only).or(fault);
     }
 
-    pub(super) fn record_damage(&mut self, node: NodeId, effect: &Effect) {
-        let Some(causes) = self.causes() else { return };
+    pub(super) fn add_effect(&mut self, node: NodeId, effect: &Effect) {
         let by = match effect.cause {
-            EffectCause::Backup => causes.spans.latest(Site::Node(node), Attack::RESTORED_BACKUP.kind),
-            cause if cause.is_unavoidable() => effect.fault.and_then(|fault| causes.spans.of_fault(fault)),
+            EffectCause::Backup => self.spans.latest(Site::Node(node), Attack::RESTORED_BACKUP.kind),
+            cause if cause.is_unavoidable() => effect.fault.and_then(|fault| self.spans.of_fault(fault)),
             _ => None,
         };
         let Some(by) = by else { return };
@@ -191,6 +167,6 @@ impl World {
             FileName::Record(name) | FileName::Marker(name) | FileName::Temporary(name) => Some(name),
             FileName::Foreign => None,
         };
-        causes.add_damage(node, record, by);
+        self.add_damage(node, record, by);
     }
 }

@@ -50,18 +50,26 @@ impl<M, T> Slots<M, T> {
         self.slots.get_mut(key.index).filter(|slot| slot.generation == key.generation)
     }
 
+    fn slot(&self, key: SlotKey) -> Option<&Slot<M, T>> {
+        self.slots.get(key.index).filter(|slot| slot.generation == key.generation)
+    }
+
     /// The slot's metadata, or `None` if it has been freed.
-    pub fn meta(&mut self, key: SlotKey) -> Option<&mut M> {
+    pub fn meta(&self, key: SlotKey) -> Option<&M> {
+        self.slot(key).map(|slot| &slot.meta)
+    }
+
+    pub fn meta_mut(&mut self, key: SlotKey) -> Option<&mut M> {
         self.slot_mut(key).map(|slot| &mut slot.meta)
     }
 
     /// The slot's metadata, or `None` if it has been filled or freed.
-    pub fn meta_if_waiting(&mut self, key: SlotKey) -> Option<&mut M> {
-        self.slot_mut(key).filter(|slot| slot.value.is_none()).map(|slot| &mut slot.meta)
+    pub fn meta_if_waiting(&self, key: SlotKey) -> Option<&M> {
+        self.slot(key).filter(|slot| slot.value.is_none()).map(|slot| &slot.meta)
     }
 
     /// Whether the slot is open and not filled.
-    pub fn is_waiting(&mut self, key: SlotKey) -> bool {
+    pub fn is_waiting(&self, key: SlotKey) -> bool {
         self.meta_if_waiting(key).is_some()
     }
 

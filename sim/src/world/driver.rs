@@ -5,13 +5,14 @@
 //! batch of entries, the loop reports its progress.
 
 use super::clock::{Clock, EPOCH_MS};
+use super::cluster::Cluster;
 use super::timeline::QueueEntry;
-use super::{Shared, World};
+use super::{Shared, Status, World};
 use crate::executor::{self, StdClocks};
 use crate::ledger::actor::Actor;
-use crate::metrics::{LossLimit, Tolerance};
 use crate::outcome::Cut;
-use crate::units::SimTime;
+use crate::plan::Death;
+use crate::units::{NodeId, SimTime};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
@@ -42,7 +43,7 @@ pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -
         // executor.
         let (now, ended) = shared.with(|world| {
             while !world.end.has_come && !ready_tasks.any_ready() && entries_in_batch < ENTRIES_PER_BATCH {
-                if !world.count_result() {
+                if !world.begin_faults_at_result() {
                     entries_in_batch += world.process_instant(stop);
                 }
             }
@@ -72,7 +73,7 @@ pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -
                 executor::prune();
             }
             reached_us.store(now.as_us(), Ordering::Relaxed);
-            if shared.with(World::exceeds_loss_limit) {
+            if shared.with(|world| world.meters.exceeds_loss_limit(&world.plan, world.timeline.now())) {
                 return Some(Cut::Interrupted);
             }
         }
@@ -87,39 +88,35 @@ pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -
 
 /// Kills every node and waits for the executor to drop their tasks, so that nothing outlives the run.
 pub async fn stop_all_nodes(shared: &Shared) {
-    shared.with(World::kill_all);
+    shared.with(|world| {
+        for state in &mut world.nodes {
+            state.status = Status::Down;
+            state.incarnation.mark_ended();
+            world.tasks.executor.kill(state.executor);
+        }
+    });
     executor::drop_killed_tasks().await;
 }
 
 impl World {
-    /// Makes the run end early once it exceeds `tolerance`, if its plan allows that.
-    pub(crate) fn limit_losses(&mut self, tolerance: Tolerance) {
-        self.meters.capacity.loss_limit = LossLimit::new(tolerance, &self.plan);
-    }
-
-    fn exceeds_loss_limit(&mut self) -> bool {
-        let now = self.now();
-        let (Some(limit), Some(meter)) = (&mut self.meters.capacity.loss_limit, &self.meters.messages) else {
-            return false;
-        };
-        // Once the traffic has ended, little time is left to save.
-        now < SimTime::from_us(self.plan.quiesce_us) && limit.check(now, meter)
-    }
-
     /// Handles all entries of the next instant before any task runs, so that the executor chooses among all
     /// the tasks that they wake. Returns the number of entries.
     ///
     /// One instant can hold a whole workload, so a request to stop ends it early.
     fn process_instant(&mut self, stop: &AtomicBool) -> u64 {
-        self.compare_due_stores();
+        if let Some(audit) = &mut self.audits.restarts {
+            audit.compare_due_stores(Cluster::new(&self.plan, &self.timeline, &self.nodes, &self.storage));
+        }
         let mut processed = 0;
         // The first entry advances time. The others are those that are due at that same time.
         while processed == 0 || (!self.end.has_come && self.timeline.is_due()) {
             let previous = self.now();
             // The queue is never empty, because it holds an `End`, `Retry`, `Visit` or `Probe` until the run has ended.
             let entry = self.timeline.pop().expect("the end is always due");
-            self.count_idle_time(previous);
-            self.copy_node_if_due();
+            self.end.count_idle_time(previous, &self.timeline);
+            if let Some(copier) = &mut self.node_copier {
+                copier.copy_if_due(Cluster::new(&self.plan, &self.timeline, &self.nodes, &self.storage));
+            }
             self.process_entry(entry);
             processed += 1;
             if processed >= ENTRIES_PER_BATCH && stop.load(Ordering::Relaxed) {
@@ -146,14 +143,17 @@ impl World {
         }
         match entry {
             QueueEntry::Disk(key) => self.complete_disk_call(key),
-            QueueEntry::Timer(key) => self.complete_timer(key),
+            QueueEntry::Timer(key) => self.timers.complete(key, &self.nodes, &mut self.timeline),
             QueueEntry::Deliver { frame, .. } => self.deliver(frame),
-            QueueEntry::Notice { key, .. } => self.recheck_unnoticed_close(key),
+            QueueEntry::Notice { key, .. } => {
+                let unnoticed = self.links.take_unnoticed_close(key);
+                self.check_unnoticed_close(unnoticed);
+            }
             // The protection has scheduled this entry for itself.
             QueueEntry::Own { number, .. } => self.protection().due(self, number),
             // `drain` is set once the run has passed its planned end with work in progress. The workload has
             // stopped by then, and only its backlog is processed.
-            QueueEntry::Act { .. } if self.end.drain.is_some() || self.is_in_aftermath() => {}
+            QueueEntry::Act { .. } if self.end.drain.is_some() || self.liveness.is_in_aftermath() => {}
             QueueEntry::Act { index, ordinal } => {
                 self.pacer.overdue.begin_action(index, ordinal);
                 // The pacer queues the action's later messages, and the protection performs this one.
@@ -174,9 +174,27 @@ impl World {
             }
             QueueEntry::End => self.end_or_drain(),
             QueueEntry::Retry => self.continue_retries(),
-            QueueEntry::Sabotage(node) => self.begin_sabotage(node),
+            QueueEntry::Sabotage(node) => {
+                if self.liveness.is_start_sabotaged(node, self.now()) && self.is_up(node) {
+                    self.crash_and_reboot(node, Death::Process, 0);
+                }
+            }
             QueueEntry::Visit => self.start_or_abandon_visits(),
             QueueEntry::Probe(index) => self.continue_probes(index),
+        }
+    }
+
+    /// The node that a queue entry runs on, if any. The entry must wait while a fault pauses that node.
+    fn node_whose_pause_delays(&self, entry: QueueEntry) -> Option<NodeId> {
+        match entry {
+            QueueEntry::Timer(key) => self.timers.node_of(key),
+            QueueEntry::Disk(key) => self.storage.node_of(key),
+            QueueEntry::Deliver { to, .. } => Some(to),
+            QueueEntry::Notice { node, .. } => Some(node),
+            QueueEntry::Own { node, .. } => node,
+            QueueEntry::Boot(node) => Some(node),
+            QueueEntry::Act { index, .. } => Some(self.plan.actions[index as usize].node),
+            _ => None,
         }
     }
 }

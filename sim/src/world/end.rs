@@ -5,7 +5,7 @@
 //! invariants then report the unresolved messages as lost without a cause.
 
 use super::World;
-use super::timeline::QueueEntry;
+use super::timeline::{QueueEntry, Timeline};
 use crate::figures::{Figure, Shape};
 use crate::outcome::Outcome;
 use crate::plan::Plan;
@@ -68,16 +68,33 @@ fn timeout_ns(plan: &Plan) -> u64 {
     settle_us.saturating_mul(1_000).max(MIN_TIMEOUT_NS)
 }
 
+impl RunEnd {
+    #[cfg(feature = "external")]
+    pub(crate) const fn is_aborted(&self) -> bool {
+        self.failure.is_some()
+    }
+
+    /// Accounts for the time from the previous queue entry to the one that is about to be processed.
+    #[inline]
+    pub(super) fn count_idle_time(&mut self, previous: SimTime, timeline: &Timeline) {
+        let Some(drain) = &mut self.drain else { return };
+        if self.progress_at >= previous {
+            drain.idle_ns = 0;
+        }
+        let waited_ns = timeline.now().0.saturating_sub(previous.max(self.progress_at).0);
+        drain.idle_ns += if timeline.is_hardware_busy() {
+            waited_ns.min(drain.timeout_ns / WAITS_PER_TIMEOUT)
+        } else {
+            waited_ns
+        };
+    }
+}
+
 impl World {
     /// Ends the run without an outcome. The first cause is reported.
     pub(crate) fn abort(&mut self, cause: String) {
         self.end.failure.get_or_insert(cause);
         self.end.has_come = true;
-    }
-
-    #[cfg(feature = "external")]
-    pub(crate) const fn is_aborted(&self) -> bool {
-        self.end.failure.is_some()
     }
 
     /// Ends the run if it has a violation and its faults have ended. In a minimal case, only the invariant
@@ -100,21 +117,6 @@ impl World {
     /// Records progress at `at`, which is now or the end of a wait that the protection has scheduled.
     pub(crate) fn await_until(&mut self, at: SimTime) {
         self.end.progress_at = self.end.progress_at.max(at);
-    }
-
-    /// Accounts for the time from the previous queue entry to the one that is about to be processed.
-    #[inline]
-    pub(super) fn count_idle_time(&mut self, previous: SimTime) {
-        let Some(drain) = &mut self.end.drain else { return };
-        if self.end.progress_at >= previous {
-            drain.idle_ns = 0;
-        }
-        let waited_ns = self.timeline.now().0.saturating_sub(previous.max(self.end.progress_at).0);
-        drain.idle_ns += if self.timeline.is_hardware_busy() {
-            waited_ns.min(drain.timeout_ns / WAITS_PER_TIMEOUT)
-        } else {
-            waited_ns
-        };
     }
 
     /// Ends the run, or schedules another check if work is still in progress.

@@ -3,21 +3,11 @@
 
 use super::World;
 use super::checks::view::DiskView;
+use super::cluster::Cluster;
 use crate::ledger::event::{Event, Observation};
-use crate::metrics::{CapacityMeter, Gauge, MessageLog, Meter, UnseenRecovery};
+use crate::metrics::Gauge;
 use crate::units::NodeId;
 use std::any::Any;
-
-pub(crate) struct Meters {
-    /// Measures throughput and latency, if the protection supports that.
-    pub(super) messages: Option<Meter>,
-    /// Measures restarts, the backlog, and the use of cores and disks.
-    pub(super) capacity: CapacityMeter,
-    /// What a second run could probe. It is filled when the outcome is taken.
-    pub unseen_recoveries: Vec<UnseenRecovery>,
-    /// Set at the end of a run that keeps it.
-    pub message_log: Option<MessageLog>,
-}
 
 impl World {
     /// Records an event. Events after the end of the run, such as those from destructors, are ignored.
@@ -32,36 +22,17 @@ impl World {
         if let Some(audit) = &mut self.audits.restarts {
             audit.event(event);
         }
-        self.note_result(event);
+        if let Some(results) = &mut self.faults.results {
+            results.event(event, &self.nodes);
+        }
         if let Some(lister) = &mut self.lister {
             lister.event(self.timeline.now(), event);
-            self.track_history(event);
+            lister.track_history(event, Cluster::new(&self.plan, &self.timeline, &self.nodes, &self.storage));
         }
         let view = DiskView::of_world(&self.storage, &self.nodes, &self.links, &self.audits);
         self.ledger.record(self.timeline.now(), event, &self.tasks.actor, &view);
-        self.update_metrics(event);
+        self.meters.event(event, &self.nodes, &mut self.pacer, &mut self.timeline);
         self.follow_routes(event);
-    }
-
-    #[inline]
-    fn update_metrics(&mut self, event: &Event<'_>) {
-        let wall_now = |node: NodeId| self.nodes[node.index()].clock.wall_now(self.timeline.now());
-        let clock_difference_ms = |node, peer| wall_now(node).0.abs_diff(wall_now(peer).0);
-        self.meters.capacity.event(
-            self.timeline.now(),
-            event,
-            self.meters.messages.as_ref().map(Meter::spans),
-            clock_difference_ms,
-        );
-        let intended_at = self.intended_at();
-        if let Some(meter) = &mut self.meters.messages {
-            // A message is settled once it has been delivered or lost. A closed-loop sender then sends
-            // another in its place.
-            for settled in meter.event(self.timeline.now(), event, intended_at) {
-                self.pacer.replace_settled(settled, &mut self.timeline);
-            }
-            self.meters.capacity.set_backlog(self.timeline.now(), meter.backlog());
-        }
     }
 
     /// Records the current value of a gauge that no event reports. This does not change the fingerprint.

@@ -1,12 +1,11 @@
 //! Builds the outcome of a run that has ended: runs the final checks, adds the metrics, and explains the
 //! violations.
 
-use super::checks::view::DiskView;
 use super::World;
-use super::storage::footprint;
+use super::checks::view::DiskView;
+use super::cluster::Cluster;
 use crate::ledger::effects::Explanation;
 use crate::ledger::totals::cryptography_figure;
-use crate::metrics::MET_TRAFFIC;
 use crate::outcome::{Cut, Outcome, Violation};
 use crate::sorted::SharedSort;
 use crate::units::NodeId;
@@ -33,11 +32,14 @@ impl World {
         outcome.fault_spans.retain(|span| !self.faults.without_effect.contains(&span.fault));
         if is_complete {
             self.audit_resources();
-            self.compare_all_stores();
+            let idle = self.idle_nodes();
+            if let Some(audit) = &mut self.audits.restarts {
+                let cluster = Cluster::new(&self.plan, &self.timeline, &self.nodes, &self.storage);
+                idle.into_iter().for_each(|node| audit.compare_store(node, cluster));
+            }
             self.faults.ineffective.report(&self.plan, &mut outcome);
         }
-        self.report_resources(&mut outcome);
-        self.report_restarts(&mut outcome);
+        self.audits.report(&mut outcome);
         if let Some(drain) = &self.end.drain {
             drain.report(&mut outcome);
         }
@@ -51,40 +53,18 @@ impl World {
         if let Some(nondeterminism) = &self.faults.nondeterminism {
             nondeterminism.alter_outcome(&mut outcome);
         }
-        self.report_metrics(&mut outcome);
-        outcome.figures.extend(cryptography);
-        outcome.fault_spans.append(&mut self.faults.second_errors);
-        outcome.fault_spans.order_by_key(|span| span.from);
-        outcome
-    }
-
-    fn report_metrics(&mut self, outcome: &mut Outcome) {
         for node in (0..).map(NodeId).take(self.nodes.len()) {
             let has_left = !self.protection().boots(self, node);
             if let Some(causes) = self.causes() {
                 causes.node_mut(node).has_left = has_left;
             }
         }
-        if let Some(mut meter) = self.meters.messages.take() {
-            self.meters.message_log = meter.metrics.messages.log.take();
-            if let Some(figure) =
-                self.meters.capacity.exposure(&self.plan, &meter, &self.faults.without_effect)
-            {
-                outcome.figures.insert(MET_TRAFFIC, figure);
-            }
-            self.meters.unseen_recoveries =
-                meter.finish(outcome, &self.faults.without_effect, |memory_per_record| {
-                    footprint::metric(&self.storage.disks, &self.storage.store_root, memory_per_record)
-                });
-        }
-        self.meters.capacity.finish(&self.plan, self.timeline.now(), outcome);
-    }
-
-    /// Keeps the record of each message, and optionally the readings of gauges. Call it before the first is offered.
-    pub(crate) fn keep_message_log(&mut self, with_gauges: bool) {
-        if let Some(metrics) = self.metrics() {
-            metrics.messages.log.get_or_insert_default().gauges = with_gauges.then(Default::default);
-        }
+        let cluster = Cluster::new(&self.plan, &self.timeline, &self.nodes, &self.storage);
+        self.meters.finish(&mut outcome, &self.faults.without_effect, cluster);
+        outcome.figures.extend(cryptography);
+        outcome.fault_spans.extend(self.storage.take_second_errors());
+        outcome.fault_spans.order_by_key(|span| span.from);
+        outcome
     }
 
     /// Explains each violation of the run's outcome.

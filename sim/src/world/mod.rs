@@ -4,7 +4,16 @@
 //!
 //! [`World::begin`] creates a world, [`drive`] runs it, and [`World::outcome`] returns the result. Every
 //! event passes through [`World::record`] to the ledger, which hashes it and checks the invariants. The
-//! submodules add the other methods of [`World`].
+//! world connects its parts, and calls the protection and the ledger.
+//!
+//! | Folder | Contents |
+//! |---|---|
+//! | `storage` | The calls on each [`disk`], with their timing and faults. `disk_calls` connects them to the world. |
+//! | `links` | The frames in the [`network`]. `frames` connects them to the world. |
+//! | `nodes` | Boots, crashes, tasks, timers and processors |
+//! | `faults` | When the plan's faults begin and end |
+//! | `checks` | Liveness, leaks and restarts, and what invariants see of the world |
+//! | `sweeps` | The lists of crash points |
 //!
 //! *True time* is the simulation's own time, which no clock fault affects.
 
@@ -12,6 +21,7 @@ mod access;
 mod causes;
 mod checks;
 pub mod clock;
+mod cluster;
 pub(crate) mod completions;
 pub mod disk;
 mod disk_calls;
@@ -21,7 +31,9 @@ mod events;
 mod faults;
 mod finish;
 mod frames;
+mod links;
 pub(crate) mod logs;
+mod meters;
 pub mod network;
 mod nodes;
 pub mod nondeterminism;
@@ -40,12 +52,12 @@ pub(crate) mod timeline;
 #[doc(hidden)]
 pub use crate::compat::renamed::world::*;
 pub(crate) use causes::AnswerTo;
-#[cfg(feature = "external")]
-pub(crate) use storage::faults::CallErrors;
-pub(crate) use checks::{liveness, view};
 #[cfg_attr(not(feature = "default"), allow(unused_imports, reason = "only the built-in stores use it"))]
 pub(crate) use checks::restarts;
+pub(crate) use checks::{liveness, view};
 pub(crate) use nodes::{node_copy, panics};
+#[cfg(feature = "external")]
+pub(crate) use storage::CallErrors;
 pub(crate) use sweeps::history_tracker;
 
 #[cfg(feature = "streams")]
@@ -53,29 +65,28 @@ pub(crate) use sweeps::history_tracker;
 pub use crate::compat::paths::world::*;
 
 pub use driver::{drive, stop_all_nodes};
-pub use nodes::lifecycle::{StateProvider, Status};
-pub use frames::Direction;
-pub use nodes::machine::Wait;
+pub use links::Direction;
 pub use nodes::handle::Node;
+pub use nodes::machine::Wait;
 pub use nodes::processor;
-pub use sweeps::probe;
+pub use nodes::{StateProvider, Status};
 pub use shared::Shared;
+pub use sweeps::probe;
 
 use self::checks::Audits;
-use self::completions::Slots;
-use self::sweeps::crash_points::CrashPointLister;
-use self::end::RunEnd;
-use self::events::Meters;
-use self::faults::ActiveFaults;
-use self::nodes::lifecycle::NodeState;
-use self::frames::Links;
 use self::checks::liveness::Liveness;
+use self::end::RunEnd;
+use self::faults::ActiveFaults;
+use self::links::Links;
+use self::meters::Meters;
+use self::nodes::NodeState;
 use self::nodes::node_copy::NodeCopier;
+use self::nodes::tasks::Tasks;
+use self::nodes::timers::Timers;
 use self::pacer::Pacer;
 use self::storage::Storage;
-use self::nodes::tasks::Tasks;
+use self::sweeps::crash_points::CrashPointLister;
 use self::timeline::{QueueEntry, Timeline};
-use self::nodes::timers::Timer;
 use self::view::DiskView;
 use crate::ledger::Ledger;
 use crate::plan::Plan;
@@ -100,12 +111,12 @@ pub struct World {
     pub(crate) timeline: Timeline,
     nodes: Vec<NodeState>,
     tasks: Tasks,
-    timers: Slots<Timer, ()>,
+    timers: Timers,
     storage: Storage,
     links: Links,
     pub(crate) faults: ActiveFaults,
     /// Schedules the messages of steady traffic.
-    pacer: Pacer,
+    pub(crate) pacer: Pacer,
     pub(crate) end: RunEnd,
 
     // What checks and measures it.
@@ -115,7 +126,7 @@ pub struct World {
     pub(crate) meters: Meters,
     /// Lists the crash points, in a run of a sweep.
     lister: Option<Box<CrashPointLister>>,
-    node_copier: Option<Box<NodeCopier>>,
+    pub(crate) node_copier: Option<Box<NodeCopier>>,
 }
 
 impl World {
@@ -161,15 +172,6 @@ impl World {
         self.protection_state.downcast_mut().expect("a run has one protection")
     }
 
-    /// Stops every node at the end of the run, without recording events.
-    fn kill_all(&mut self) {
-        for state in &mut self.nodes {
-            state.status = Status::Down;
-            state.incarnation.mark_ended();
-            self.tasks.executor.kill(state.executor);
-        }
-    }
-
     /// True simulated time.
     pub fn now(&self) -> SimTime {
         self.timeline.now()
@@ -181,9 +183,5 @@ impl World {
 
     fn node(&mut self, node: NodeId) -> &mut NodeState {
         &mut self.nodes[node.index()]
-    }
-
-    pub(crate) fn shared(&self) -> Shared {
-        Shared(self.tasks.shared.upgrade().expect("the driver holds the world while it exists"))
     }
 }

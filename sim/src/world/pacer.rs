@@ -153,17 +153,15 @@ impl Pacer {
             flow.schedule(timeline.now().plus_ns(pause_ns), *action_index, &mut self.overdue, timeline);
         }
     }
-}
 
-impl super::World {
     /// When the workload meant to send a message that it hands to its sender now.
-    pub(crate) fn intended_at(&self) -> SimTime {
-        self.pacer.overdue.current.unwrap_or(self.now())
+    pub fn intended_at(&self, now: SimTime) -> SimTime {
+        self.overdue.current.unwrap_or(now)
     }
 
     /// The size of a message whose action specifies `planned` bytes.
-    pub(crate) fn message_bytes(&self, message: MessageId, planned: u32) -> u32 {
-        let sizes = self.pacer.sizes.get(&message.action);
+    pub fn message_bytes(&self, message: MessageId, planned: u32) -> u32 {
+        let sizes = self.sizes.get(&message.action);
         sizes.map_or(planned, |sizes| planned.min(sizes[message.ordinal as usize % sizes.len()].into()))
     }
 }

@@ -3,22 +3,23 @@
 //! The type of that queue is `Timeline`. It holds what is still due, unlike the timeline in a report.
 
 use super::checks::Audits;
-use super::completions::Slots;
-use super::sweeps::crash_points::CrashPointLister;
-use super::end::RunEnd;
-use super::events::Meters;
-use super::faults::ActiveFaults;
-use super::nodes::lifecycle::NodeState;
-use super::frames::Links;
 use super::checks::liveness::Liveness;
+use super::end::RunEnd;
+use super::faults::ActiveFaults;
+use super::faults::results::ExposedResults;
+use super::links::Links;
+use super::meters::Meters;
+use super::network::Network;
+use super::nodes::NodeState;
+use super::nodes::ready_tasks::ReadyTasks;
+use super::nodes::tasks::Tasks;
+use super::nodes::timers::Timers;
 use super::nondeterminism::InjectedNondeterminism;
 use super::options::RunOptions;
 use super::pacer::Pacer;
-use super::sweeps::probe::Probe;
-use super::nodes::ready_tasks::ReadyTasks;
-use super::faults::results::ExposedResults;
 use super::storage::Storage;
-use super::nodes::tasks::Tasks;
+use super::sweeps::crash_points::CrashPointLister;
+use super::sweeps::probe::Probe;
 use super::timeline::{QueueEntry, Timeline};
 use super::{Shared, World};
 use crate::executor;
@@ -72,9 +73,9 @@ impl World {
                     executor,
                     actor: Actor::World("nothing was due yet"),
                 },
-                timers: Slots::default(),
+                timers: Timers::default(),
                 storage: Storage::new(&plan, store_root),
-                links: Links::new(&plan),
+                links: Links::new(Network::new(plan.seed, plan.nodes.len(), &plan.links)),
                 faults: ActiveFaults::new(&plan, results, nondeterminism),
                 pacer,
                 end: RunEnd::default(),

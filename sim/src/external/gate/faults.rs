@@ -153,7 +153,7 @@ pub fn begin(world: &mut World, index: usize) {
     world.record(&Event::FaultBegan { fault: id });
     // A fault without effect is left out of the outcome. `LostReply` has none until a reply is really lost.
     let is_without_effect = matches!(fault, GateFault::LostReply { .. });
-    world.set_fault_without_effect(id, is_without_effect);
+    world.faults.set_without_effect(id, is_without_effect);
     with_gate(world, |gate| {
         gate.faults.insert(index, fault.clone());
         if let GateFault::Outage { .. } = fault {
@@ -194,7 +194,7 @@ pub fn update_stall(world: &World) {
 pub(super) fn loses_reply(world: &mut World, connection: ConnectionId) -> bool {
     let Some(index) = with_gate(world, |gate| gate.count_reply(connection)) else { return false };
     // The fault has now had an effect, so it belongs in the outcome.
-    world.set_fault_without_effect(world.plan.faults[index].id, false);
+    world.faults.set_without_effect(world.plan.faults[index].id, false);
     world.end_fault(index);
     true
 }

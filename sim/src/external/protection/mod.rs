@@ -311,7 +311,7 @@ impl Protection for Supervised {
 
     fn send_probe(&self, world: &mut World, message: MessageId, to: NodeId) {
         // A second run of real processes would not measure the same recovery, so they get only retries.
-        if world.is_in_aftermath() {
+        if world.liveness.is_in_aftermath() {
             self.inner.send_probe(world, message, to);
         }
     }

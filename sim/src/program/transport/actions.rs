@@ -116,8 +116,8 @@ fn offer_message(world: &mut World, index: u32, ordinal: u32, burst: &Burst, ski
     if !world.is_ready(node) && !world.protection_state::<Transport>().sends_wait {
         return world.record(&Event::NotSent { message: id, node, cause: LossCause::NOT_READY });
     }
-    let intended = world.intended_at();
-    let bytes = world.message_bytes(id, bytes);
+    let intended = world.pacer.intended_at(world.now());
+    let bytes = world.pacer.message_bytes(id, bytes);
     let message =
         Message { id, copy: 0, first_copy: 0, token: None, skip_to, is_repeat: false, intended, to, bytes };
     inbox(world, node).work.push(Work::Send(message));

@@ -142,7 +142,7 @@ pub(in crate::program) fn frame_arrived(world: &mut World, frame: Frame, duplica
     };
     let is_newest = arrivals::record(world, to, &packet);
     packet.in_order = is_original && is_newest;
-    if let Some(reason) = world.sabotaged_refusal(to) {
+    if let Some(reason) = world.liveness.sabotaged_refusal(to, world.now()) {
         let refusal = arrivals::refuse(world, to, &packet, reason);
         return world.record_event(&refusal);
     }

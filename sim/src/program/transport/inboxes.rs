@@ -102,7 +102,7 @@ pub(super) fn held_work(world: &World) -> u64 {
             + inbox.due_work
     };
     let held: usize = transport.inboxes.iter().map(held_by).sum();
-    held as u64 + u64::from(world.has_frames_in_flight())
+    held as u64 + u64::from(world.last_arrival_due() >= world.now())
 }
 
 pub(in crate::program) fn inbox(world: &mut World, node: NodeId) -> &mut Inbox {

@@ -197,7 +197,7 @@ pub(super) fn node_became_ready(world: &mut World, node: NodeId) {
         }
     }
     // Attackers replay only after a planned crash, and only during the period with faults.
-    if world.is_exposed_by_crash(node) {
+    if world.faults.is_exposed_by_crash(node) {
         replays::replay_recently_accepted(world, node);
     }
 }

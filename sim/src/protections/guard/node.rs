@@ -136,7 +136,7 @@ impl Node {
                 .peer
                 .node
                 .shared()
-                .with(|world| world.number_to_sign(message.id, self.peer.life(), issued)),
+                .with(|world| world.liveness.number_to_sign(message.id, self.peer.life(), issued)),
             Err(error) => {
                 self.peer.trace(message.id, |causes, trail| of_issue_error(causes, trail.sender, &error));
                 return self.peer.withhold(&message);

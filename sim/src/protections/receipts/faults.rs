@@ -47,7 +47,7 @@ impl FaultInjector {
     fn occurs(&self, per_mille: u64) -> bool {
         per_mille > 0
             && self.random_below(1_000) < per_mille
-            && self.peer.node.alive(|world| world.is_in_aftermath()) != Some(true)
+            && self.peer.node.alive(|world| world.liveness.is_in_aftermath()) != Some(true)
     }
 
     /// Whether the application sends a message a second time while the first send is waiting.

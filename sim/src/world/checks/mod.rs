@@ -16,6 +16,7 @@ use self::restarts::RestartAudit;
 use self::view::Explanations;
 use crate::invariants::of_world::{RESOURCES, RESTART};
 use crate::invariants::{About, InvariantSelection};
+use crate::outcome::Outcome;
 use crate::plan::Plan;
 
 /// An audit is present if its invariant is checked.
@@ -34,6 +35,16 @@ impl Audits {
             resources: is_checked(RESOURCES).then(ResourceAudit::default),
             restarts: is_checked(RESTART).then(Box::default),
             explanations: Explanations::default(),
+        }
+    }
+
+    /// Adds the findings to the outcome, and ends the audits.
+    pub fn report(&mut self, outcome: &mut Outcome) {
+        if let Some(audit) = self.resources.take() {
+            audit.report(outcome);
+        }
+        if let Some(audit) = self.restarts.take() {
+            audit.report(outcome);
         }
     }
 }

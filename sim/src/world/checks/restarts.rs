@@ -4,9 +4,7 @@
 //! boot: one that removes a record or meets a disk error, or the one after a failed batch. Each protection has its
 //! own `restart.rs`, which compares the two sides.
 
-use crate::world::disk::Disk;
-use crate::world::nodes::panics::last_panic;
-use crate::world::{Node, World};
+use super::view::DiskView;
 use crate::cases::{self, CaseCounts};
 use crate::invariants::of_world::RESTART;
 use crate::invariants::{Effect, EffectCause, EffectKind, MOST_VIOLATIONS_PER_INVARIANT, View};
@@ -15,6 +13,10 @@ use crate::outcome::{Outcome, Violation};
 use crate::plan::{Death, DiskOperation};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{Life, NodeId, SimTime};
+use crate::world::Node;
+use crate::world::cluster::Cluster;
+use crate::world::disk::Disk;
+use crate::world::nodes::panics::last_panic;
 use futures_util::FutureExt;
 use groundhog_engine::host::disk::{DiskErrorKind, DiskPath};
 use groundhog_engine::host::memory::MemoryMachine;
@@ -100,7 +102,7 @@ pub(in crate::world) struct RestartAudit {
 
 impl RestartAudit {
     /// Notes a disk call that a fault has struck. A crash may keep it from being answered.
-    pub(in crate::world) fn note_fault(&mut self, node: NodeId, operation: DiskOperation, has_failed: bool) {
+    pub fn note_fault(&mut self, node: NodeId, operation: DiskOperation, has_failed: bool) {
         if !has_failed {
             self.silently_struck.insert(node);
         } else if operation == DiskOperation::FlushDirectory {
@@ -109,7 +111,7 @@ impl RestartAudit {
     }
 
     #[inline]
-    pub(in crate::world) fn event(&mut self, event: &Event<'_>) {
+    pub fn event(&mut self, event: &Event<'_>) {
         if let Event::Commit { node, life, .. } | Event::DiskAnswered { node, life, .. } = *event
             && let Some(store) = self.stores.get_mut(&node).filter(|store| store.life == life)
         {
@@ -180,64 +182,42 @@ impl Node {
     }
 }
 
-impl World {
+impl RestartAudit {
     /// Call this between two instants.
     #[inline]
-    pub(in crate::world) fn compare_due_stores(&mut self) {
-        while let Some(node) = self.audits.restarts.as_mut().and_then(|audit| audit.candidates.pop()) {
-            if self.storage.calls.open_slots().all(|(_, call)| call.node != node) {
-                self.compare_store(node);
+    pub fn compare_due_stores(&mut self, cluster: Cluster<'_>) {
+        while let Some(node) = self.candidates.pop() {
+            if !cluster.storage.is_busy(node) {
+                self.compare_store(node, cluster);
             }
         }
     }
 
-    pub(in crate::world) fn compare_all_stores(&mut self) {
-        if self.audits.restarts.is_some() {
-            self.idle_nodes().into_iter().for_each(|node| self.compare_store(node));
-        }
-    }
-
     /// The node must have no disk call in flight.
-    fn compare_store(&mut self, node: NodeId) {
-        let mut audit = self.audits.restarts.take().expect("the run checks the invariant");
-        let is_idle = |store: &WatchedStore| self.is_alive(node, store.life) && !store.batch.is_in_flight;
-        if audit.stores.get(&node).is_some_and(is_idle) && !self.nodes[node.index()].is_gathering {
-            let mut store = audit.stores.remove(&node).expect("it is idle");
+    pub fn compare_store(&mut self, node: NodeId, cluster: Cluster<'_>) {
+        let state = cluster.node(node);
+        let is_idle = |store: &WatchedStore| state.is_alive(store.life) && !store.batch.is_in_flight;
+        if self.stores.get(&node).is_some_and(is_idle) && !state.is_gathering {
+            let mut store = self.stores.remove(&node).expect("it is idle");
             store.compared_at_batches = store.unusual_batches;
             let crashes = [(Death::Power, "a power failure"), (Death::Process, "a process crash")];
             let difference = crashes.into_iter().find_map(|(death, crash)| {
-                let copy = self.copy_store(node, &store, death, &audit);
-                audit.counts.count(copy.is_some());
+                let copy = self.copy_store(node, &store, death, cluster);
+                self.counts.count(copy.is_some());
                 let difference = compare_unnoticed(&store.compare, &copy?).err()?;
                 Some(format!("after {crash} now, {node} would {difference}"))
             });
             match difference {
                 // This boot is no longer watched, because later comparisons would repeat the difference.
-                Some(saw) => audit.violations.push(Violation {
+                Some(saw) => self.violations.push(Violation {
                     invariant: RESTART.id,
-                    at: self.now(),
+                    at: cluster.now,
                     node: Some(node),
                     saw,
                 }),
-                None => _ = audit.stores.insert(node, store),
+                None => _ = self.stores.insert(node, store),
             }
         }
-        self.audits.restarts = Some(audit);
-    }
-
-    /// Whether a fault may have made the disk differ from what this boot has read and written.
-    fn has_unknown_damage(&self, node: NodeId, life: Life) -> bool {
-        // Other damage may be hidden by the page cache.
-        let was_loaded = |effect: &Effect| {
-            effect.life < life && matches!(effect.cause, EffectCause::Operator | EffectCause::ReadError)
-        };
-        let view = self.view();
-        // The end of the faults repairs an unreadable file.
-        view.damage_read(node, life).iter().any(|effect| effect.kind == EffectKind::Unreadable)
-            || view
-                .effects(node, Life(0))
-                .iter()
-                .any(|effect| effect.cause.is_unavoidable() && !was_loaded(effect))
     }
 
     /// The store as a crash now would leave it, if a power failure loses every unflushed change. `None` if the
@@ -247,14 +227,16 @@ impl World {
         node: NodeId,
         store: &WatchedStore,
         death: Death,
-        audit: &RestartAudit,
+        cluster: Cluster<'_>,
     ) -> Option<StoreCopy> {
         let is_power_failure = death == Death::Power;
-        let disk = &self.storage.disks[node.index()];
-        if audit.silently_struck.contains(&node)
-            || self.has_unknown_damage(node, store.life)
+        let disk = cluster.storage.disk(node);
+        let root = cluster.storage.store_root();
+        let view = DiskView::of_cluster(cluster);
+        if self.silently_struck.contains(&node)
+            || has_unknown_damage(&view, node, store.life)
             || (is_power_failure && store.is_open_postponed)
-            || disk.visible_names(&self.storage.store_root).count() > MAX_FILES
+            || disk.visible_names(root).count() > MAX_FILES
         {
             return None;
         }
@@ -264,37 +246,49 @@ impl World {
             // An open cannot write a damaged file again. If a failed flush has left its name volatile, the intact
             // version that it replaced returns, and the node has not seen that.
             let is_undone = |effect: &Effect| durable.readable(&effect.path) != disk.readable(&effect.path);
-            if audit.failed_flushes.contains(&node)
-                && self.view().damage_read(node, store.life).iter().any(is_undone)
+            if self.failed_flushes.contains(&node) && view.damage_read(node, store.life).iter().any(is_undone)
             {
                 return None;
             }
-            copy_files(&durable, &self.storage.store_root)?
+            copy_files(&durable, root)?
         } else {
-            copy_files(disk, &self.storage.store_root)?
+            copy_files(disk, root)?
         };
-        let now = self.now();
-        let clock = &self.nodes[node.index()].clock;
+        let now = cluster.now;
+        let clock = &cluster.node(node).clock;
         let wall = clock.wall_now(now);
         machine.set_wall(wall);
         let Batch { has_error, has_failed, .. } = store.batch;
         Some(StoreCopy {
             machine,
             wall,
-            highest_wall: wall.plus_ms(self.view().clock_span(node, SimTime(0), now).lost_ms),
+            highest_wall: wall.plus_ms(view.clock_span(node, SimTime(0), now).lost_ms),
             monotonic: clock.monotonic_now(now),
             may_be_ahead: has_failed,
             is_settled: !is_power_failure && !has_error && !has_failed,
             has_failed_batch_in_boot: store.has_failed_batch,
-            may_have_lost_removals: is_power_failure && audit.failed_flushes.contains(&node),
+            may_have_lost_removals: is_power_failure && self.failed_flushes.contains(&node),
         })
     }
 
-    pub(in crate::world) fn report_restarts(&mut self, outcome: &mut Outcome) {
-        let Some(audit) = self.audits.restarts.take() else { return };
-        outcome.violations.extend(audit.violations.into_iter().take(MOST_VIOLATIONS_PER_INVARIANT));
-        cases::add_to_outcome(outcome, RESTART.id, audit.counts);
+    pub(super) fn report(self, outcome: &mut Outcome) {
+        outcome.violations.extend(self.violations.into_iter().take(MOST_VIOLATIONS_PER_INVARIANT));
+        cases::add_to_outcome(outcome, RESTART.id, self.counts);
     }
+}
+
+/// Whether a fault may have made the disk differ from what this boot has read and written.
+fn has_unknown_damage(view: &DiskView<'_>, node: NodeId, life: Life) -> bool {
+    // Other damage may be hidden by the page cache.
+    let was_loaded = |effect: &Effect| {
+        effect.life < life && matches!(effect.cause, EffectCause::Operator | EffectCause::ReadError)
+    };
+    // The end of the faults repairs an unreadable file.
+    view.damage_read(node, life).iter().any(|effect| effect.kind == EffectKind::Unreadable)
+        || view
+            .effects(node, Life(0))
+            .iter()
+            .any(|effect| effect.cause.is_unavoidable() && !was_loaded(effect))
 }
 
 /// `None` if the directory holds anything but readable files, which an in-memory machine cannot imitate.

@@ -2,11 +2,7 @@
 //! documents each method.
 
 use super::Audits;
-use crate::world::disk::{Disk, FileBytes};
-use crate::world::nodes::lifecycle::NodeState;
-use crate::world::frames::Links;
-use super::record::{LinkDelays, NodeRecord};
-use crate::world::storage::Storage;
+use super::record::NodeRecord;
 use crate::invariants::{
     ClockSpan, Effect, Explanation, FileId, FileVersion, LoadedRecord, RecordImage, StoreUse, View,
 };
@@ -17,6 +13,11 @@ use crate::outcome::Violation;
 use crate::plan::Death;
 use crate::sorted::SharedSort;
 use crate::units::{Life, NodeId, SimTime};
+use crate::world::cluster::Cluster;
+use crate::world::disk::{Disk, FileBytes};
+use crate::world::links::Links;
+use crate::world::nodes::NodeState;
+use crate::world::storage::Storage;
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskPath, EntryKind};
 use groundhog_engine::host::observe::RecordName;
@@ -35,14 +36,14 @@ pub struct DiskView<'a> {
     disks: &'a [Disk],
     nodes: &'a [NodeState],
     root: &'a DiskPath,
-    link_delays: Option<&'a LinkDelays>,
+    links: Option<&'a Links>,
     explanations: Option<&'a Explanations>,
 }
 
 impl<'a> DiskView<'a> {
     /// Creates a view. `root` is the directory of each node's store.
     pub fn new(disks: &'a [Disk], nodes: &'a [NodeState], root: &'a DiskPath) -> Self {
-        Self { disks, nodes, root, link_delays: None, explanations: None }
+        Self { disks, nodes, root, links: None, explanations: None }
     }
 
     /// Takes the parts of a world one by one, so that the ledger can change while it reads them.
@@ -52,8 +53,13 @@ impl<'a> DiskView<'a> {
         links: &'a Links,
         audits: &'a Audits,
     ) -> Self {
-        let view = Self::new(&storage.disks, nodes, &storage.store_root);
-        Self { link_delays: Some(&links.delays), explanations: Some(&audits.explanations), ..view }
+        let view = Self::new(storage.disks(), nodes, storage.store_root());
+        Self { links: Some(links), explanations: Some(&audits.explanations), ..view }
+    }
+
+    /// A view of the nodes alone, which knows no link and keeps no explanation.
+    pub(super) fn of_cluster(cluster: Cluster<'a>) -> Self {
+        Self::new(cluster.storage.disks(), cluster.nodes, cluster.storage.store_root())
     }
 
     fn fault_record(&self, node: NodeId) -> Option<&NodeRecord> {
@@ -294,7 +300,7 @@ impl View for DiskView<'_> {
 
     fn delayed_until(&self, from: NodeId, to: NodeId) -> Option<SimTime> {
         let node_delay = |node| self.fault_record(node).and_then(|faults| faults.delays.until());
-        let link_delay = self.link_delays.and_then(|delays| delays.until(from, to));
+        let link_delay = self.links.and_then(|links| links.delayed_until(from, to));
         // `None` is less than any time, so this is the latest end of any of the three delays.
         node_delay(from).max(node_delay(to)).max(link_delay)
     }

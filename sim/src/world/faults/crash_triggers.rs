@@ -8,23 +8,24 @@
 //! A trigger with `after` names an earlier crash. It counts only during the recovery from that crash, and
 //! strikes at the end of that recovery at the latest.
 
-use crate::world::World;
-use crate::world::disk_calls::DiskCallMeta;
-use crate::world::storage::survival::Survival;
-use crate::world::timeline::QueueEntry;
+use super::ActiveFaults;
 use crate::plan::crash_model::{Point, Trigger};
 use crate::plan::{DiskOperation, Phase, Table};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{FaultId, NodeId, SimTime};
+use crate::world::World;
+use crate::world::nodes::NodeState;
+use crate::world::storage::{DiskCall, Survival};
+use crate::world::timeline::{QueueEntry, Timeline};
 use groundhog_engine::host::observe::Step;
 
 /// A crash that is due at a disk operation.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::world) struct CrashAtOperation {
     /// The crash's index in the plan.
-    pub(in crate::world) fault_index: usize,
+    pub fault_index: usize,
     /// The phase of the operation in which the crash strikes.
-    pub(in crate::world) phase: Phase,
+    pub phase: Phase,
 }
 
 #[derive(Debug)]
@@ -50,7 +51,7 @@ impl ArmedCrash {
 }
 
 #[derive(Debug, Default)]
-pub(in crate::world) struct WaitingCrashes {
+pub(super) struct WaitingCrashes {
     armed: SortedMap<NodeId, Vec<ArmedCrash>>,
     /// The plan indices of the crashes that have been armed. `begin_crash` uses it to tell its first call,
     /// which arms the crash, from a later one, which strikes.
@@ -71,7 +72,7 @@ impl WaitingCrashes {
     }
 
     /// Counts a disk operation, if it changes or flushes the disk. Returns the first crash that is due at it.
-    pub fn at_operation(&mut self, call: &DiskCallMeta) -> Option<CrashAtOperation> {
+    pub fn at_operation(&mut self, call: &DiskCall) -> Option<CrashAtOperation> {
         let mut due = None;
         for armed in self.counting_crashes(call.node) {
             if !call.request.changes_the_disk() {
@@ -107,11 +108,61 @@ impl WaitingCrashes {
         }
         due
     }
+
+    /// Ends the wait of the crashes of a group. They strike before simulated time advances.
+    fn strike_group(&mut self, group: u32, timeline: &mut Timeline) {
+        let mut members = Vec::new();
+        for armed in self.armed.values_mut() {
+            members.extend(armed.extract_if(.., |armed| armed.trigger.group == Some(group)));
+        }
+        for member in members {
+            schedule_crash(timeline.now(), member.fault_index, timeline);
+        }
+    }
+}
+
+/// Schedules another call to `begin_crash`.
+fn schedule_crash(at: SimTime, fault_index: usize, timeline: &mut Timeline) {
+    let fault_index = u32::try_from(fault_index).expect("a plan holds fewer than 2^32 faults");
+    timeline.schedule(at, QueueEntry::FaultBegin(fault_index));
+}
+
+impl ActiveFaults {
+    /// Resumes the crashes that waited for a node to become ready. Call this after notifying the protection.
+    pub(in crate::world) fn resume_crashes(
+        &mut self,
+        node: NodeId,
+        state: &NodeState,
+        timeline: &mut Timeline,
+    ) {
+        let crashes = &mut self.crashes;
+        crashes.recovering.remove(&node);
+        let mut due = crashes.deferred.remove(&node).unwrap_or_default();
+        let counting: Vec<_> =
+            crashes.counting_crashes(node).map(|armed| (armed.fault_index, armed.trigger)).collect();
+        for (fault_index, trigger) in counting {
+            if trigger.after.is_some() {
+                // The crash waited for a point in the recovery that has just ended, so it strikes now.
+                due.push(fault_index);
+            } else if trigger.on == Point::Poll {
+                self.waiting.wait_for_polls(node, state, fault_index, trigger.count);
+            }
+        }
+        for fault_index in due {
+            schedule_crash(timeline.now(), fault_index, timeline);
+        }
+    }
+
+    /// Whether an attacker should replay recent packets to a node that is becoming ready: it has restarted
+    /// from a planned crash, and the period with faults is not over.
+    pub(crate) fn is_exposed_by_crash(&self, node: NodeId) -> bool {
+        !self.have_ended && self.crashes.recovering.contains(&node)
+    }
 }
 
 impl World {
     /// Handles a crash whose start time, trigger or deadline has been reached.
-    pub(in crate::world) fn begin_crash(&mut self, fault_index: usize, node: NodeId) {
+    pub(super) fn begin_crash(&mut self, fault_index: usize, node: NodeId) {
         let fault = &self.plan.faults[fault_index];
         let crashes = &mut self.faults.crashes;
         if crashes.struck.contains(&fault.id) {
@@ -121,33 +172,25 @@ impl World {
         if let Some((trigger, deadline_us)) = self.plan.trigger(fault).zip(fault.until_us)
             && crashes.ever_armed.insert(fault_index)
         {
-            return self.arm_crash(fault_index, node, trigger, SimTime::from_us(deadline_us));
+            let crash = ArmedCrash { fault_index, trigger, last_operation_kind: None };
+            crashes.armed.entry(node).or_default().push(crash);
+            schedule_crash(SimTime::from_us(deadline_us), fault_index, &mut self.timeline);
+            // Start counting the node's task polls. If the node is not ready, `resume_crashes` does that later.
+            let state = &self.nodes[node.index()];
+            if trigger.on == Point::Poll && trigger.after.is_none() && state.is_ready() {
+                self.faults.waiting.wait_for_polls(node, state, fault_index, trigger.count);
+            }
+            return;
         }
         if self.is_up(node) {
-            return self.strike_crash(fault_index, self.survival(fault_index, node));
+            let survival = Survival::of_fault(&self.plan, fault_index, node, self.life(node));
+            return self.strike_crash(fault_index, survival);
         }
         // The node is down. A crash that is aimed at one particular boot cannot move to the next one.
         let is_aimed_at_a_boot = fault.at.life().is_some();
         if self.plan.crash_model().waits_for_restart && !is_aimed_at_a_boot {
             self.faults.crashes.deferred.entry(node).or_default().push(fault_index);
         }
-    }
-
-    /// Makes a crash wait for its trigger, but no longer than until `deadline`.
-    fn arm_crash(&mut self, fault_index: usize, node: NodeId, trigger: Trigger, deadline: SimTime) {
-        let crash = ArmedCrash { fault_index, trigger, last_operation_kind: None };
-        self.faults.crashes.armed.entry(node).or_default().push(crash);
-        self.schedule_crash(deadline, fault_index);
-        // Start counting the node's task polls. If the node is not ready, `resume_crashes` does that later.
-        if trigger.on == Point::Poll && trigger.after.is_none() && self.is_ready(node) {
-            self.wait_for_polls(node, fault_index, trigger.count);
-        }
-    }
-
-    /// Schedules another call to `begin_crash`.
-    fn schedule_crash(&mut self, at: SimTime, fault_index: usize) {
-        let fault_index = u32::try_from(fault_index).expect("a plan holds fewer than 2^32 faults");
-        self.timeline.schedule(at, QueueEntry::FaultBegin(fault_index));
     }
 
     /// Crashes a node that is up. `survival` names the node and decides which unflushed changes survive.
@@ -163,44 +206,7 @@ impl World {
         }
         self.execute_planned_crash(fault_index, survival);
         if let Some(group) = group {
-            self.strike_group(group);
+            self.faults.crashes.strike_group(group, &mut self.timeline);
         }
-    }
-
-    /// Ends the wait of the crashes of a group. They strike before simulated time advances.
-    fn strike_group(&mut self, group: u32) {
-        let mut members = Vec::new();
-        for armed in self.faults.crashes.armed.values_mut() {
-            members.extend(armed.extract_if(.., |armed| armed.trigger.group == Some(group)));
-        }
-        for member in members {
-            self.schedule_crash(self.now(), member.fault_index);
-        }
-    }
-
-    /// Resumes the crashes that waited for a node to become ready. Call this after notifying the protection.
-    pub(in crate::world) fn resume_crashes(&mut self, node: NodeId) {
-        let crashes = &mut self.faults.crashes;
-        crashes.recovering.remove(&node);
-        let mut due = crashes.deferred.remove(&node).unwrap_or_default();
-        let counting: Vec<_> =
-            crashes.counting_crashes(node).map(|armed| (armed.fault_index, armed.trigger)).collect();
-        for (fault_index, trigger) in counting {
-            if trigger.after.is_some() {
-                // The crash waited for a point in the recovery that has just ended, so it strikes now.
-                due.push(fault_index);
-            } else if trigger.on == Point::Poll {
-                self.wait_for_polls(node, fault_index, trigger.count);
-            }
-        }
-        for fault_index in due {
-            self.schedule_crash(self.now(), fault_index);
-        }
-    }
-
-    /// Whether an attacker should replay recent packets to a node that is becoming ready: it has restarted
-    /// from a planned crash, and the period with faults is not over.
-    pub(crate) fn is_exposed_by_crash(&self, node: NodeId) -> bool {
-        !self.faults.have_ended && self.faults.crashes.recovering.contains(&node)
     }
 }

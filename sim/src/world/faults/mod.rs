@@ -8,16 +8,14 @@ mod quiescence;
 pub(super) mod results;
 mod triggers;
 
+use self::crash_triggers::WaitingCrashes;
+use self::results::ExposedResults;
+use self::triggers::WaitingFaults;
 use super::World;
 use super::clock::{Clock, ClockChange};
-use self::crash_triggers::WaitingCrashes;
-use super::storage::faults::ActiveDiskFault;
-use self::triggers::WaitingFaults;
 use super::nondeterminism::InjectedNondeterminism;
-use self::results::ExposedResults;
 use super::timeline::QueueEntry;
 use crate::ledger::event::Event;
-use crate::outcome::FaultSpan;
 use crate::plan::script::IneffectiveItems;
 use crate::plan::{DiskFault, FaultKind, Plan};
 use crate::sorted::SortedSet;
@@ -31,16 +29,13 @@ pub(crate) struct ActiveFaults {
     pub(super) have_ended: bool,
     /// The faults that begin at a certain disk operation, step or poll of a node.
     pub(super) waiting: WaitingFaults,
-    pub(super) disks: Vec<Vec<ActiveDiskFault>>,
     /// Whether each fault is active, by index in the plan.
     pub(super) is_active: Vec<bool>,
     /// Faults that have begun but have had no effect yet, such as a disk fault that no operation has matched.
     /// The run's outcome omits their time spans.
     pub(super) without_effect: SortedSet<FaultId>,
     /// The crashes that have reached their start time and now count operations, steps or polls.
-    pub(super) crashes: WaitingCrashes,
-    /// The [second disk errors](super::storage::second_errors) that have struck.
-    pub(super) second_errors: Vec<FaultSpan>,
+    crashes: WaitingCrashes,
     pub(super) results: Option<ExposedResults>,
     /// The number of clock adjustments on all nodes.
     pub(super) clock_changes: u64,
@@ -59,9 +54,24 @@ impl ActiveFaults {
             results,
             nondeterminism: nondeterminism.map(Arc::new),
             waiting: WaitingFaults::new(plan),
-            disks: plan.nodes.iter().map(|_| Vec::new()).collect(),
             is_active: vec![false; plan.faults.len()],
             ..Self::default()
+        }
+    }
+
+    /// Leaves a fault to the protection, so that it does not end with the others.
+    #[cfg(feature = "external")]
+    pub(crate) fn detach(&mut self, fault_index: usize) {
+        self.is_active[fault_index] = false;
+    }
+
+    /// Sets whether a fault that has begun is still without effect. The outcome omits the faults that are
+    /// without effect at the end.
+    pub(crate) fn set_without_effect(&mut self, fault: FaultId, is_without_effect: bool) {
+        if is_without_effect {
+            self.without_effect.insert(fault);
+        } else {
+            self.without_effect.remove(&fault);
         }
     }
 }
@@ -95,11 +105,11 @@ impl World {
             FaultKind::Crash { .. } | FaultKind::Own(_) => {}
             FaultKind::Disk { node, skip, count, .. } => {
                 self.faults.without_effect.insert(fault.id);
-                self.faults.disks[node.index()].push(ActiveDiskFault::new(index, *skip, *count));
+                self.storage.begin_fault(*node, index, *skip, *count);
             }
             FaultKind::Link { .. } => self.begin_link_fault(fault),
             FaultKind::Clock { node, fault: clock_fault } => {
-                self.record_clock_fault(*node, fault.id, *clock_fault);
+                self.record_cause(fault.id, |causes, by| causes.add_clock_fault(*node, *clock_fault, by));
                 self.change_clock(*node, |clock, now| clock.begin_fault(now, fault.id, *clock_fault))
             }
             FaultKind::SlowProcessor { node, factor } => {
@@ -122,7 +132,7 @@ impl World {
             // reference to it, so that the boot does not try to end it again.
             FaultKind::Crash { node, .. } => self.node(*node).fault_ended_by_boot = None,
             FaultKind::Disk { node, fault: disk_fault, .. } => {
-                self.faults.disks[node.index()].retain(|active| active.index != index);
+                self.storage.end_fault(*node, index);
                 if let DiskFault::Stuck { fails } = disk_fault {
                     self.release_held_calls(index, *fails);
                 }
@@ -166,7 +176,7 @@ impl World {
             self.timeline.schedule(at, QueueEntry::CorrectClock(node));
         }
         if change.monotonic_changed {
-            self.reschedule_sleeps(node);
+            self.timers.reschedule_sleeps(node, &self.nodes[node.index()].clock, &mut self.timeline);
         }
         if !self.node(node).clock.is_paused() {
             for entry in std::mem::take(&mut self.node(node).held_while_paused) {

@@ -3,16 +3,13 @@
 //! All active faults end, pending ones are cancelled, and every node that is down boots. Damage to data
 //! remains.
 
+use super::crash_triggers::WaitingCrashes;
+use crate::ledger::event::Event;
+use crate::plan::{Death, FaultKind};
+use crate::units::NodeId;
 use crate::world::World;
 use crate::world::clock::Clock;
-use super::crash_triggers::WaitingCrashes;
-use crate::world::nodes::lifecycle::Status;
-use crate::world::timeline::QueueEntry;
-use crate::ledger::event::Event;
-use crate::plan::{Death, DiskFault, FaultKind};
-use crate::sorted::{SharedSort, SortedSet};
-use crate::units::NodeId;
-use std::sync::Arc;
+use crate::world::nodes::Status;
 
 /// The downtime of a node that is restarted at quiescence.
 const NO_DOWNTIME_US: u64 = 0;
@@ -24,10 +21,18 @@ impl World {
         // those that are already attached to a disk operation in flight.
         self.faults.waiting.cancel_all();
         self.faults.crashes = WaitingCrashes::default();
-        self.clear_disk_call_faults();
-        let cannot_open = self.nodes_about_to_fail_opening();
-        self.end_active_faults();
-        assert!(self.links.network.is_healed(), "no fault is active after quiescence");
+        self.storage.heal_calls(&mut self.timeline);
+        // Unless these nodes are restarted now, they would fail to open after all faults have ended.
+        let failing = self.storage.nodes_with_failing_calls().into_iter();
+        let cannot_open =
+            Vec::from_iter(failing.filter(|node| self.nodes[node.index()].status == Status::Opening));
+        // End clock faults first, because a paused machine could not receive the results of its stuck disk.
+        let is_clock_fault = |index: &usize| matches!(self.plan.faults[*index].kind, FaultKind::Clock { .. });
+        let (clocks, others): (Vec<_>, Vec<_>) = (0..self.plan.faults.len()).partition(is_clock_fault);
+        for index in clocks.into_iter().chain(others) {
+            self.end_fault(index);
+        }
+        assert!(self.network().is_healed(), "no fault is active after quiescence");
         // Open the connections that faults have prevented.
         self.connect_ready();
         for node in cannot_open {
@@ -51,48 +56,14 @@ impl World {
         self.crash_and_reboot(node, Death::Process, NO_DOWNTIME_US);
     }
 
-    fn end_active_faults(&mut self) {
-        let plan = Arc::clone(&self.plan);
-        let is_clock_fault = |index: &usize| matches!(plan.faults[*index].kind, FaultKind::Clock { .. });
-        // End clock faults first, because a paused machine could not receive the results of its stuck disk.
-        let (clocks, others): (Vec<_>, Vec<_>) = (0..plan.faults.len()).partition(is_clock_fault);
-        for index in clocks.into_iter().chain(others) {
-            self.end_fault(index);
-        }
-    }
-
-    /// The starting nodes that wait for a stuck disk operation that will fail. Unless they are restarted now,
-    /// they would fail to open after all faults have ended.
-    fn nodes_about_to_fail_opening(&self) -> Vec<NodeId> {
-        let faults = &self.plan.faults;
-        let is_stuck_then_fails = |index: usize| {
-            matches!(faults[index].kind, FaultKind::Disk { fault: DiskFault::Stuck { fails: true }, .. })
-        };
-        let calls = self.storage.calls.open_slots().map(|(_, call)| call);
-        let failing_calls = calls.filter(|call| call.effect.held_by_fault.is_some_and(is_stuck_then_fails));
-        let nodes: SortedSet<NodeId> = failing_calls.map(|call| call.node).collect();
-        nodes.into_iter().filter(|node| self.nodes[node.index()].status == Status::Opening).collect()
-    }
-
-    fn heal_processor(&mut self, node: NodeId) {
-        // Work on a slowed processor now finishes sooner, so its timers are scheduled again.
-        let mut earlier_completions = self.nodes[node.index()].processor.heal_all(self.timeline.now());
-        earlier_completions.order();
-        for (at, timer) in earlier_completions {
-            if self.timers.is_waiting(timer) {
-                self.timeline.schedule(at, QueueEntry::Timer(timer));
-            }
-        }
-    }
-
     /// Ends the faults of a node's clock, processor and disk, and boots it if it is down.
     fn heal_node(&mut self, node: NodeId) {
         self.change_clock(node, Clock::quiesce);
-        self.heal_processor(node);
-        self.storage.disks[node.index()].heal();
+        let completions = self.nodes[node.index()].processor.heal_all(self.timeline.now());
+        self.timers.reschedule_charges(completions, &mut self.timeline);
+        self.storage.disk_mut(node).heal();
         // Only a boot remounts a read-only file system as writable.
-        if self.storage.disks[node.index()].is_read_only() && self.nodes[node.index()].status != Status::Down
-        {
+        if self.disk(node).is_read_only() && self.is_up(node) {
             self.restart_after_disk_fault(node);
         }
         if self.nodes[node.index()].status == Status::Down {

@@ -6,12 +6,14 @@
 //! A timed crash can also wait for such a point, but it counts from its start time instead of from a boot.
 //! `crash_triggers` counts the operations and steps for these crashes, and `wait_for_polls` the polls.
 
-use crate::world::World;
 use super::crash_triggers::CrashAtOperation;
-use crate::world::disk_calls::DiskCallMeta;
 use crate::plan::{Fault, FaultKind, Plan, Table, When};
 use crate::sorted::SortedMap;
 use crate::units::{Life, NodeId};
+use crate::world::World;
+use crate::world::cluster::Cluster;
+use crate::world::nodes::NodeState;
+use crate::world::storage::DiskCall;
 use groundhog_engine::host::observe::{Roles, Step};
 
 /// A point in an incarnation that can trigger a fault.
@@ -43,7 +45,7 @@ pub(in crate::world) struct WaitingFaults {
 }
 
 impl WaitingFaults {
-    pub(in crate::world) fn new(plan: &Plan) -> Self {
+    pub(super) fn new(plan: &Plan) -> Self {
         let mut waiting = Self::default();
         for (index, fault) in plan.faults.iter().enumerate() {
             let Some((node, life)) = fault.at.life() else { continue };
@@ -63,13 +65,13 @@ impl WaitingFaults {
         self.by_point.entry(point).or_default().push(fault);
     }
 
-    pub(in crate::world) fn cancel_all(&mut self) {
+    pub(super) fn cancel_all(&mut self) {
         self.by_point.clear();
     }
 
     /// The first poll from `from` on that triggers a fault in this incarnation, or `u64::MAX` if there is
     /// none.
-    pub(in crate::world) fn next_fault_poll(&self, node: NodeId, life: Life, from: u64) -> u64 {
+    pub fn next_fault_poll(&self, node: NodeId, life: Life, from: u64) -> u64 {
         // Polls sort last among an incarnation's points, so only the next key can be the answer.
         let mut later_points = self.by_point.range((node, life, TriggerPoint::Poll(from))..);
         let Some((&(next_node, next_life, next_point), _)) = later_points.next() else { return u64::MAX };
@@ -95,6 +97,16 @@ impl WaitingFaults {
         });
         due.map(|fault| fault.index).collect()
     }
+
+    /// Makes a fault begin at the `count`-th poll from now, unless the node crashes first.
+    pub(super) fn wait_for_polls(&mut self, node: NodeId, state: &NodeState, index: usize, count: u32) {
+        let life = state.life;
+        let next_poll_number = state.incarnation.next_poll_number();
+        let point = (node, life, TriggerPoint::Poll(next_poll_number + u64::from(count) - 1));
+        self.add(point, WaitingFault { index, table: None, remaining: 1 });
+        let fault_poll = self.next_fault_poll(node, life, next_poll_number);
+        state.incarnation.set_fault_poll(fault_poll);
+    }
 }
 
 /// The table filter for points other than steps, which count for every waiting fault.
@@ -102,10 +114,24 @@ const fn any_table(_: Table) -> bool {
     true
 }
 
+/// Orders the faults that are due at one point. A node can crash only once there.
+fn with_crashes_last(plan: &Plan, mut due: Vec<usize>) -> impl Iterator<Item = usize> + use<> {
+    let mut crashes_by_node = SortedMap::new();
+    due.retain(|&index| {
+        let FaultKind::Crash { node, .. } = plan.faults[index].kind else { return true };
+        crashes_by_node.entry(node).or_insert(index);
+        false
+    });
+    due.into_iter().chain(crashes_by_node.into_values())
+}
+
 impl World {
     /// Starts the faults that this operation triggers. A crash is returned instead of started, because it
     /// must wait for its phase of the operation.
-    pub(in crate::world) fn begin_faults_at_operation(&mut self, call: &DiskCallMeta) -> Option<CrashAtOperation> {
+    pub(in crate::world) fn begin_faults_at_operation(
+        &mut self,
+        call: &DiskCall,
+    ) -> Option<CrashAtOperation> {
         let mut crash = None;
         let point = (call.node, call.life, TriggerPoint::Operation(call.number));
         for index in self.faults.waiting.count_arrival(point, any_table) {
@@ -123,7 +149,13 @@ impl World {
 
     /// Starts the faults that this step of the engine triggers. `roles` counts the sender records (leases)
     /// and receiver records (windows) that the step touches.
-    pub(in crate::world) fn begin_faults_at_step(&mut self, node: NodeId, life: Life, step: Step, roles: Roles) {
+    pub(in crate::world) fn begin_faults_at_step(
+        &mut self,
+        node: NodeId,
+        life: Life,
+        step: Step,
+        roles: Roles,
+    ) {
         let touches = |table| match table {
             Table::Sender => roles.leases > 0,
             Table::Receiver => roles.windows > 0,
@@ -132,33 +164,25 @@ impl World {
         if let Some(crash) = self.faults.crashes.at_step(node, step, touches) {
             due.push(crash);
         }
-        // Let a crash sweep list this step as a crash point.
-        self.list_step_point(node, life, step, &due);
-        self.begin_faults_with_crashes_last(due);
+        if let Some(lister) = &mut self.lister {
+            let cluster = Cluster::new(&self.plan, &self.timeline, &self.nodes, &self.storage);
+            lister.list_step(node, life, step, &due, cluster);
+        }
+        with_crashes_last(&self.plan, due).for_each(|index| self.begin_fault(index));
     }
 
-    pub(in crate::world) fn begin_faults_at_result(&mut self, node: NodeId, life: Life, number: u64) {
+    /// Counts one new result, and starts the faults that wait for it. Returns whether there was one.
+    #[inline]
+    pub(in crate::world) fn begin_faults_at_result(&mut self) -> bool {
+        let Some(results) = &mut self.faults.results else { return false };
+        let Some((node, life, number)) = results.count_next() else { return false };
         let due = self.faults.waiting.count_arrival((node, life, TriggerPoint::Result(number)), any_table);
-        if self.lists_points_of(node, life) {
-            self.record_point(When::after_result(node, life, number), &due);
+        if let Some(lister) = &mut self.lister {
+            let cluster = Cluster::new(&self.plan, &self.timeline, &self.nodes, &self.storage);
+            lister.list_result(node, life, number, &due, cluster);
         }
-        self.begin_faults_with_crashes_last(due);
-    }
-
-    fn begin_faults_with_crashes_last(&mut self, due: Vec<usize>) {
-        let mut crashes_by_node = SortedMap::new();
-        for index in due {
-            match self.plan.faults[index].kind {
-                // A node can crash only once at one step.
-                FaultKind::Crash { node, .. } => {
-                    crashes_by_node.entry(node).or_insert(index);
-                }
-                _ => self.begin_fault(index),
-            }
-        }
-        for index in crashes_by_node.into_values() {
-            self.begin_fault(index);
-        }
+        with_crashes_last(&self.plan, due).for_each(|index| self.begin_fault(index));
+        true
     }
 
     /// Starts the faults that wait for this poll. Tasks call this only at the poll that `set_fault_poll` has
@@ -168,16 +192,6 @@ impl World {
             self.begin_fault(index);
         }
         let fault_poll = self.faults.waiting.next_fault_poll(node, life, poll + 1);
-        self.node(node).incarnation.set_fault_poll(fault_poll);
-    }
-
-    /// Makes a fault begin at the `count`-th poll from now, unless the node crashes first.
-    pub(in crate::world) fn wait_for_polls(&mut self, node: NodeId, index: usize, count: u32) {
-        let life = self.node(node).life;
-        let next_poll_number = self.node(node).incarnation.next_poll_number();
-        let point = (node, life, TriggerPoint::Poll(next_poll_number + u64::from(count) - 1));
-        self.faults.waiting.add(point, WaitingFault { index, table: None, remaining: 1 });
-        let fault_poll = self.faults.waiting.next_fault_poll(node, life, next_poll_number);
         self.node(node).incarnation.set_fault_poll(fault_poll);
     }
 }

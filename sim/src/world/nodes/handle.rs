@@ -3,14 +3,14 @@
 //! A handle belongs to one incarnation. The task uses it to open the engine, and reports the result with
 //! [`Node::ready`] or [`Node::open_failed`].
 
-use crate::world::disk::{Disk, Request};
-use super::lifecycle::{StateProvider, Status};
 use super::machine::SimMachine;
-use crate::world::{Shared, World};
+use super::{StateProvider, Status};
 use crate::ledger::actor::Task;
 use crate::ledger::event::Event;
 use crate::plan::Death;
 use crate::units::{Life, NodeId};
+use crate::world::disk::{Disk, Request};
+use crate::world::{Shared, World};
 use futures_util::future::BoxFuture;
 use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::{DiskError, DiskPath};
@@ -50,8 +50,9 @@ impl Node {
     /// load its state this way without any read operation.
     pub fn inspect_disk<T>(&self, inspect: impl FnOnce(&Disk) -> T) -> T {
         self.shared().with(|world| {
-            world.record_inspection(self.id());
-            inspect(&world.storage.disks[self.id().index()])
+            let disk = world.storage.disk(self.id());
+            world.nodes[self.id().index()].record_inspection(disk);
+            inspect(disk)
         })
     }
 
@@ -96,12 +97,12 @@ impl Node {
             state.expected_engine_tasks = state.incarnation.engine_tasks();
             world.record(&Event::Ready { node, life });
             // The network returns the connections that open now that the node is ready.
-            for connection in world.links.network.ready(node) {
+            for connection in world.links.ready(node) {
                 world.notify_connected(node, connection);
             }
             world.protection().ready(world, node);
             // Some planned crashes have waited for the node to become ready.
-            world.resume_crashes(node);
+            world.faults.resume_crashes(node, &world.nodes[node.index()], &mut world.timeline);
         });
     }
 
@@ -111,7 +112,8 @@ impl Node {
         let (node, life) = (self.id(), self.life());
         self.alive(|world| {
             world.record(&Event::OpenFailed { node, life, reason });
-            world.crash_and_reboot(node, Death::Process, world.reopen_delay_us(node));
+            let delay_us = world.liveness.recovery.node(node).reopen_delay_us(&world.plan, world.now());
+            world.crash_and_reboot(node, Death::Process, delay_us);
         });
     }
 

@@ -1,125 +1,32 @@
-//! Boots and crashes of nodes, and the state that the world keeps for each node.
+//! Boots and crashes of nodes.
 //!
 //! At each boot, the node's *engine*, which is the production code under test, *opens* by loading its state
 //! from disk.
 
-use crate::world::clock::Clock;
-use crate::world::disk::{Disk, EffectOrigin};
+use super::Status;
 use super::machine::SimMachine;
 use super::panics::Panic;
-use super::processor::Processor;
-use crate::world::checks::record::NodeRecord;
-use crate::world::storage::second_errors::SecondError;
-use crate::world::storage::survival::Survival;
 use super::tasks::IncarnationState;
-use crate::world::timeline::QueueEntry;
-use crate::world::{Node, World};
 use crate::compat::unsimulated_notes::UnsimulatedNotes;
 use crate::executor;
 use crate::ledger::actor::Task;
 use crate::ledger::event::{Event, LastStep};
 use crate::metrics::{Attack, Site};
-use crate::plan::{Death, Fault, FaultKind, NodePlan};
-use crate::units::{FaultId, Life, NodeId, SimTime};
+use crate::plan::{Death, Fault, FaultKind};
+use crate::units::{Life, NodeId};
+use crate::world::disk::{Disk, EffectOrigin};
+use crate::world::storage::Survival;
+use crate::world::{Node, Shared, World};
 use groundhog_engine::host::observe::{CommitEvent, Step};
-use std::any::Any;
 use std::sync::Arc;
 
 /// The delay before a node restarts after it failed to open or panicked.
 pub(in crate::world) const REOPEN_AFTER_US: u64 = 50_000;
 
-/// The stage of a node's lifecycle.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Status {
-    /// It is not running.
-    Down,
-    /// Its engines are opening.
-    Opening,
-    /// It has finished starting.
-    Ready,
-}
-
-/// A callback that returns the state that a node publishes to invariants, or `None` while it is unavailable.
-pub type StateProvider = Box<dyn Fn() -> Option<Box<dyn Any>> + Send>;
-
-/// The world's state for one node.
-pub struct NodeState {
-    /// The number of the current incarnation, or of the next one while the node is down.
-    pub(crate) life: Life,
-    pub(crate) status: Status,
-    /// The state that the incarnation's tasks share with the world, such as whether it has ended.
-    pub(crate) incarnation: Arc<IncarnationState>,
-    pub(crate) executor: executor::NodeId,
-    pub(crate) clock: Clock,
-    pub(crate) processor: Processor,
-    /// Queue entries that came due while the machine was paused. They are kept across a crash, because some
-    /// may concern the next incarnation.
-    pub(crate) held_while_paused: Vec<QueueEntry>,
-    /// How the previous incarnation ended.
-    last_crash_kind: Option<Death>,
-    /// The first incarnation to see the most recently restored backup.
-    pub(in crate::world) first_boot_after_restore: Option<Life>,
-    /// The number of this incarnation's next disk operation.
-    pub(in crate::world) next_operation: u64,
-    /// The engine's latest step, while it writes a batch or opens its store. A crash event reports it.
-    pub(crate) current_step: Option<LastStep>,
-    /// Whether the group commit has collected changes for a batch that it has not begun to write.
-    pub(crate) is_gathering: bool,
-    /// The plan index of the crash that took the node down. That fault ends when the node next boots.
-    pub(crate) fault_ended_by_boot: Option<usize>,
-    /// Returns the state that this incarnation publishes. `None` until it is ready.
-    pub(crate) state_provider: Option<StateProvider>,
-    /// The number of engine tasks that the leak check allows. It starts as the number that existed when the
-    /// node became ready, and grows by one for each task that calls a handler which will never return.
-    pub(in crate::world) expected_engine_tasks: u64,
-    pub(in crate::world) second_error: Option<SecondError>,
-    /// The fault whose second error waits for the next read of a note.
-    pub(in crate::world) note_read_error: Option<FaultId>,
-    /// When a fault last delayed one of its disk operations, or changed its clocks.
-    pub(in crate::world) disturbed_at: Option<SimTime>,
-    /// What faults have done to the node.
-    pub(in crate::world) fault_record: NodeRecord,
-    pub(in crate::world) unsimulated_notes: UnsimulatedNotes,
-}
-
-impl NodeState {
-    /// A node that has not booted yet.
-    pub fn new(plan: &NodePlan, executor: executor::NodeId) -> Self {
-        Self {
-            life: Life(0),
-            status: Status::Down,
-            incarnation: Arc::default(),
-            executor,
-            clock: Clock::new(plan.clock),
-            processor: Processor::new(plan.cores),
-            held_while_paused: Vec::new(),
-            last_crash_kind: None,
-            first_boot_after_restore: None,
-            next_operation: 0,
-            current_step: None,
-            is_gathering: false,
-            fault_ended_by_boot: None,
-            state_provider: None,
-            expected_engine_tasks: 0,
-            second_error: None,
-            note_read_error: None,
-            disturbed_at: None,
-            fault_record: NodeRecord::new(&Clock::new(plan.clock)),
-            unsimulated_notes: UnsimulatedNotes::default(),
-        }
-    }
-
-    /// Whether the machine is off.
-    pub(in crate::world) fn is_without_power(&self) -> bool {
-        self.status == Status::Down && self.last_crash_kind == Some(Death::Power)
-    }
-}
-
 impl World {
     /// Whether this incarnation of the node is running.
     pub fn is_alive(&self, node: NodeId, life: Life) -> bool {
-        let state = &self.nodes[node.index()];
-        state.life == life && state.status != Status::Down
+        self.nodes[node.index()].is_alive(life)
     }
 
     /// Whether any incarnation of the node is running.
@@ -129,7 +36,7 @@ impl World {
 
     /// Whether the node is running and has finished starting.
     pub fn is_ready(&self, node: NodeId) -> bool {
-        self.nodes[node.index()].status == Status::Ready
+        self.nodes[node.index()].is_ready()
     }
 
     /// Boots a node, unless it is already up or the protection keeps it down.
@@ -138,7 +45,7 @@ impl World {
             return;
         }
         let now = self.now();
-        let shared = self.shared();
+        let shared = Shared(self.tasks.shared.upgrade().expect("the driver holds the world while it exists"));
         let ready_tasks = Arc::clone(&self.tasks.ready);
         let state = &mut self.nodes[node.index()];
         let executor = executor::restart(&self.tasks.executor, state.executor);
@@ -163,12 +70,16 @@ impl World {
             self.end_fault(index);
         }
         // A boot can lose data, because it may evict the cached pages whose flush failed.
-        self.with_effects(node, self.origin_without_fault(node), Disk::prepare_boot);
+        let origin = self.nodes[node.index()].effect_origin(self.now(), None);
+        self.with_effects(node, origin, Disk::prepare_boot);
         self.record(&Event::Booted { node, life, wall });
-        self.record_boot_errors(node, clock_change.correct_at);
+        if let Some(causes) = self.meters.causes(now) {
+            let clock = &self.nodes[node.index()].clock;
+            causes.add_boot_errors(&self.plan.nodes[node.index()], clock, clock_change.correct_at);
+        }
         self.clock_changed(node, clock_change);
         let handle = Node::new(machine.clone());
-        let main_task = if self.is_start_sabotaged(node) {
+        let main_task = if self.liveness.is_start_sabotaged(node, now) {
             Box::pin(async move { handle.open_failed("disk") })
         } else {
             self.protection().live(handle)
@@ -194,7 +105,7 @@ impl World {
 
     /// Executes the crash of `node` at this index of the plan once more, even if the faults have ended.
     pub(crate) fn repeat_crash(&mut self, index: usize, node: NodeId) {
-        self.execute_planned_crash(index, self.survival(index, node));
+        self.execute_planned_crash(index, Survival::of_fault(&self.plan, index, node, self.life(node)));
     }
 
     /// Crashes a node for a reason other than a fault in the plan. It reboots after `down_us`.
@@ -214,7 +125,8 @@ impl World {
         }
         // Close the handles and locks that were open when the copy was taken.
         copy.process_crash();
-        self.with_effects(node, self.origin_without_fault(node), |disk| disk.restore(copy));
+        let origin = self.nodes[node.index()].effect_origin(self.now(), None);
+        self.with_effects(node, origin, |disk| disk.restore(copy));
         let state = self.node(node);
         state.first_boot_after_restore = Some(state.life);
         state.unsimulated_notes = UnsimulatedNotes::default();
@@ -227,7 +139,7 @@ impl World {
     pub(in crate::world) fn end_incarnation(&mut self, death: Death, down_us: u64, mut survival: Survival) {
         let Survival { node, life, fault, .. } = survival;
         // The time, boot and fault with which the fault record labels whatever this crash loses.
-        let origin = self.effect_origin(node, fault);
+        let origin = self.nodes[node.index()].effect_origin(self.now(), fault);
         let state = self.node(node);
         assert!(state.status != Status::Down && state.life == life, "only a running incarnation can crash");
         let interrupted_step = state.current_step.take();
@@ -247,12 +159,14 @@ impl World {
         self.node(node).state_provider = None;
         self.close_connections_of_crashed(node);
         self.protection().died(self, node);
-        self.end_timers(node, life);
+        self.timers.end_incarnation(node, life);
         // The crash discards all work in progress, so the delays that faults have imposed on it end now.
         self.node(node).fault_record.delays.crash(origin.at);
         self.crash_disk(death, origin, &mut survival);
         // If crash points are being inspected, record the disk that this crash has left.
-        self.inspect_crash(&survival);
+        if let Some(lister) = &mut self.lister {
+            lister.inspect_crash(&survival, &self.storage);
+        }
 
         // Prepare the next incarnation.
         let state = &mut self.nodes[node.index()];
@@ -264,9 +178,8 @@ impl World {
 
     /// Decides what a crash leaves on the node's disk, and labels each loss with `origin`.
     fn crash_disk(&mut self, death: Death, origin: EffectOrigin, survival: &mut Survival) {
-        let Survival { node, life, .. } = *survival;
-        self.storage.disks[node.index()].set_effect_origin(origin);
-        self.interrupt_disk_calls(node, life, survival);
+        let node = survival.node;
+        self.storage.interrupt_calls(origin, survival);
         self.with_effects(node, origin, Disk::process_crash);
         if death == Death::Power {
             let cut_power = |disk: &mut Disk| disk.record_power_failure(|disk| survival.power_failure(disk));
@@ -276,7 +189,13 @@ impl World {
     }
 
     /// Records a task's panic, which violates `engine/no-panic` or `engine/no-thread`, and crashes the node.
-    pub(in crate::world) fn handle_task_panic(&mut self, node: NodeId, life: Life, task: Task, panic: &Panic) {
+    pub(in crate::world) fn handle_task_panic(
+        &mut self,
+        node: NodeId,
+        life: Life,
+        task: Task,
+        panic: &Panic,
+    ) {
         if !self.is_alive(node, life) {
             return;
         }
@@ -293,8 +212,9 @@ impl World {
         if matches!(
             event,
             CommitEvent::Opened { .. } | CommitEvent::BatchClosed { .. } | CommitEvent::BatchDurable { .. }
-        ) {
-            self.audit_store_lock(node);
+        ) && let Some(audit) = &mut self.audits.resources
+        {
+            audit.check_store_lock(node, self.storage.disk(node), self.timeline.now());
         }
         let state = self.node(node);
         match event {

@@ -6,17 +6,17 @@
 //! An operation that takes simulated time opens a slot in the world and returns a [`Wait`] future. The world
 //! fills the slot with the result when the operation completes, which wakes the task.
 
-use crate::world::completions::SlotKey;
-use crate::world::disk::Request;
 use super::processor::cost_ns;
 use super::ready_tasks::ReadyTasks;
 use super::tasks::{IncarnationState, NodeTask};
-use crate::world::{Shared, World};
 use crate::compat::unsimulated_notes::UnsimulatedNotes;
 use crate::executor;
 use crate::ledger::actor::Task;
 use crate::ledger::event::Event;
 use crate::units::{Life, NodeId};
+use crate::world::completions::SlotKey;
+use crate::world::disk::Request;
+use crate::world::{Shared, World};
 use futures_util::future::BoxFuture;
 use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskRequest, FileHandle, FileRequest};
 use groundhog_engine::host::observe::{CommitEvent, Reported};
@@ -56,15 +56,18 @@ impl SimMachine {
     }
 
     /// Returns a future that submits a disk operation when it is first polled, and waits for the result.
-    pub(in crate::world) fn submit(&self, request: Request) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
+    pub(in crate::world) fn submit(
+        &self,
+        request: Request,
+    ) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
         let (node, life) = (self.node, self.life);
         // Once submitted, the operation executes even if this future is dropped.
         Box::pin(Wait {
             shared: self.shared.clone(),
             open_slot: Some(move |world: &mut World| world.submit_disk_call(node, life, request)),
             key: None,
-            take_value: |world, key, waker| world.storage.calls.take_or_wait(key, waker),
-            abandon: World::abandon_disk_call,
+            take_value: |world, key, waker| world.storage.take_answer(key, waker),
+            abandon: |world, key| world.storage.abandon(key),
         })
     }
 
@@ -89,7 +92,10 @@ impl Machine for SimMachine {
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
         let (node, life) = (self.node, self.life);
-        Box::pin(Wait::new(self.shared.clone(), move |world| world.start_sleep(node, life, duration)))
+        Box::pin(Wait::new(self.shared.clone(), move |world| {
+            let state = &world.nodes[node.index()];
+            state.is_alive(life).then(|| world.timers.start_sleep(node, state, duration, &mut world.timeline))
+        }))
     }
 
     fn spawn(&self, name: &'static str, task: BoxFuture<'static, ()>) -> Result<(), Unscheduled> {
@@ -128,7 +134,7 @@ impl Machine for SimMachine {
 
     fn close(&self, file: FileHandle) {
         if self.with_unsimulated_notes(|notes| notes.has_handle(file)) != Some(true) {
-            self.if_alive(|world| world.storage.disks[self.node.index()].close(file));
+            self.if_alive(|world| world.storage.disk_mut(self.node).close(file));
         }
     }
 
@@ -195,9 +201,7 @@ impl<F: FnOnce(&mut World) -> Option<SlotKey> + Unpin> Wait<F> {
             open_slot: Some(open_slot),
             key: None,
             take_value: |world, key, waker| world.timers.take_or_wait(key, waker),
-            abandon: |world, key| {
-                world.timers.free(key);
-            },
+            abandon: |world, key| world.timers.cancel(key),
         }
     }
 }

@@ -1,8 +1,9 @@
 //! Copies a node's disk and tables at a given time of a run, without changing any event.
 
+use crate::units::{NodeId, SimTime};
+use crate::world::cluster::Cluster;
 use crate::world::disk::Disk;
 use crate::world::{Node, World};
-use crate::units::{NodeId, SimTime};
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::units::{MonotonicNs, WallMs};
 use std::any::Any;
@@ -37,7 +38,7 @@ pub struct Memory {
 /// It is called while the world is locked, so it must not use the node's host.
 type TakeSnapshot = Box<dyn Fn(MonotonicNs) -> Option<Arc<dyn Any + Send + Sync>> + Send>;
 
-pub(in crate::world) struct NodeCopier {
+pub(crate) struct NodeCopier {
     node: NodeId,
     before: SimTime,
     take_snapshot: Option<TakeSnapshot>,
@@ -62,47 +63,47 @@ impl Node {
     }
 }
 
-impl World {
-    pub(crate) fn request_node_copy(&mut self, node: NodeId, before: SimTime) {
-        self.node_copier = Some(Box::new(NodeCopier { node, before, take_snapshot: None, copy: None }));
+impl NodeCopier {
+    pub fn new(node: NodeId, before: SimTime) -> Box<Self> {
+        Box::new(Self { node, before, take_snapshot: None, copy: None })
     }
 
     /// Call this when time has advanced, and nothing has happened at the new time yet.
-    #[inline]
-    pub(in crate::world) fn copy_node_if_due(&mut self) {
-        if let Some(copier) = &self.node_copier
-            && self.timeline.now() >= copier.before
-        {
-            self.copy_node_once(None);
+    pub(in crate::world) fn copy_if_due(&mut self, cluster: Cluster<'_>) {
+        if cluster.now >= self.before {
+            self.copy_once(None, cluster);
         }
     }
 
     /// Copies the node now, if the run has not reached the requested time.
-    pub(in crate::world) fn copy_node_at_end(&mut self) {
-        self.copy_node_once(Some(self.timeline.now()));
+    pub(in crate::world) fn copy_at_end(&mut self, cluster: Cluster<'_>) {
+        self.copy_once(Some(cluster.now), cluster);
     }
 
-    fn copy_node_once(&mut self, ended_at: Option<SimTime>) {
-        let Some(mut copier) = self.node_copier.take_if(|copier| copier.copy.is_none()) else { return };
-        let node = copier.node;
+    fn copy_once(&mut self, ended_at: Option<SimTime>, cluster: Cluster<'_>) {
+        if self.copy.is_some() {
+            return;
+        }
         // Time has advanced to the next event, which may be long after the requested time.
-        let time = ended_at.unwrap_or(copier.before);
-        let clock = &self.nodes[node.index()].clock;
-        let wall = clock.wall_now(time);
-        let monotonic = clock.monotonic_now(time);
-        let take_snapshot = copier.take_snapshot.take().filter(|_| self.is_ready(node));
+        let time = ended_at.unwrap_or(self.before);
+        let state = cluster.node(self.node);
+        let wall = state.clock.wall_now(time);
+        let monotonic = state.clock.monotonic_now(time);
+        let take_snapshot = self.take_snapshot.take().filter(|_| state.is_ready());
         let snapshot = take_snapshot.and_then(|take_snapshot| take_snapshot(monotonic));
-        copier.copy = Some(DiskCopy {
-            disk: self.storage.disks[node.index()].clone(),
-            store_root: self.storage.store_root.clone(),
+        self.copy = Some(DiskCopy {
+            disk: cluster.storage.disk(self.node).clone(),
+            store_root: cluster.storage.store_root().clone(),
             ended_at,
             memory: snapshot.map(|snapshot| Memory { snapshot, wall, monotonic }),
         });
-        self.node_copier = Some(copier);
     }
+}
 
+impl World {
     pub(crate) fn take_node_copy(&mut self) -> Option<DiskCopy> {
-        self.copy_node_at_end();
-        self.node_copier.take()?.copy
+        let mut copier = self.node_copier.take()?;
+        copier.copy_at_end(Cluster::new(&self.plan, &self.timeline, &self.nodes, &self.storage));
+        copier.copy
     }
 }

@@ -4,9 +4,9 @@
 //! at a time. It takes its cost multiplied by the slowdowns that were active at submission. At quiescence,
 //! the remaining work returns to normal speed.
 
-use crate::world::completions::SlotKey;
 use crate::plan::Costs;
 use crate::units::{FaultId, SimTime};
+use crate::world::completions::SlotKey;
 use groundhog_engine::host::Work;
 use smallvec::SmallVec;
 use std::ops::Range;

@@ -2,29 +2,33 @@
 //! processor has finished some work. A *stall* ends when the protection releases it; streams uses this for
 //! the fault that stalls a handler.
 //!
-//! A timer occupies a slot in `World::timers`, with its [`Timer`] as the slot's metadata. Filling the slot
+//! A timer occupies a slot in [`Timers`], with its [`Timer`] as the slot's metadata. Filling the slot
 //! fires the timer and wakes its task. A timer belongs to one incarnation. A sleep follows the node's
 //! monotonic clock even if its rate changes.
 
-use crate::world::World;
-use crate::world::completions::SlotKey;
+use super::NodeState;
 use super::processor::PlacedWork;
-use crate::world::timeline::QueueEntry;
 use crate::ledger::causes::Queue;
+use crate::sorted::SharedSort;
 use crate::units::{Life, NodeId, SimTime};
+use crate::world::World;
+use crate::world::clock::Clock;
+use crate::world::completions::{SlotKey, Slots};
+use crate::world::timeline::{QueueEntry, Timeline};
 use groundhog_engine::units::{MonotonicNs, WallMs};
+use std::task::Waker;
 use std::time::Duration;
 
 /// A pending sleep, processor charge or stall.
 #[derive(Debug)]
-pub struct Timer {
-    pub(in crate::world) node: NodeId,
+pub(in crate::world) struct Timer {
+    pub node: NodeId,
     life: Life,
     kind: TimerKind,
 }
 
 impl Timer {
-    pub(in crate::world) const fn is_sleep(&self) -> bool {
+    pub const fn is_sleep(&self) -> bool {
         matches!(self.kind, TimerKind::Sleep(_))
     }
 }
@@ -39,6 +43,101 @@ enum TimerKind {
     Release(u8),
 }
 
+#[derive(Default)]
+pub(in crate::world) struct Timers {
+    slots: Slots<Timer, ()>,
+}
+
+impl Timers {
+    pub fn iter(&self) -> impl Iterator<Item = &Timer> {
+        self.slots.open_slots().map(|(_, timer)| timer)
+    }
+
+    /// `None` if the slot has been freed.
+    pub fn node_of(&self, key: SlotKey) -> Option<NodeId> {
+        self.slots.meta(key).map(|timer| timer.node)
+    }
+
+    pub(super) fn take_or_wait(&mut self, key: SlotKey, waker: &Waker) -> Option<()> {
+        self.slots.take_or_wait(key, waker)
+    }
+
+    pub(super) fn cancel(&mut self, key: SlotKey) {
+        self.slots.free(key);
+    }
+
+    /// Begins a sleep of the running incarnation, in node-monotonic time.
+    pub(super) fn start_sleep(
+        &mut self,
+        node: NodeId,
+        state: &NodeState,
+        duration: Duration,
+        timeline: &mut Timeline,
+    ) -> SlotKey {
+        let ns = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
+        let deadline = MonotonicNs(state.clock.monotonic_now(timeline.now()).0.saturating_add(ns));
+        let key = self.slots.open(Timer { node, life: state.life, kind: TimerKind::Sleep(deadline) });
+        schedule_sleep(key, deadline, &state.clock, timeline);
+        key
+    }
+
+    pub fn complete(&mut self, key: SlotKey, nodes: &[NodeState], timeline: &mut Timeline) {
+        let Some(timer) = self.slots.meta_if_waiting(key) else { return };
+        // A change of the clock schedules a sleep again without cancelling its earlier queue entry, so this
+        // entry may be too early.
+        if let TimerKind::Sleep(deadline) = timer.kind
+            && let clock = &nodes[timer.node.index()].clock
+            && clock.monotonic_now(timeline.now()) < deadline
+        {
+            return schedule_sleep(key, deadline, clock, timeline);
+        }
+        self.slots.fill(key, ());
+    }
+
+    /// Reschedules a node's sleeps after its monotonic clock has changed.
+    pub fn reschedule_sleeps(&self, node: NodeId, clock: &Clock, timeline: &mut Timeline) {
+        for (key, timer) in self.slots.open_slots().filter(|(_, timer)| timer.node == node) {
+            if let TimerKind::Sleep(deadline) = timer.kind {
+                schedule_sleep(key, deadline, clock, timeline);
+            }
+        }
+    }
+
+    /// Schedules charges again, because their work now finishes sooner.
+    pub fn reschedule_charges(&self, mut completions: Vec<(SimTime, SlotKey)>, timeline: &mut Timeline) {
+        completions.order();
+        for (at, key) in completions {
+            if self.slots.is_waiting(key) {
+                timeline.schedule(at, QueueEntry::Timer(key));
+            }
+        }
+    }
+
+    fn release(&mut self, node: NodeId, tag: u8) {
+        let has_tag = |timer: &Timer| {
+            timer.node == node && matches!(timer.kind, TimerKind::Release(awaited) if awaited == tag)
+        };
+        for key in self.slots.keys(has_tag) {
+            if self.slots.is_waiting(key) {
+                self.slots.fill(key, ());
+            }
+        }
+    }
+
+    pub(super) fn end_incarnation(&mut self, node: NodeId, life: Life) {
+        for key in self.slots.keys(|timer| timer.node == node && timer.life == life) {
+            self.slots.free(key);
+        }
+    }
+}
+
+/// Schedules the end of a sleep. On a paused machine this is deferred until it resumes.
+fn schedule_sleep(key: SlotKey, deadline: MonotonicNs, clock: &Clock, timeline: &mut Timeline) {
+    if let Some(at) = clock.monotonic_reaches(timeline.now(), deadline) {
+        timeline.schedule(at, QueueEntry::Timer(key));
+    }
+}
+
 impl World {
     /// Reads the node's wall clock.
     pub fn wall_now(&self, node: NodeId) -> WallMs {
@@ -50,33 +149,15 @@ impl World {
         self.nodes[node.index()].clock.monotonic_now(self.now())
     }
 
-    /// Opens a timer, unless the incarnation has ended.
-    fn open_timer(&mut self, node: NodeId, life: Life, kind: TimerKind) -> Option<SlotKey> {
-        self.is_alive(node, life).then(|| self.timers.open(Timer { node, life, kind }))
-    }
-
-    /// Begins a sleep in node-monotonic time.
-    pub(in crate::world) fn start_sleep(&mut self, node: NodeId, life: Life, duration: Duration) -> Option<SlotKey> {
-        let ns = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
-        let deadline = MonotonicNs(self.monotonic_now(node).0.saturating_add(ns));
-        let key = self.open_timer(node, life, TimerKind::Sleep(deadline))?;
-        self.schedule_sleep(key, node, deadline);
-        Some(key)
-    }
-
-    /// Schedules the end of a sleep. On a paused machine this is deferred until it resumes.
-    fn schedule_sleep(&mut self, key: SlotKey, node: NodeId, deadline: MonotonicNs) {
-        if let Some(at) = self.nodes[node.index()].clock.monotonic_reaches(self.now(), deadline) {
-            self.timeline.schedule(at, QueueEntry::Timer(key));
-        }
-    }
-
     /// Occupies one core for `cost_ns`, and returns the timer to wait for. Work of zero duration completes
     /// immediately.
     pub fn start_busy(&mut self, node: NodeId, life: Life, cost_ns: u64) -> Option<SlotKey> {
-        let key = self.open_timer(node, life, TimerKind::Charge)?;
+        if !self.is_alive(node, life) {
+            return None;
+        }
+        let key = self.timers.slots.open(Timer { node, life, kind: TimerKind::Charge });
         if cost_ns == 0 {
-            self.timers.fill(key, ());
+            self.timers.slots.fill(key, ());
             return Some(key);
         }
         let state = &mut self.nodes[node.index()];
@@ -113,62 +194,12 @@ impl World {
 
     /// Opens a timer that fires when [`World::release`] is called with the same node and `tag`.
     pub fn wait_for_release(&mut self, node: NodeId, life: Life, tag: u8) -> Option<SlotKey> {
-        self.open_timer(node, life, TimerKind::Release(tag))
-    }
-
-    pub(in crate::world) fn complete_timer(&mut self, key: SlotKey) {
-        let Some(timer) = self.timers.meta_if_waiting(key) else { return };
-        // A change of the clock schedules a sleep again without cancelling its earlier queue entry, so this
-        // entry may be too early.
-        if let Timer { node, kind: TimerKind::Sleep(deadline), .. } = *timer
-            && self.monotonic_now(node) < deadline
-        {
-            return self.schedule_sleep(key, node, deadline);
-        }
-        self.timers.fill(key, ());
-    }
-
-    /// Reschedules a node's sleeps after its monotonic clock has changed.
-    pub(in crate::world) fn reschedule_sleeps(&mut self, node: NodeId) {
-        let sleeping = self.timers.open_slots().filter_map(|(key, timer)| match timer.kind {
-            TimerKind::Sleep(deadline) if timer.node == node => Some((key, deadline)),
-            _ => None,
-        });
-        for (key, deadline) in sleeping.collect::<Vec<_>>() {
-            self.schedule_sleep(key, node, deadline);
-        }
+        let timer = Timer { node, life, kind: TimerKind::Release(tag) };
+        self.is_alive(node, life).then(|| self.timers.slots.open(timer))
     }
 
     /// Wakes the node's tasks that wait for `tag`.
     pub fn release(&mut self, node: NodeId, tag: u8) {
-        let has_tag = |timer: &Timer| {
-            timer.node == node && matches!(timer.kind, TimerKind::Release(awaited) if awaited == tag)
-        };
-        for key in self.timers.keys(has_tag) {
-            if self.timers.is_waiting(key) {
-                self.timers.fill(key, ());
-            }
-        }
-    }
-
-    /// The node that a queue entry runs on, if any. The entry must wait while a fault pauses that node.
-    pub(in crate::world) fn node_whose_pause_delays(&mut self, entry: QueueEntry) -> Option<NodeId> {
-        match entry {
-            QueueEntry::Timer(key) => self.timers.meta(key).map(|timer| timer.node),
-            QueueEntry::Disk(key) => self.storage.calls.meta(key).map(|meta| meta.node),
-            QueueEntry::Deliver { to, .. } => Some(to),
-            QueueEntry::Notice { node, .. } => Some(node),
-            QueueEntry::Own { node, .. } => node,
-            QueueEntry::Boot(node) => Some(node),
-            QueueEntry::Act { index, .. } => Some(self.plan.actions[index as usize].node),
-            _ => None,
-        }
-    }
-
-    /// Frees the timers of an incarnation that has ended.
-    pub(in crate::world) fn end_timers(&mut self, node: NodeId, life: Life) {
-        for key in self.timers.keys(|timer| timer.node == node && timer.life == life) {
-            self.timers.free(key);
-        }
+        self.timers.release(node, tag);
     }
 }

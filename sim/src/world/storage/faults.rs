@@ -1,34 +1,45 @@
 //! Applies a node's active disk faults to each operation that the node submits.
 //!
-//! A fault can delay an operation, hold it, or give it an error. This module only notes that in the
-//! operation's [`DiskEffect`]. The effect takes place later, when the operation is scheduled and executed.
+//! A fault can delay an operation, give it an error, or *hold* it until the fault ends. This module only notes that in
+//! the operation's [`DiskEffect`]. The effect takes place later, when the operation is scheduled and executed.
 
-use crate::world::World;
-use crate::world::disk::OpFault;
-use crate::world::disk_calls::DiskCallMeta;
 use super::survival::survives;
-use crate::ledger::causes::Queue;
+use super::{DiskCall, Storage};
 use crate::plan::{DiskFault, FaultKind};
 use crate::random::Purpose;
-use crate::units::{Life, NodeId};
+use crate::sorted::{SharedSort, SortedSet};
+use crate::units::{FaultId, NodeId, SimTime};
+use crate::world::completions::SlotKey;
+use crate::world::disk::OpFault;
+use crate::world::timeline::{QueueEntry, Timeline};
+
+/// What the active faults have done to one operation.
+#[derive(Debug, Default)]
+pub(in crate::world) struct Strikes {
+    pub struck: Vec<FaultId>,
+    pub held_by: Option<FaultId>,
+    /// Whether a fault has made some of the disk's unflushed changes durable.
+    pub has_written_back: bool,
+    /// The plan indices of the faults that must end now.
+    pub used_up: Vec<usize>,
+}
 
 /// The combined effect of disk faults on one operation.
 #[derive(Debug)]
-pub struct DiskEffect {
+pub(super) struct DiskEffect {
     /// The error or damage to inject.
     pub fault: Option<OpFault>,
     /// The factor by which the operation's latency is multiplied.
     pub slow_factor: u64,
     /// The plan index of a fault that holds the operation until the fault ends.
     pub held_by_fault: Option<usize>,
-    /// Whether a fault has slowed or held the operation, even if that fault has ended.
     pub is_delayed: bool,
 }
 
 #[derive(Debug)]
-pub(in crate::world) struct ActiveDiskFault {
+pub(super) struct ActiveDiskFault {
     /// The fault's index in the plan.
-    pub(in crate::world) index: usize,
+    index: usize,
     /// The number of matching operations to let pass before it affects one.
     skip: u32,
     /// The number of operations still to affect. `None` affects all until the fault ends.
@@ -36,11 +47,6 @@ pub(in crate::world) struct ActiveDiskFault {
 }
 
 impl ActiveDiskFault {
-    /// A fault that lets `skip` operations pass and then affects `count`. A count of 0 means no limit.
-    pub(in crate::world) fn new(index: usize, skip: u32, count: u32) -> Self {
-        Self { index, skip, remaining: (count > 0).then_some(count) }
-    }
-
     fn is_used_up(&self) -> bool {
         self.remaining == Some(0)
     }
@@ -71,44 +77,45 @@ const fn fails_calls(fault: DiskFault) -> bool {
 }
 
 #[cfg(feature = "external")]
-impl World {
+impl Storage {
     /// The earliest of the node's active faults that fail calls.
-    pub(crate) fn call_errors(&self, node: NodeId) -> Option<CallErrors> {
-        self.faults.disks[node.index()].iter().find_map(|&ActiveDiskFault { index, skip, remaining }| {
+    pub fn call_errors(&self, node: NodeId) -> Option<CallErrors> {
+        self.active_faults[node.index()].iter().find_map(|&ActiveDiskFault { index, skip, remaining }| {
             let FaultKind::Disk { fault, .. } = self.plan.faults[index].kind else { return None };
             fails_calls(fault).then_some(CallErrors { index, fault, skip, remaining })
         })
     }
 
-    /// Notes that the fault at `index` has failed calls, and ends it if that uses up its count.
-    pub(crate) fn record_failed_calls(&mut self, node: NodeId, index: usize, failures: u64) {
-        self.liveness.recovery.record_failed_call(node, self.life(node));
-        let id = self.plan.faults[index].id;
-        self.faults.without_effect.remove(&id);
-        self.record_cause(id, |causes, by| {
-            causes.spans.strike(causes.now, by);
-            causes.node_mut(node).failed_call = Some(by);
-        });
-        let mut faults = self.faults.disks[node.index()].iter_mut();
-        let Some(active) = faults.find(|active| active.index == index) else { return };
+    /// Counts the calls that the fault at `index` has failed, and returns whether that uses it up.
+    pub fn count_failed_calls(&mut self, node: NodeId, index: usize, failures: u64) -> bool {
+        let mut faults = self.active_faults[node.index()].iter_mut();
+        let Some(active) = faults.find(|active| active.index == index) else { return false };
         active.skip = 0;
         if let Some(remaining) = &mut active.remaining {
             *remaining = remaining.saturating_sub(u32::try_from(failures).unwrap_or(u32::MAX));
         }
-        if active.is_used_up() {
-            self.end_fault(index);
-        }
+        active.is_used_up()
     }
 }
 
-impl World {
-    /// Applies the active disk faults to an operation, and ends those that have used up their count.
-    pub(in crate::world) fn apply_disk_faults(&mut self, call: &mut DiskCallMeta) {
-        let DiskCallMeta { node, life, dsync, .. } = *call;
-        let mut writes_back = false;
-        let mut struck = Vec::new();
-        let mut used_up = Vec::new();
-        for active in &mut self.faults.disks[node.index()] {
+impl Storage {
+    /// Starts the fault at `index` in the plan, which lets `skip` operations pass and then affects `count`. A count
+    /// of 0 means no limit.
+    pub fn begin_fault(&mut self, node: NodeId, index: usize, skip: u32, count: u32) {
+        let remaining = (count > 0).then_some(count);
+        self.active_faults[node.index()].push(ActiveDiskFault { index, skip, remaining });
+    }
+
+    /// The operations that the fault holds stay held until they are [released](Self::release).
+    pub fn end_fault(&mut self, node: NodeId, index: usize) {
+        self.active_faults[node.index()].retain(|active| active.index != index);
+    }
+
+    /// Applies the active faults to an operation that is being submitted.
+    pub fn apply_faults(&mut self, call: &mut DiskCall, now: SimTime) -> Strikes {
+        let DiskCall { node, life, dsync, .. } = *call;
+        let mut strikes = Strikes::default();
+        for active in &mut self.active_faults[node.index()] {
             let FaultKind::Disk { fault, operations, .. } = &self.plan.faults[active.index].kind else {
                 unreachable!("the list holds only disk faults");
             };
@@ -132,56 +139,85 @@ impl World {
             call.effect.is_delayed |= matches!(fault, DiskFault::Slow { .. } | DiskFault::Stuck { .. });
             match *fault {
                 DiskFault::Slow { factor } => {
-                    call.slowed = Some((id, self.timeline.now()));
+                    call.slowed = Some((id, now));
                     call.effect.slow_factor = call.effect.slow_factor.saturating_mul(factor.into());
                 }
                 DiskFault::Stuck { .. } => {
                     call.effect.held_by_fault.get_or_insert(active.index);
                 }
-                DiskFault::WriteBack => writes_back = true,
+                DiskFault::WriteBack => strikes.has_written_back = true,
                 // An operation gets at most one error.
                 _ if has_error => continue,
                 kind => call.effect.fault = Some(aim_at_random(kind, call, self.plan.seed)),
             }
-            // The fault has now had an effect, so the run's outcome must include its time span.
-            self.faults.without_effect.remove(&id);
-            struck.push(id);
+            strikes.struck.push(id);
             active.count_affected_operation();
             // A stuck disk holds its operations until the fault's end time, even after its count is used up.
             if active.is_used_up() && !matches!(fault, DiskFault::Stuck { .. }) {
-                used_up.push(active.index);
+                strikes.used_up.push(active.index);
             }
-        }
-        for id in struck {
-            self.record_cause(id, |causes, by| causes.spans.strike(causes.now, by));
         }
         if let Some(index) = call.effect.held_by_fault {
             call.slowed = None;
-            self.record_cause(self.plan.faults[index].id, |causes, by| {
-                causes.hold_to_end(Queue::Work(node), by)
-            });
+            strikes.held_by = Some(self.plan.faults[index].id);
         }
-        if writes_back {
-            self.write_back_early(node, life);
+        if strikes.has_written_back {
+            let seed = self.plan.seed;
+            self.disk_mut(node)
+                .write_back(&mut |choice| survives(seed, Purpose::DiskWriteBack, node, life, choice));
         }
-        for index in used_up {
-            self.end_fault(index);
+        strikes
+    }
+
+    /// The operations that the fault at `index` holds, in submission order.
+    pub fn calls_held_by(&self, index: usize) -> Vec<SlotKey> {
+        let mut held = self.calls.keys(|call| call.effect.held_by_fault == Some(index));
+        held.order_by_key(|key| (self.call(*key).node, self.call(*key).number));
+        held
+    }
+
+    /// Lets a held operation complete, with an error if a fault fails it.
+    pub fn release(&mut self, key: SlotKey, failed_by: Option<FaultId>) {
+        let call = self.call_mut(key);
+        call.effect.held_by_fault = None;
+        if failed_by.is_some() {
+            call.effect.fault = Some(call.plain_error().into());
+            call.failed_by = failed_by;
         }
     }
 
-    /// Makes a random part of a node's unflushed changes durable.
-    fn write_back_early(&mut self, node: NodeId, life: Life) {
-        let seed = self.plan.seed;
-        self.storage.disks[node.index()]
-            .write_back(&mut |choice| survives(seed, Purpose::DiskWriteBack, node, life, choice));
-        // A crash sweep caches the states of the disk, which has just changed.
-        self.invalidate_crash_states();
+    /// The nodes with a held operation that will fail on its release.
+    pub fn nodes_with_failing_calls(&self) -> SortedSet<NodeId> {
+        let faults = &self.plan.faults;
+        let is_stuck_then_fails = |index: usize| {
+            matches!(faults[index].kind, FaultKind::Disk { fault: DiskFault::Stuck { fails: true }, .. })
+        };
+        let failing =
+            self.open_calls().filter(|call| call.effect.held_by_fault.is_some_and(is_stuck_then_fails));
+        failing.map(|call| call.node).collect()
+    }
+
+    /// Removes injected errors and planned crashes from the operations in flight, at quiescence. A slowed
+    /// operation takes no longer than if it started now.
+    pub fn heal_calls(&mut self, timeline: &mut Timeline) {
+        for key in self.calls.keys(|_| true) {
+            let call = self.calls.meta_mut(key).expect("the slot is open");
+            call.effect.fault = None;
+            call.planned_crash = None;
+            if call.queued {
+                call.effect.slow_factor = 1;
+            } else if call.effect.slow_factor > 1 && call.effect.held_by_fault.is_none() {
+                // The operation is now scheduled twice, and completes at the earlier time.
+                let latency_ns = call.latency_ns(&self.plan, &self.disks[call.node.index()]);
+                timeline.schedule(timeline.now().plus_ns(latency_ns), QueueEntry::Disk(key));
+            }
+        }
     }
 }
 
 /// Chooses where a fault damages data, if it does: a sector of the write, and either the bit to flip or the
 /// sector that a misdirected write overwrites. The disk reduces both numbers to the valid range.
-fn aim_at_random(kind: DiskFault, call: &DiskCallMeta, seed: u64) -> OpFault {
+fn aim_at_random(kind: DiskFault, call: &DiskCall, seed: u64) -> OpFault {
     let identity = call.identity(seed);
     let sector = identity.draw(Purpose::DiskSector).below(1 << 16);
     let sector = u32::try_from(sector).expect("below 2^16");

@@ -5,11 +5,10 @@
 //!
 //! The next open's read of the note can fail as well. Few other faults reach that one operation.
 
-use crate::world::World;
-use crate::world::disk_calls::DiskCallMeta;
+use super::{DiskCall, Storage};
 use crate::outcome::FaultSpan;
 use crate::plan::{Dice, DiskOperation};
-use crate::units::{FaultId, Life, NodeId};
+use crate::units::{FaultId, Life, NodeId, SimTime};
 use groundhog_engine::store::name::is_note;
 
 const OPERATIONS: [DiskOperation; 6] = {
@@ -25,33 +24,42 @@ const AT_NOTE_PER_MILLE: u64 = 100;
 
 /// An error that waits for its operation.
 #[derive(Debug)]
-pub(in crate::world) struct SecondError {
+struct SecondError {
     fault: FaultId,
     operation: DiskOperation,
     skip: u64,
 }
 
-impl World {
+/// The second errors of one node.
+#[derive(Debug, Default)]
+pub(super) struct WaitingErrors {
+    at_operation: Option<SecondError>,
+    /// The fault whose second error waits for the next read of a note.
+    at_note: Option<FaultId>,
+}
+
+impl Storage {
     /// Called when `fault` has failed the operation with this number. An error that is already waiting stays.
-    pub(in crate::world) fn aim_second_error(&mut self, node: NodeId, life: Life, number: u64, fault: FaultId) {
+    pub(super) fn aim_second_error(&mut self, node: NodeId, life: Life, number: u64, fault: FaultId) {
         let per_mille = self.plan.disk_model().map_or(0, |model| model.second_error_per_mille);
         let index = (u64::from(node.0) << 48) ^ (u64::from(life.0) << 32) ^ number;
         let mut dice = Dice::new(self.plan.seed, "second disk error", index);
         if dice.per_mille(per_mille.into()) {
             let operation = *dice.pick(&OPERATIONS).expect("the list is not empty");
             let skip = dice.between(0, MAX_SKIPPED);
-            self.node(node).second_error.get_or_insert(SecondError { fault, operation, skip });
+            let waiting = &mut self.waiting_errors[node.index()];
+            waiting.at_operation.get_or_insert(SecondError { fault, operation, skip });
             if self.plan.disk_model().is_some_and(|model| model.second_error_at_note)
                 && dice.per_mille(AT_NOTE_PER_MILLE)
             {
-                self.node(node).note_read_error = Some(fault);
+                waiting.at_note = Some(fault);
             }
         }
     }
 
     /// Fails an operation that is being submitted, if the node's second error waits for it.
-    pub(in crate::world) fn apply_second_error(&mut self, call: &mut DiskCallMeta) {
-        if self.faults.have_ended || call.effect.fault.is_some() {
+    pub fn apply_second_error(&mut self, call: &mut DiskCall) {
+        if call.is_injected() {
             return;
         }
         if let Some(fault) = self.take_second_error(call) {
@@ -61,26 +69,47 @@ impl World {
         }
     }
 
-    fn take_second_error(&mut self, call: &DiskCallMeta) -> Option<FaultId> {
-        let node = &mut self.nodes[call.node.index()];
+    fn take_second_error(&mut self, call: &DiskCall) -> Option<FaultId> {
+        let waiting = &mut self.waiting_errors[call.node.index()];
         let operation = call.request.operation();
         if operation == DiskOperation::Read {
-            let disk = &self.storage.disks[call.node.index()];
-            return node.note_read_error.take_if(|_| disk.files_of(&call.request).split('/').any(is_note));
+            let disk = &self.disks[call.node.index()];
+            return waiting.at_note.take_if(|_| disk.files_of(&call.request).split('/').any(is_note));
         }
-        let error = node.second_error.as_mut().filter(|error| error.operation == operation)?;
+        let error = waiting.at_operation.as_mut().filter(|error| error.operation == operation)?;
         if error.skip > 0 {
             error.skip -= 1;
             return None;
         }
-        node.second_error.take().map(|error| error.fault)
+        waiting.at_operation.take().map(|error| error.fault)
     }
 
-    /// Lists a second error among the faults of the run's outcome, because the plan does not show it.
-    pub(in crate::world) fn record_second_error(&mut self, node: NodeId, operation: DiskOperation, fault: FaultId) {
-        let label = format!("second disk error (failed {}), {node}", operation.id().replace('-', " "));
-        let now = self.now();
-        let kind = FaultSpan::SECOND_DISK_ERROR;
-        self.faults.second_errors.push(FaultSpan { fault, kind, label, from: now, until: now });
+    pub fn awaits_second_error(&self, node: NodeId) -> bool {
+        let waiting = &self.waiting_errors[node.index()];
+        waiting.at_operation.is_some() || waiting.at_note.is_some()
+    }
+
+    /// The second errors that have struck. The outcome lists them among the faults, because the plan does not.
+    pub fn take_second_errors(&mut self) -> Vec<FaultSpan> {
+        std::mem::take(&mut self.second_errors)
+    }
+}
+
+impl DiskCall {
+    /// Describes the second error of a call that executes now, if it has one.
+    #[inline]
+    pub(super) fn second_error_span(&self, now: SimTime) -> Option<FaultSpan> {
+        if !self.has_second_error || !self.is_injected() {
+            return None;
+        }
+        let operation = self.request.operation().id().replace('-', " ");
+        let label = format!("second disk error (failed {operation}), {}", self.node);
+        Some(FaultSpan {
+            fault: self.struck_by?,
+            kind: FaultSpan::SECOND_DISK_ERROR,
+            label,
+            from: now,
+            until: now,
+        })
     }
 }

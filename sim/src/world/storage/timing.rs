@@ -1,24 +1,22 @@
 //! When a disk operation completes: its service time, and the queue in front of the disk.
 //!
-//! A *call* is an operation in flight, identified by the key of its slot in `Storage::calls`. Its *class*
-//! is its kind of operation, except that an `O_DSYNC` write counts as a flush. Each node has two FIFO queues,
-//! one for flushes and one for all other calls. A queue's *depth* limits how many calls it serves at once. A
-//! fault can slow a call, which is then served for longer, or make it stuck, so that it enters no queue.
+//! A call's *class* is its kind of operation, except that an `O_DSYNC` write counts as a flush. Each node has two
+//! FIFO queues, one for flushes and one for all other calls. A queue's *depth* limits how many calls it serves at
+//! once. A fault can slow a call, which is then served for longer, or make it stuck, so that it enters no queue.
 //!
 //! Waiting flushes can be merged and served as one. A flush never joins one that has already started, because
 //! that one need not cover its data.
 
-use crate::world::World;
-use crate::world::completions::SlotKey;
-use crate::world::disk::{Disk, Request};
-use crate::world::disk_calls::DiskCallMeta;
-use crate::world::nodes::processor::Processor;
-use crate::world::timeline::QueueEntry;
+use super::{DiskCall, Storage};
+use crate::metrics::CapacityMeter;
 use crate::plan::disk_model::{DiskModel, QUANTILES};
 use crate::plan::processor_model::MAX_RESUME_WAIT_NS;
 use crate::plan::{DiskOperation, Plan};
 use crate::random::Purpose;
-use crate::units::NodeId;
+use crate::world::completions::SlotKey;
+use crate::world::disk::{Disk, Request};
+use crate::world::nodes::processor::Processor;
+use crate::world::timeline::{QueueEntry, Timeline};
 use groundhog_engine::host::disk::{DiskRequest, FileRequest};
 use std::collections::VecDeque;
 
@@ -29,8 +27,19 @@ const TRANSFER_UNIT_BYTES: u64 = 4096;
 /// because a long boot in which time never advances would count as a livelock.
 const INSTANT_LATENCY_NS: u64 = 1;
 
+/// How often a request for a lock checks whether the abandoned calls before it have ended.
+const LOCK_RETRY_NS: u64 = 1_000_000;
+
+/// What a disk needs from outside to serve the calls of its node.
+pub(in crate::world) struct ServiceContext<'a> {
+    pub timeline: &'a mut Timeline,
+    pub processor: &'a mut Processor,
+    pub capacity: &'a mut CapacityMeter,
+    pub is_node_ready: bool,
+}
+
 #[derive(Debug, Default)]
-pub(in crate::world) struct DiskQueues {
+pub(super) struct DiskQueues {
     flushes: Queue,
     others: Queue,
     /// The extra time that the next directory flush takes. Each creation, rename or removal adds to it.
@@ -79,10 +88,13 @@ const fn is_flush(class: DiskOperation) -> bool {
     matches!(class, DiskOperation::Flush | DiskOperation::FlushDirectory)
 }
 
-impl World {
-    /// Starts to serve a call, or queues it if the disk is busy.
-    pub(in crate::world) fn schedule_disk_call(&mut self, key: SlotKey) {
-        let call = self.storage.calls.meta(key).expect("the slot is open");
+impl Storage {
+    /// Starts to serve a call, or queues it if the disk is busy. Does nothing if a fault holds it.
+    pub fn begin_service(&mut self, key: SlotKey, context: &mut ServiceContext<'_>) {
+        let call = self.calls.meta_mut(key).expect("the slot is open");
+        if call.effect.held_by_fault.is_some() {
+            return;
+        }
         let class = call.queue_class();
         // A depth of 0 means that the disk serves any number of calls at once.
         let depth = match self.plan.disk_model() {
@@ -91,7 +103,7 @@ impl World {
             None => 0,
         };
         if depth > 0 {
-            let queue = self.storage.queues.entry(call.node).or_default().queue_for(class);
+            let queue = self.queues.entry(call.node).or_default().queue_for(class);
             if queue.serving.len() >= depth as usize {
                 call.queued = true;
                 queue.waiting.push_back(WaitingCall { key, class });
@@ -99,43 +111,59 @@ impl World {
             }
             queue.serving.push(key);
         }
-        self.serve_disk_calls(&[key]);
+        self.serve(&[key], context);
+    }
+
+    /// Frees the disk of a call that is due, and returns whether the call can execute now. If not, it is due again
+    /// later.
+    pub fn end_service(&mut self, key: SlotKey, context: &mut ServiceContext<'_>) -> bool {
+        if self.awaits_previous_owner(self.call(key)) {
+            context.timeline.schedule(context.timeline.now().plus_ns(LOCK_RETRY_NS), QueueEntry::Disk(key));
+            return false;
+        }
+        self.advance_queue(key, context);
+        true
     }
 
     /// Serves the next call in the queue of a completed one. A completed creation, rename or removal also
     /// adds to the time of the next directory flush.
-    pub(in crate::world) fn advance_disk_queue(&mut self, node: NodeId, class: DiskOperation, completed: SlotKey) {
+    fn advance_queue(&mut self, completed: SlotKey, context: &mut ServiceContext<'_>) {
+        let call = self.call(completed);
+        let node = call.node;
+        let class = call.queue_class();
         if let Some(model) = self.plan.disk_model()
             && model.flush_name_ns > 0
             && matches!(class, DiskOperation::Create | DiskOperation::Rename | DiskOperation::Remove)
         {
-            let queues = self.storage.queues.entry(node).or_default();
+            let queues = self.queues.entry(node).or_default();
             queues.unflushed_names_ns = queues.unflushed_names_ns.saturating_add(model.flush_name_ns);
         }
-        let Some(queues) = self.storage.queues.get_mut(&node) else { return };
+        let Some(queues) = self.queues.get_mut(&node) else { return };
         let merge = is_flush(class) && self.plan.disk_model().is_some_and(|model| model.merge_flushes);
         if let Some(group) = queues.queue_for(class).release(completed, merge) {
-            self.serve_disk_calls(&group);
+            self.serve(&group, context);
         }
     }
 
     /// Schedules the completion of calls that are served as one. A fault that slows one of them slows them
     /// all.
-    fn serve_disk_calls(&mut self, group: &[SlotKey]) {
-        let factors = group.iter().filter_map(|key| Some(self.storage.calls.meta(*key)?.effect.slow_factor));
+    fn serve(&mut self, group: &[SlotKey], context: &mut ServiceContext<'_>) {
+        let factors = group.iter().filter_map(|key| Some(self.calls.meta(*key)?.effect.slow_factor));
         let slow_factor = factors.max().unwrap_or(1);
-        let node = self.storage.calls.meta(group[0]).expect("the slot is open").node;
-        let latency_ns = self.take_group_latency_ns(group);
-        let served_at = self.now().plus_ns(latency_ns.saturating_mul(slow_factor));
-        // Record the busy time of the disk for the metrics.
-        self.meters.capacity.use_disk(node, self.timeline.now()..served_at);
-        let completes_at = served_at.plus_ns(self.spend_processor_time(node, group));
+        let node = self.call(group[0]).node;
+        let service_ns = self.take_group_latency_ns(group);
+        let is_instant = self.has_instant_boots && !context.is_node_ready;
+        let latency_ns = if is_instant { INSTANT_LATENCY_NS } else { service_ns };
+        let now = context.timeline.now();
+        let served_at = now.plus_ns(latency_ns.saturating_mul(slow_factor));
+        context.capacity.use_disk(node, now..served_at);
+        let completes_at = served_at.plus_ns(self.spend_processor_time(group, context));
         for key in group {
-            let call = self.storage.calls.meta(*key).expect("the slot is open");
+            let call = self.call_mut(*key);
             call.queued = false;
             // Every call records the group's factor, so that it is rescheduled when the faults end.
             call.effect.slow_factor = slow_factor;
-            self.timeline.schedule(completes_at, QueueEntry::Disk(*key));
+            context.timeline.schedule(completes_at, QueueEntry::Disk(*key));
         }
     }
 
@@ -143,18 +171,19 @@ impl World {
     ///
     /// The kernel prefers a thread that has slept, so the calls delay the node's tasks rather than wait for them.
     /// But a flush ends a request of a real store, whose task then needs a core.
-    fn spend_processor_time(&mut self, node: NodeId, group: &[SlotKey]) -> u64 {
+    fn spend_processor_time(&mut self, group: &[SlotKey], context: &mut ServiceContext<'_>) -> u64 {
         let model = self.plan.processor_model();
-        let call = self.storage.calls.meta(group[0]).expect("the slot is open");
+        let call = self.call(group[0]);
+        let node = call.node;
         let is_flush = is_flush(call.queue_class());
         let cost_ns = model.disk_cost_ns(call.queue_class());
         if cost_ns == 0 {
             return 0;
         }
-        let now = self.timeline.now();
-        let cores = &mut self.nodes[node.index()].processor;
+        let now = context.timeline.now();
+        let cores = &mut *context.processor;
         let queued_ns = cores.free_at().0.saturating_sub(now.0);
-        let spare_cores = &mut self.storage.queues.entry(node).or_default().spare_cores;
+        let spare_cores = &mut self.queues.entry(node).or_default().spare_cores;
         if model.spare_cores > 0 {
             spare_cores.get_or_insert_with(|| Processor::new(model.spare_cores));
         }
@@ -163,7 +192,7 @@ impl World {
                 Some(spare) if spare.free_at() <= cores.free_at().max(now) => {
                     spare.occupy_unawaited(now, cost_ns);
                 }
-                _ => self.meters.capacity.use_core(node, cores.occupy_unawaited(now, cost_ns)),
+                _ => context.capacity.use_core(node, cores.occupy_unawaited(now, cost_ns)),
             }
         }
         if is_flush { queued_ns.min(MAX_RESUME_WAIT_NS) } else { 0 }
@@ -172,24 +201,24 @@ impl World {
     /// The service time of calls that are served as one, without faults. A directory flush also takes over
     /// the time that has accumulated in `unflushed_names_ns`, and resets that sum.
     fn take_group_latency_ns(&mut self, group: &[SlotKey]) -> u64 {
-        let first = self.storage.calls.meta(group[0]).expect("the slot is open");
+        let first = self.call(group[0]);
         let node = first.node;
-        let first_ns = first.latency_ns(&self.plan, &self.storage.disks[node.index()]);
+        let first_ns = first.latency_ns(&self.plan, self.disk(node));
         let ns_per_merged_flush = self.plan.disk_model().map_or(0, |model| model.merged_flush_ns);
         let merged_flushes = group.len() as u64 - 1;
         let mut latency_ns = first_ns + ns_per_merged_flush * merged_flushes;
         if first.queue_class() == DiskOperation::FlushDirectory
-            && let Some(queues) = self.storage.queues.get_mut(&node)
+            && let Some(queues) = self.queues.get_mut(&node)
         {
             latency_ns = latency_ns.saturating_add(std::mem::take(&mut queues.unflushed_names_ns));
         }
-        if self.storage.has_instant_boots && !self.is_ready(node) { INSTANT_LATENCY_NS } else { latency_ns }
+        latency_ns
     }
 }
 
-impl DiskCallMeta {
+impl DiskCall {
     /// The class that selects the queue and the latency. An `O_DSYNC` write waits like a flush.
-    pub(in crate::world) fn queue_class(&self) -> DiskOperation {
+    pub fn queue_class(&self) -> DiskOperation {
         if self.dsync { DiskOperation::Flush } else { self.request.operation() }
     }
 
@@ -217,7 +246,7 @@ impl DiskCallMeta {
     }
 
     /// The service time, without faults or queueing.
-    pub(in crate::world) fn latency_ns(&self, plan: &Plan, disk: &Disk) -> u64 {
+    pub(super) fn latency_ns(&self, plan: &Plan, disk: &Disk) -> u64 {
         let latency = &plan.profile.disk_latency;
         let default_model = DiskModel::default();
         let model = plan.disk_model().unwrap_or(&default_model);

@@ -3,21 +3,19 @@
 //! The world calls this module at each phase of a disk operation, at each step of the engine and after each crash.
 //! These calls do nothing outside a sweep.
 
-use crate::world::World;
-use crate::world::completions::SlotKey;
-use crate::world::disk::{CrashStates, Images, IsDeletedUnread, Request, State};
 use super::history_tracker::{HistoryTracker, Moment};
-use crate::world::nodes::lifecycle::Status;
 use super::probe::{CrashImages, ObservedCrash, Point, Probe, Probed, ProbedIncarnation};
-use crate::world::storage::survival::Survival;
 use crate::ledger::event::Event;
 use crate::ledger::mask::EventMask;
 use crate::plan::{Death, FaultKind, Phase, When};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{Life, NodeId, SimTime};
-use groundhog_engine::host::disk::DiskPath;
+use crate::world::World;
+use crate::world::cluster::Cluster;
+use crate::world::disk::{CrashStates, Images, IsDeletedUnread, Request, State};
+use crate::world::nodes::Status;
+use crate::world::storage::{DiskCall, Storage, Survival};
 use groundhog_engine::host::observe::Step;
-use groundhog_engine::store::name::{FileName, JOURNAL_TEMPORARY};
 use sha2::{Digest, Sha256};
 
 /// The numbers of the operations that a crash would interrupt, starting with the one that it strikes.
@@ -26,11 +24,11 @@ type InterruptedOperations = Vec<u64>;
 #[derive(Default)]
 pub(in crate::world) struct CrashPointLister {
     /// The incarnation whose crash points are listed, if any.
-    pub(in crate::world) target: Option<ProbedIncarnation>,
+    pub(super) target: Option<ProbedIncarnation>,
     /// Set in a sweep with disk errors, which gets the points instead of `results`.
-    pub(in crate::world) history: Option<HistoryTracker>,
+    pub(super) history: Option<HistoryTracker>,
     /// The kinds of event that others can observe, such as passing a message to the application.
-    pub(in crate::world) visible_events: EventMask,
+    pub(super) visible_events: EventMask,
     results: Probed,
     is_running: bool,
     /// A hash chain over the incarnation's externally visible events so far.
@@ -40,16 +38,16 @@ pub(in crate::world) struct CrashPointLister {
     /// The states already reported for each kind of crash, if each is to be reported only once.
     reported_states: SortedSet<(Death, State)>,
     /// The states of the previous point. They are valid until the disk or the interrupted operations change.
-    cached_states: Option<(InterruptedOperations, CrashStates)>,
+    pub(super) cached_states: Option<(InterruptedOperations, CrashStates)>,
 }
 
 impl CrashPointLister {
-    pub(in crate::world) fn new(probe: Probe, visible_events: EventMask) -> Self {
+    pub fn new(probe: Probe, visible_events: EventMask) -> Self {
         Self { target: probe.life, visible_events, ..Self::default() }
     }
 
     /// Tracks the listed incarnation's lifecycle and externally visible events.
-    pub(in crate::world) fn event(&mut self, at: SimTime, event: &Event<'_>) {
+    pub fn event(&mut self, at: SimTime, event: &Event<'_>) {
         let Some(ProbedIncarnation { node, life, opening: is_startup_only, .. }) = self.target else {
             return;
         };
@@ -98,14 +96,164 @@ impl CrashPointLister {
         let has_omitted_states = !complete;
         CrashImages { seen: state_count, images, more: has_omitted_states }
     }
+
+    /// Lists a crash point at one phase of a disk call.
+    pub fn list_operation(&mut self, call: &DiskCall, phase: Phase, cluster: Cluster<'_>) {
+        if self.target.is_none() {
+            return;
+        }
+        if phase == Phase::After && call.request.changes_the_disk() {
+            self.cached_states = None;
+        }
+        let DiskCall { node, life, number: operation, .. } = *call;
+        let crash_index = call.planned_crash.map(|crash| crash.fault_index);
+        if self.lists_points_of(node, life, cluster) {
+            self.record_point(
+                When::Operation { node, life, operation, phase },
+                crash_index.as_slice(),
+                cluster,
+            );
+        }
+    }
+
+    /// Lists a crash point at a step of the engine.
+    pub fn list_step(
+        &mut self,
+        node: NodeId,
+        life: Life,
+        step: Step,
+        due_faults: &[usize],
+        cluster: Cluster<'_>,
+    ) {
+        let count = self.step_counts.entry((node, life, step)).or_default();
+        *count += 1;
+        let at = When::Step { node, life, step, table: None, count: *count };
+        if self.lists_points_of(node, life, cluster) {
+            self.record_point(at, due_faults, cluster);
+        }
+    }
+
+    /// Lists a crash point after the result with this number.
+    pub fn list_result(
+        &mut self,
+        node: NodeId,
+        life: Life,
+        number: u64,
+        due_faults: &[usize],
+        cluster: Cluster<'_>,
+    ) {
+        if self.lists_points_of(node, life, cluster) {
+            self.record_point(When::after_result(node, life, number), due_faults, cluster);
+        }
+    }
+
+    /// Records the disk state that a crash left, and how many unflushed changes it kept or lost. Does nothing
+    /// unless the plan lists the survivors of this crash.
+    pub fn inspect_crash(&mut self, survival: &Survival, storage: &Storage) {
+        let Some(fault) = survival.fault else { return };
+        let Some(decided_changes) = survival.decided_count() else { return };
+        let decided_changes = u32::try_from(decided_changes).unwrap_or(u32::MAX);
+        let state = storage.disk(survival.node).state(&|path| storage.is_temporary_file(path));
+        self.results.deaths.push(ObservedCrash { fault, of: decided_changes, state });
+    }
+
+    /// Whether this incarnation's crash points are being listed now.
+    pub(super) fn lists_points_of(&self, node: NodeId, life: Life, cluster: Cluster<'_>) -> bool {
+        let Some(target) = &self.target else { return false };
+        let is_target = target.node == node && target.life == life;
+        let is_startup_only = target.opening;
+        let is_in_listed_stage = !is_startup_only || cluster.node(node).status == Status::Opening;
+        // Quiescence cancels every crash before it releases the calls of a stuck disk.
+        let may_crash = cluster.now.as_us() < cluster.plan.quiesce_us;
+        is_target && is_in_listed_stage && may_crash && cluster.node(node).is_alive(life)
+    }
+
+    /// Adds a crash point to the results. `due_faults` holds the indices of the plan's faults that are due at
+    /// it.
+    fn record_point(&mut self, at: When, due_faults: &[usize], cluster: Cluster<'_>) {
+        if self.history.as_ref().is_some_and(|tracker| !tracker.lists_crashes_at(cluster.now)) {
+            return;
+        }
+        let target = self.target.clone().expect("an incarnation is being listed");
+        if let Some(context) = self.history.as_ref().map(|tracker| tracker.context(cluster))
+            && std::mem::replace(&mut self.visible_events_digest, context) != context
+        {
+            // The same disk image in another context is another state.
+            self.reported_states.clear();
+            self.cached_states = None;
+        }
+        let faults = due_faults.iter().map(|index| &cluster.plan.faults[*index]);
+        let planned_crashes = faults.filter(|fault| matches!(fault.kind, FaultKind::Crash { .. }));
+        let mut point = Point {
+            at,
+            time: cluster.now,
+            given_out: self.visible_events_digest,
+            // The plan's own crashes at this point.
+            own: planned_crashes.map(|fault| fault.id).collect(),
+            process: CrashImages::default(),
+            power: CrashImages::default(),
+        };
+        let point_index = self.results.points.len() as u64;
+        let are_images_requested = target.images_of.contains(&point_index);
+        if are_images_requested {
+            let states = self.crash_states(&target, at, cluster);
+            let only_new = target.once;
+            point.process = self.report_images(Death::Process, states.process, only_new);
+            point.power = self.report_images(Death::Power, states.power, only_new);
+        }
+        match &mut self.history {
+            Some(tracker) => tracker.moments.list.push(Moment::Crash(point)),
+            None => self.results.points.push(point),
+        }
+    }
+
+    /// The disk states that a crash at the current point, `at`, could leave.
+    fn crash_states(&mut self, target: &ProbedIncarnation, at: When, cluster: Cluster<'_>) -> CrashStates {
+        let interrupted = interrupted_operations(cluster.storage, target, at);
+        let (numbers, requests): (InterruptedOperations, Vec<Request>) = interrupted.into_iter().unzip();
+        if let Some((cached_numbers, states)) = &self.cached_states
+            && *cached_numbers == numbers
+        {
+            return states.clone();
+        }
+        let is_deleted_unread: IsDeletedUnread<'_> = &|path| cluster.storage.is_temporary_file(path);
+        let disk = cluster.storage.disk(target.node);
+        // An external program leaves too many unflushed changes to enumerate, so its states are sampled.
+        let states = if cluster.plan.protection.is_external() {
+            disk.sampled_crash_states(&requests, is_deleted_unread, target.most_images)
+        } else if let Some(tracker) = &self.history {
+            let is_known = |state| {
+                self.reported_states.contains(&(Death::Process, state))
+                    || tracker.is_crash_explored(self.visible_events_digest, state)
+            };
+            disk.new_crash_states(&requests, is_deleted_unread, target.most_images, &is_known)
+        } else {
+            disk.crash_states(&requests, is_deleted_unread, target.most_images)
+        };
+        self.cached_states = Some((numbers, states.clone()));
+        states
+    }
 }
 
-/// Whether a path is one of the store's temporary files, which the next boot deletes without reading.
-pub(in crate::world) fn is_temporary_store_file(root: &DiskPath, path: &DiskPath) -> bool {
-    let text = path.as_str();
-    let is_in_store = text.rfind('/').is_some_and(|slash| text[..slash] == *root.as_str());
-    let name = path.name();
-    is_in_store && (name == JOURNAL_TEMPORARY || matches!(FileName::parse(name), FileName::Temporary(_)))
+/// The number and request of each operation that a crash at `at` would interrupt, in the order in which a real crash
+/// decides them. Operations that do not change the disk are omitted.
+fn interrupted_operations(storage: &Storage, target: &ProbedIncarnation, at: When) -> Vec<(u64, Request)> {
+    let mut interrupted: Vec<(u64, Request)> = Vec::new();
+    for key in storage.calls_of(target.node, target.life) {
+        let Some(call) = storage.in_flight(key) else { continue };
+        match at {
+            // A crash before or after its own operation does not interrupt it. One during it does, and decides that
+            // operation first.
+            When::Operation { operation, phase, .. } if operation == call.number => {
+                if phase == Phase::Partly {
+                    interrupted.insert(0, (call.number, call.request.clone()));
+                }
+            }
+            _ => interrupted.push((call.number, call.request.clone())),
+        }
+    }
+    interrupted.retain(|(_, request)| request.changes_the_disk());
+    interrupted
 }
 
 impl World {
@@ -114,160 +262,10 @@ impl World {
         self.lister.take().map(|lister| lister.results).unwrap_or_default()
     }
 
-    /// Records a crash point at one phase of a disk operation.
-    #[inline]
-    pub(in crate::world) fn list_operation_point(&mut self, key: SlotKey, phase: Phase) {
-        let Some(lister) = self.lister.as_mut().filter(|lister| lister.target.is_some()) else { return };
-        let call = self.storage.calls.meta(key).expect("the slot is open");
-        let (node, life, operation) = (call.node, call.life, call.number);
-        if phase == Phase::After && call.request.changes_the_disk() {
-            lister.cached_states = None;
-        }
-        let crash_index = call.planned_crash.map(|crash| crash.fault_index);
-        if self.lists_points_of(node, life) {
-            self.record_point(When::Operation { node, life, operation, phase }, crash_index.as_slice());
-        }
-    }
-
-    /// Records a crash point at a step of the engine. `due_faults` holds the indices of the plan's faults
-    /// that are due at it.
-    pub(in crate::world) fn list_step_point(&mut self, node: NodeId, life: Life, step: Step, due_faults: &[usize]) {
-        let Some(lister) = &mut self.lister else { return };
-        let count = lister.step_counts.entry((node, life, step)).or_default();
-        *count += 1;
-        let at = When::Step { node, life, step, table: None, count: *count };
-        if self.lists_points_of(node, life) {
-            self.record_point(at, due_faults);
-        }
-    }
-
-    /// Records the disk state that a crash left, and how many unflushed changes it kept or lost. Does nothing
-    /// unless the plan lists the survivors of this crash.
-    pub(in crate::world) fn inspect_crash(&mut self, survival: &Survival) {
-        let Some(lister) = &mut self.lister else { return };
-        let Some(fault) = survival.fault else { return };
-        let Some(decided_changes) = survival.decided_count() else { return };
-        let is_deleted_unread: IsDeletedUnread<'_> =
-            &|path| is_temporary_store_file(&self.storage.store_root, path);
-        let decided_changes = u32::try_from(decided_changes).unwrap_or(u32::MAX);
-        let state = self.storage.disks[survival.node.index()].state(is_deleted_unread);
-        lister.results.deaths.push(ObservedCrash { fault, of: decided_changes, state });
-    }
-
     /// Invalidates the cached states. Call this when a disk changes other than by a node's operation.
     pub(in crate::world) fn invalidate_crash_states(&mut self) {
         if let Some(lister) = &mut self.lister {
             lister.cached_states = None;
         }
-    }
-
-    /// Whether this incarnation's crash points are being listed now.
-    pub(in crate::world) fn lists_points_of(&self, node: NodeId, life: Life) -> bool {
-        let Some(target) = self.lister.as_ref().and_then(|lister| lister.target.as_ref()) else {
-            return false;
-        };
-        let is_target = target.node == node && target.life == life;
-        let is_startup_only = target.opening;
-        let is_in_listed_stage = !is_startup_only || self.nodes[node.index()].status == Status::Opening;
-        // Quiescence cancels every crash before it releases the calls of a stuck disk.
-        let may_crash = self.now().as_us() < self.plan.quiesce_us;
-        is_target && is_in_listed_stage && may_crash && self.is_alive(node, life)
-    }
-
-    /// Adds a crash point to the results. `due_faults` holds the indices of the plan's faults that are due at
-    /// it.
-    pub(in crate::world) fn record_point(&mut self, at: When, due_faults: &[usize]) {
-        let tracker = self.lister.as_ref().and_then(|lister| lister.history.as_ref());
-        if tracker.is_some_and(|tracker| !tracker.lists_crashes_at(self.now())) {
-            return;
-        }
-        let mut lister = self.lister.take().expect("the run lists crash points");
-        let target = lister.target.clone().expect("an incarnation is being listed");
-        if let Some(context) = lister.history.as_ref().map(|tracker| self.context(tracker))
-            && std::mem::replace(&mut lister.visible_events_digest, context) != context
-        {
-            // The same disk image in another context is another state.
-            lister.reported_states.clear();
-            lister.cached_states = None;
-        }
-        let faults = due_faults.iter().map(|index| &self.plan.faults[*index]);
-        let planned_crashes = faults.filter(|fault| matches!(fault.kind, FaultKind::Crash { .. }));
-        let mut point = Point {
-            at,
-            time: self.now(),
-            given_out: lister.visible_events_digest,
-            // The plan's own crashes at this point.
-            own: planned_crashes.map(|fault| fault.id).collect(),
-            process: CrashImages::default(),
-            power: CrashImages::default(),
-        };
-        let point_index = lister.results.points.len() as u64;
-        let are_images_requested = target.images_of.contains(&point_index);
-        if are_images_requested {
-            let states = self.crash_states(&mut lister, &target, at);
-            let only_new = target.once;
-            point.process = lister.report_images(Death::Process, states.process, only_new);
-            point.power = lister.report_images(Death::Power, states.power, only_new);
-        }
-        match &mut lister.history {
-            Some(tracker) => tracker.moments.list.push(Moment::Crash(point)),
-            None => lister.results.points.push(point),
-        }
-        self.lister = Some(lister);
-    }
-
-    /// The number and request of each operation that a crash at `at` would interrupt, in the order in which a
-    /// real crash decides them. Operations that do not change the disk are omitted.
-    fn interrupted_operations(&mut self, target: &ProbedIncarnation, at: When) -> Vec<(u64, Request)> {
-        let mut interrupted: Vec<(u64, Request)> = Vec::new();
-        for (number, key) in self.outstanding_disk_calls(target.node, target.life) {
-            let Some(call) = self.storage.calls.meta_if_waiting(key) else { continue };
-            let request = call.request.clone();
-            match at {
-                // A crash before or after its own operation does not interrupt it. One during it does, and
-                // decides that operation first.
-                When::Operation { operation, phase, .. } if operation == number => {
-                    if phase == Phase::Partly {
-                        interrupted.insert(0, (number, request));
-                    }
-                }
-                _ => interrupted.push((number, request)),
-            }
-        }
-        interrupted.retain(|(_, request)| request.changes_the_disk());
-        interrupted
-    }
-
-    /// The disk states that a crash at the current point, `at`, could leave.
-    fn crash_states(
-        &mut self,
-        lister: &mut CrashPointLister,
-        target: &ProbedIncarnation,
-        at: When,
-    ) -> CrashStates {
-        let interrupted = self.interrupted_operations(target, at);
-        let (numbers, requests): (InterruptedOperations, Vec<Request>) = interrupted.into_iter().unzip();
-        if let Some((cached_numbers, states)) = &lister.cached_states
-            && *cached_numbers == numbers
-        {
-            return states.clone();
-        }
-        let is_deleted_unread: IsDeletedUnread<'_> =
-            &|path| is_temporary_store_file(&self.storage.store_root, path);
-        let disk = &self.storage.disks[target.node.index()];
-        // An external program leaves too many unflushed changes to enumerate, so its states are sampled.
-        let states = if self.protection().is_external() {
-            disk.sampled_crash_states(&requests, is_deleted_unread, target.most_images)
-        } else if let Some(tracker) = &lister.history {
-            let is_known = |state| {
-                lister.reported_states.contains(&(Death::Process, state))
-                    || tracker.is_crash_explored(lister.visible_events_digest, state)
-            };
-            disk.new_crash_states(&requests, is_deleted_unread, target.most_images, &is_known)
-        } else {
-            disk.crash_states(&requests, is_deleted_unread, target.most_images)
-        };
-        lister.cached_states = Some((numbers, states.clone()));
-        states
     }
 }

@@ -6,17 +6,17 @@
 //! and how far the plan's actions and faults have got. It omits the time, unless one of the plan's own faults may
 //! be counting the node's operations.
 
-use crate::world::World;
-use crate::world::completions::SlotKey;
-use super::crash_points::{CrashPointLister, is_temporary_store_file};
-use crate::world::disk::{Disk, IsDeletedUnread, State};
-use crate::world::disk_calls::DiskCallMeta;
+use super::crash_points::CrashPointLister;
 use super::probe::{Point, Probe, ProbedIncarnation};
 use crate::ledger::event::Event;
 use crate::ledger::mask::EventMask;
 use crate::plan::{Death, DiskFault, DiskOperation, Fault, FaultKind, Phase, When};
 use crate::sorted::SortedSet;
 use crate::units::{FaultId, NodeId, SimTime};
+use crate::world::World;
+use crate::world::cluster::Cluster;
+use crate::world::disk::State;
+use crate::world::storage::DiskCall;
 use sha2::{Digest, Sha256};
 use std::ops::Range;
 use std::sync::Arc;
@@ -61,7 +61,7 @@ pub(crate) struct Moments {
     pub is_late: bool,
 }
 
-pub(in crate::world) struct HistoryTracker {
+pub(super) struct HistoryTracker {
     request: HistoryRequest,
     exposing_events: EventMask,
     /// The plan's own faults that have not ended, and whose effect depends on what the node has done.
@@ -71,7 +71,7 @@ pub(in crate::world) struct HistoryTracker {
     /// A digest of what the current boot can have read, which decides its memory: the files that it found, and
     /// the calls that failed.
     boot_digest: u128,
-    pub(in crate::world) moments: Moments,
+    pub(super) moments: Moments,
 }
 
 /// Two crashes with the same digest have the same future.
@@ -96,12 +96,12 @@ fn counts_operations_of(fault: &Fault, node: NodeId) -> bool {
 }
 
 impl HistoryTracker {
-    pub(in crate::world) fn lists_crashes_at(&self, time: SimTime) -> bool {
+    pub(super) fn lists_crashes_at(&self, time: SimTime) -> bool {
         self.request.most_images.is_some() && self.request.within.contains(&time)
     }
 
     /// Whether another run has already listed a process crash that leaves this state.
-    pub(in crate::world) fn is_crash_explored(&self, context: u128, state: State) -> bool {
+    pub(super) fn is_crash_explored(&self, context: u128, state: State) -> bool {
         (self.request.is_crash_explored)(crash_digest(context, Death::Process, state))
     }
 
@@ -120,6 +120,97 @@ impl HistoryTracker {
         }
         if let Event::FaultEnded { fault } = event {
             self.counting_faults.remove(fault);
+        }
+    }
+
+    pub(super) fn context(&self, cluster: Cluster<'_>) -> u128 {
+        let node = self.request.node;
+        let depends_on_time = !self.counting_faults.is_empty() || cluster.storage.awaits_second_error(node);
+        let time = if depends_on_time { cluster.now } else { SimTime(0) };
+        chain(self.events_digest, &[&cluster.node(node).life.0.to_le_bytes(), &time.0.to_le_bytes()])
+    }
+}
+
+// These methods do nothing unless a history is tracked.
+impl CrashPointLister {
+    fn list_current_incarnation(&mut self, cluster: Cluster<'_>) {
+        let Some(HistoryTracker { request, .. }) = &self.history else { return };
+        self.target = Some(ProbedIncarnation {
+            node: request.node,
+            life: cluster.node(request.node).life,
+            opening: false,
+            images_of: 0..u64::MAX,
+            once: true,
+            most_images: request.most_images.unwrap_or(0),
+        });
+        self.cached_states = None;
+    }
+
+    pub fn track_history(&mut self, event: &Event<'_>, cluster: Cluster<'_>) {
+        let Some(tracker) = &mut self.history else { return };
+        tracker.add_to_context(event);
+        let HistoryRequest { node: swept, last_added, .. } = tracker.request;
+        let is_listing = self.target.is_some();
+        match *event {
+            Event::FaultBegan { fault } if Some(fault) == last_added => {
+                tracker.moments.has_begun = true;
+                self.list_current_incarnation(cluster);
+            }
+            Event::Booted { node, .. } if node == swept => {
+                let storage = cluster.storage;
+                let State(files) = storage.disk(node).visible_state(&|path| storage.is_temporary_file(path));
+                tracker.boot_digest = files;
+                if is_listing {
+                    self.list_current_incarnation(cluster);
+                    self.add_checkpoint(b"booted", cluster);
+                }
+            }
+            Event::Ready { node, .. } if node == swept && is_listing => {
+                self.add_checkpoint(b"ready", cluster)
+            }
+            Event::Quiesced if is_listing => {
+                tracker.moments.is_late = !cluster.node(swept).is_ready();
+                self.target = None;
+            }
+            _ => {}
+        }
+    }
+
+    /// Adds the content of a frame to the context.
+    pub fn track_frame(&mut self, bytes: &[u8]) {
+        if let Some(tracker) = &mut self.history {
+            tracker.events_digest = chain(tracker.events_digest, &[bytes]);
+        }
+    }
+
+    /// Lists a disk call that is being submitted, or notes that a fault makes it fail.
+    pub fn track_disk_call(&mut self, call: &DiskCall, cluster: Cluster<'_>) {
+        let DiskCall { node, life, .. } = *call;
+        let is_listing = self.lists_points_of(node, life, cluster);
+        let Some(tracker) = self.history.as_mut().filter(|tracker| tracker.request.node == node) else {
+            return;
+        };
+        let operation = call.queue_class();
+        if call.is_injected() {
+            let files = cluster.storage.disk(node).files_of(&call.request);
+            tracker.boot_digest = chain(tracker.boot_digest, &[operation.id().as_bytes(), files.as_bytes()]);
+        } else if is_listing && tracker.request.within.contains(&cluster.now) {
+            let at = When::Operation { node, life, operation: call.number, phase: Phase::Before };
+            tracker.moments.list.push(Moment::Call { at, operation, fault: call.plain_error() });
+        }
+    }
+
+    fn add_checkpoint(&mut self, stage: &[u8], cluster: Cluster<'_>) {
+        let Some(tracker) = &mut self.history else { return };
+        let storage = cluster.storage;
+        let State(disk) = storage.disk(tracker.request.node).state(&|path| storage.is_temporary_file(path));
+        let digest = chain(
+            tracker.context(cluster),
+            &[stage, &disk.to_le_bytes(), &tracker.boot_digest.to_le_bytes()],
+        );
+        tracker.moments.list.push(Moment::Checkpoint(digest));
+        if (tracker.request.is_explored)(digest) {
+            self.target = None;
         }
     }
 }
@@ -141,121 +232,20 @@ impl World {
             boot_digest: 0,
             moments: Moments { has_begun, ..Moments::default() },
         });
-        self.lister = Some(Box::new(lister));
         if has_begun {
-            self.list_current_incarnation();
+            lister.list_current_incarnation(Cluster::new(
+                &self.plan,
+                &self.timeline,
+                &self.nodes,
+                &self.storage,
+            ));
         }
+        self.lister = Some(Box::new(lister));
     }
 
     /// Takes the results of the [`HistoryRequest`].
     pub(crate) fn take_moments(&mut self) -> Moments {
-        self.history_tracker().map(|tracker| std::mem::take(&mut tracker.moments)).unwrap_or_default()
-    }
-
-    fn history_tracker(&mut self) -> Option<&mut HistoryTracker> {
-        self.lister.as_mut()?.history.as_mut()
-    }
-
-    /// Directs the lister at the node's current incarnation.
-    fn list_current_incarnation(&mut self) {
-        let Some(lister) = &mut self.lister else { return };
-        let Some(HistoryTracker { request, .. }) = &lister.history else { return };
-        lister.target = Some(ProbedIncarnation {
-            node: request.node,
-            life: self.nodes[request.node.index()].life,
-            opening: false,
-            images_of: 0..u64::MAX,
-            once: true,
-            most_images: request.most_images.unwrap_or(0),
-        });
-        self.invalidate_crash_states();
-    }
-
-    pub(in crate::world) fn track_history(&mut self, event: &Event<'_>) {
-        let Some(tracker) = self.history_tracker() else { return };
-        tracker.add_to_context(event);
-        let HistoryRequest { node: swept, last_added, .. } = tracker.request;
-        let is_listing = self.lister.as_ref().is_some_and(|lister| lister.target.is_some());
-        match *event {
-            Event::FaultBegan { fault } if Some(fault) == last_added => {
-                self.history_tracker().expect("it exists").moments.has_begun = true;
-                self.list_current_incarnation();
-            }
-            Event::Booted { node, .. } if node == swept => {
-                let State(files) = self.swept_disk_state(swept, Disk::visible_state);
-                self.history_tracker().expect("it exists").boot_digest = files;
-                if is_listing {
-                    self.list_current_incarnation();
-                    self.add_checkpoint(swept, b"booted");
-                }
-            }
-            Event::Ready { node, .. } if node == swept && is_listing => self.add_checkpoint(swept, b"ready"),
-            Event::Quiesced if is_listing => {
-                let is_late = !self.is_ready(swept);
-                self.history_tracker().expect("it exists").moments.is_late = is_late;
-                self.lister.as_mut().expect("it exists").target = None;
-            }
-            _ => {}
-        }
-    }
-
-    /// Adds the content of a frame to the context.
-    pub(in crate::world) fn track_frame(&mut self, bytes: &[u8]) {
-        if let Some(tracker) = self.history_tracker() {
-            tracker.events_digest = chain(tracker.events_digest, &[bytes]);
-        }
-    }
-
-    /// Lists a disk call that is being submitted, or notes that a fault makes it fail.
-    pub(in crate::world) fn track_disk_call(&mut self, key: SlotKey) {
-        let Some(swept) = self.history_tracker().map(|tracker| tracker.request.node) else { return };
-        let call = self.storage.calls.meta(key).expect("the slot is open");
-        let DiskCallMeta { node, life, .. } = *call;
-        let operation = call.queue_class();
-        if node != swept {
-            return;
-        }
-        if call.effect.fault.is_some() {
-            let files = self.storage.disks[node.index()].files_of(&call.request);
-            let tracker = self.history_tracker().expect("it exists");
-            tracker.boot_digest = chain(tracker.boot_digest, &[operation.id().as_bytes(), files.as_bytes()]);
-            return;
-        }
-        let at = When::Operation { node, life, operation: call.number, phase: Phase::Before };
-        let moment = Moment::Call { at, operation, fault: call.plain_error() };
-        let now = self.now();
-        let is_listing = self.lists_points_of(node, life);
-        let tracker = self.history_tracker().expect("it exists");
-        if is_listing && tracker.request.within.contains(&now) {
-            tracker.moments.list.push(moment);
-        }
-    }
-
-    pub(in crate::world) fn context(&self, tracker: &HistoryTracker) -> u128 {
-        let node = &self.nodes[tracker.request.node.index()];
-        let depends_on_time = !tracker.counting_faults.is_empty()
-            || node.second_error.is_some()
-            || node.note_read_error.is_some();
-        let time = if depends_on_time { self.now() } else { SimTime(0) };
-        chain(tracker.events_digest, &[&node.life.0.to_le_bytes(), &time.0.to_le_bytes()])
-    }
-
-    fn swept_disk_state(&self, node: NodeId, digest: fn(&Disk, IsDeletedUnread<'_>) -> State) -> State {
-        digest(&self.storage.disks[node.index()], &|path| {
-            is_temporary_store_file(&self.storage.store_root, path)
-        })
-    }
-
-    fn add_checkpoint(&mut self, node: NodeId, stage: &[u8]) {
-        let State(disk) = self.swept_disk_state(node, Disk::state);
-        let mut lister = self.lister.take().expect("the run lists crash points");
-        let tracker = lister.history.as_mut().expect("a history is tracked");
-        let digest =
-            chain(self.context(tracker), &[stage, &disk.to_le_bytes(), &tracker.boot_digest.to_le_bytes()]);
-        tracker.moments.list.push(Moment::Checkpoint(digest));
-        if (tracker.request.is_explored)(digest) {
-            lister.target = None;
-        }
-        self.lister = Some(lister);
+        let tracker = self.lister.as_mut().and_then(|lister| lister.history.as_mut());
+        tracker.map(|tracker| std::mem::take(&mut tracker.moments)).unwrap_or_default()
     }
 }

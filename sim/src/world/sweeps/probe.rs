@@ -13,9 +13,9 @@
 #[doc(hidden)]
 pub use crate::compat::renamed::probe::*;
 
-use crate::world::disk::State;
 use crate::plan::{Survivors, When};
 use crate::units::{FaultId, Life, NodeId, SimTime};
+use crate::world::disk::State;
 use std::collections::BTreeMap;
 use std::ops::Range;
 

@@ -58,7 +58,7 @@ pub fn record_crash(world: &mut World, node: NodeId) {
 /// Counts the effects unless that has been done, and records whether `acted` has matched.
 pub fn end_run(world: &mut World) {
     let mut deliveries = deliveries::of(world).with(std::mem::take);
-    let Some(file) = ExternalProgram::http().filter(|_| !world.is_aborted()) else { return };
+    let Some(file) = ExternalProgram::http().filter(|_| !world.end.is_aborted()) else { return };
     if deliveries.active_at.is_some() {
         counts::count_unsettled(world, file, &mut deliveries, Moment::CutShort);
     }

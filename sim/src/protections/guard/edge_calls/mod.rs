@@ -112,7 +112,7 @@ impl Caller {
         let sender = self.dice.below(self.senders.len() as u64) as usize;
         self.pause(sender).await;
         // Further edge calls would keep their senders from expiring.
-        if self.peer.node.alive(|world| world.is_in_aftermath()) == Some(true) {
+        if self.peer.node.alive(|world| world.liveness.is_in_aftermath()) == Some(true) {
             std::future::pending::<()>().await;
         }
         match self.dice.below(20) {

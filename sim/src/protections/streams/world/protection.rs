@@ -164,7 +164,7 @@ impl Protection for Streams {
 
     fn send_probe(&self, world: &mut World, message: MessageId, _to: NodeId) {
         let index = world.plan.actions.partition_point(|action| action.id < message.action);
-        if world.is_in_aftermath() {
+        if world.liveness.is_in_aftermath() {
             StreamsWorld(world).renew_old_delegations();
         }
         self.act(world, index as u32, message.ordinal);

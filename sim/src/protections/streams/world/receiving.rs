@@ -71,7 +71,7 @@ impl StreamsWorld<'_> {
     /// so that the node starts a task to read it.
     pub(super) fn push_to_lane(&mut self, peer: NodeId, node: NodeId, inbound: Box<Inbound>) {
         if inbound.tag.name.destination == node
-            && let Some(reason) = self.sabotaged_refusal(node)
+            && let Some(reason) = self.liveness.sabotaged_refusal(node, self.now())
         {
             let life = self.life(node);
             self.record_observed(&Observed::Unverified { message: inbound.message, node, life, reason });

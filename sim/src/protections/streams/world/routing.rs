@@ -42,7 +42,7 @@ impl StreamsWorld<'_> {
         // Only the sender has all chunks of a message, so it must not leave the choice of a holder to the ring.
         let is_chunked_mail = is_chunked && route == Route::Ring && self.is_mail(message);
         match route {
-            _ if is_chunked_mail || self.is_mail_probe(message) => {
+            _ if is_chunked_mail || self.liveness.is_mail_probe(message) => {
                 self.handle_unroutable(Direction { from, to }, &frames, LossCause::NO_ROUTE)
             }
             // A search is a lookup on the ring, whose final node is found by routing.
@@ -104,7 +104,11 @@ impl StreamsWorld<'_> {
         let is_whole = chunk_index.is_none() || frames.len() > 1;
         let may_be_held = is_whole && cause != LossCause::HOP_BUDGET;
         let mail = match message {
-            Some(message) if may_be_held && (self.is_mail(message) || self.is_mail_probe(message)) => message,
+            Some(message)
+                if may_be_held && (self.is_mail(message) || self.liveness.is_mail_probe(message)) =>
+            {
+                message
+            }
             _ => return self.record_not_sent(message, name.copy, direction, cause),
         };
         if let Some(metrics) = self.metrics() {

@@ -145,8 +145,8 @@ impl StreamsWorld<'_> {
         }
         let first_hop = if burst.route == Route::Search { self.hop_towards(node, burst.to) } else { None };
         let signed_for = first_hop.unwrap_or(burst.to);
-        let bytes = self.message_bytes(message, burst.bytes);
-        let intended_at = self.intended_at();
+        let bytes = self.pacer.message_bytes(message, burst.bytes);
+        let intended_at = self.pacer.intended_at(self.now());
         // The queue is part of the node's volatile state, which a crash discards.
         let queue = &mut self.volatile(node).jobs[burst.class.index()];
         queue.push(SendJob { message, bytes, signed_for, intended_at, give_up_at });

@@ -35,8 +35,6 @@ pub(crate) use reasons::{FailedRetry, Reason, Symptom};
 pub(crate) use rest::{Answer, Visit, visitor_keys};
 pub(crate) use retries::RefusalReport;
 
-use crate::world::World;
-use crate::world::sweeps::crash_points::CrashPointLister;
 use crate::cases::UNSERVED;
 use crate::figures::{Cell, Figure, Shape, add_row};
 use crate::invariants::findings::Findings;
@@ -47,6 +45,9 @@ use crate::outcome::{Cut, Outcome, Violation};
 use crate::plan::Plan;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{NodeId, SimTime};
+use crate::world::World;
+use crate::world::cluster::Cluster;
+use crate::world::sweeps::crash_points::CrashPointLister;
 use std::collections::BTreeMap;
 
 /// The longest lifetime that a protection is assumed to have if it declares none: one hour.
@@ -127,13 +128,24 @@ impl Liveness {
         let table = Shape::Table { columns: Reason::IDS, rows };
         Some((UNSERVED, Figure::new("Runs in which a route was never served again", "node", table)))
     }
+
+    pub fn is_in_aftermath(&self) -> bool {
+        self.outcome_of_work.is_some()
+    }
+}
+
+/// Whether the simulator knows neither what the nodes store, nor for how long.
+fn has_hidden_state(plan: &Plan) -> bool {
+    !plan.protection.can_check_rest()
 }
 
 impl World {
     /// Ends the run or begins its aftermath.
     pub(in crate::world) fn end_work(&mut self) {
         if self.liveness.probes.is_some() {
-            return self.await_probes();
+            let deadline = self.now().plus_ns(self.every_lifetime_ns());
+            self.end.has_come = self.liveness.probes().finish_by(deadline);
+            return;
         }
         self.check_readiness();
         self.liveness.outcome_of_work = Some(self.outcome_of_work(None));
@@ -141,7 +153,9 @@ impl World {
         self.end.has_come = self.end.failure.is_some();
         let checks_rest = self.liveness.rest.is_some();
         if !checks_rest {
-            self.copy_node_at_end();
+            if let Some(copier) = &mut self.node_copier {
+                copier.copy_at_end(Cluster::new(&self.plan, &self.timeline, &self.nodes, &self.storage));
+            }
             self.ledger.mute_sink();
         }
         // The fingerprint includes rest, and must not depend on the selected invariants.
@@ -150,15 +164,6 @@ impl World {
         } else {
             self.end.has_come = true;
         }
-    }
-
-    pub(crate) fn is_in_aftermath(&self) -> bool {
-        self.liveness.outcome_of_work.is_some()
-    }
-
-    /// Whether the simulator knows neither what the nodes store, nor for how long.
-    fn has_hidden_state(&self) -> bool {
-        !self.protection().can_check_rest()
     }
 
     /// The time after which everything that a node holds now has expired, if it ever does.
@@ -174,7 +179,7 @@ impl World {
     pub(crate) fn slowed_period_ns(&self, period_ns: u64) -> u64 {
         let divisor = match self.liveness.probes {
             Some(_) => probes::PERIOD_DIVISOR,
-            None if self.is_in_aftermath() => PERIOD_DIVISOR,
+            None if self.liveness.is_in_aftermath() => PERIOD_DIVISOR,
             None => return period_ns,
         };
         let elapsed_ns = self.now().0.saturating_sub(SimTime::from_us(self.plan.end_us).0);

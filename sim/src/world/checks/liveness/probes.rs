@@ -3,12 +3,14 @@
 //! A *probe* repeats the message that failed last. Probes follow at growing intervals until one is served. They
 //! must begin while the plan is still running, where they would change it, so they get a second run of their own.
 
+use super::Liveness;
 use super::extra_messages::Purpose;
 use crate::metrics::UnseenRecovery;
 use crate::metrics::outages::{Outage, PRECISION_DIVISOR};
 use crate::units::{Life, MessageId, SimTime};
 use crate::world::World;
-use crate::world::timeline::QueueEntry;
+use crate::world::meters::Meters;
+use crate::world::timeline::{QueueEntry, Timeline};
 use groundhog_engine::units::Sequence;
 
 /// Together with the interval of the probes, a period that has slowed down this far stays within an error of 5 %.
@@ -43,32 +45,66 @@ pub(super) struct Probes {
     deadline: Option<SimTime>,
 }
 
-impl World {
+impl Probes {
+    /// Sets the deadline, and returns whether all series have ended already.
+    pub fn finish_by(&mut self, deadline: SimTime) -> bool {
+        self.deadline = Some(deadline);
+        self.unfinished == 0
+    }
+}
+
+impl Liveness {
     /// Makes this the second run of its plan.
-    pub(crate) fn probe_recoveries(&mut self, unseen: Vec<UnseenRecovery>) {
+    pub fn begin_probes(
+        &mut self,
+        unseen: Vec<UnseenRecovery>,
+        meters: &mut Meters,
+        timeline: &mut Timeline,
+    ) {
         let mut all = Vec::new();
         for (UnseenRecovery { outage, since, seen_ns }, index) in unseen.into_iter().zip(0..) {
             let series = Series { outage, since, longest_ns: seen_ns, latest: None, number: None };
             // An earlier recovery would not be the longest of its kind.
             let first_at = since.plus_ns(seen_ns).max(outage.last_failed_at).plus_ns(series.interval_ns());
-            self.timeline.schedule(first_at, QueueEntry::Probe(index));
+            timeline.schedule(first_at, QueueEntry::Probe(index));
             all.push(series);
         }
-        let (outages, _) = self.meters.messages.as_mut().expect("the first run had outages").outages();
+        let (outages, _) = meters.messages.as_mut().expect("the first run had outages").outages();
         outages.has_probes = true;
         let probes = Probes { unfinished: all.len(), series: all, deadline: None };
-        self.liveness.probes = Some(probes);
+        self.probes = Some(probes);
     }
 
-    fn probes(&mut self) -> &mut Probes {
-        self.liveness.probes.as_mut().expect("this is the second run")
+    pub(super) fn probes(&mut self) -> &mut Probes {
+        self.probes.as_mut().expect("this is the second run")
     }
 
-    pub(super) fn await_probes(&mut self) {
-        self.probes().deadline = Some(self.now().plus_ns(self.every_lifetime_ns()));
-        self.end.has_come = self.probes().unfinished == 0;
+    fn series_of(&mut self, message: MessageId) -> Option<&mut Series> {
+        match self.extra_messages.get(message)?.purpose {
+            Purpose::Probe { series_index } => Some(&mut self.probes().series[series_index]),
+            Purpose::Retry => None,
+        }
     }
 
+    /// Whether a message is a probe that must travel as mail, although its receiver may be present.
+    pub fn is_mail_probe(&mut self, message: MessageId) -> bool {
+        self.series_of(message).is_some_and(|series| series.outage.flow.is_mail)
+    }
+
+    /// The number with which to sign a message for which its sender has `issued` one.
+    ///
+    /// A sender that reuses numbers recovers by using them up. Its probes therefore share one number, or they would
+    /// cause the recovery that they measure.
+    pub fn number_to_sign(&mut self, message: MessageId, life: Life, issued: Sequence) -> Sequence {
+        let Some(series) = self.series_of(message).filter(|series| series.outage.is_sender_damaged) else {
+            return issued;
+        };
+        series.number.take_if(|(issued_in, _)| *issued_in != life);
+        series.number.get_or_insert((life, issued)).1
+    }
+}
+
+impl World {
     /// Ends a series, or sends its next probe.
     pub(in crate::world) fn continue_probes(&mut self, index: u32) {
         let now = self.now();
@@ -102,30 +138,6 @@ impl World {
         }
         let series_index = index as usize;
         let probe = self.send_extra(Purpose::Probe { series_index }, newest_failed.message, flow.route);
-        self.probes().series[series_index].latest = Some(probe);
-    }
-
-    fn series_of(&mut self, message: MessageId) -> Option<&mut Series> {
-        match self.liveness.extra_messages.get(message)?.purpose {
-            Purpose::Probe { series_index } => Some(&mut self.probes().series[series_index]),
-            Purpose::Retry => None,
-        }
-    }
-
-    /// Whether a message is a probe that must travel as mail, although its receiver may be present.
-    pub(crate) fn is_mail_probe(&mut self, message: MessageId) -> bool {
-        self.series_of(message).is_some_and(|series| series.outage.flow.is_mail)
-    }
-
-    /// The number with which to sign a message for which its sender has `issued` one.
-    ///
-    /// A sender that reuses numbers recovers by using them up. Its probes therefore share one number, or they would
-    /// cause the recovery that they measure.
-    pub(crate) fn number_to_sign(&mut self, message: MessageId, life: Life, issued: Sequence) -> Sequence {
-        let Some(series) = self.series_of(message).filter(|series| series.outage.is_sender_damaged) else {
-            return issued;
-        };
-        series.number.take_if(|(issued_in, _)| *issued_in != life);
-        series.number.get_or_insert((life, issued)).1
+        self.liveness.probes().series[series_index].latest = Some(probe);
     }
 }

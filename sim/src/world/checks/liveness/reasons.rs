@@ -3,8 +3,10 @@
 //! A built-in protection looks up the facts of its own tables in its `excuse.rs`. For any other, these reasons are
 //! only likely, and an [experiment](super::experiment) tests them.
 
+use super::has_hidden_state;
 use crate::invariants::{EffectCause, View};
 use crate::ledger::loss::LossCause;
+use crate::plan::Plan;
 use crate::units::{Life, MessageId, NodeId, SimTime};
 use crate::world::World;
 
@@ -103,6 +105,14 @@ pub(crate) fn has_read_corruption(view: &dyn View, node: NodeId) -> bool {
     damage.iter().any(|effect| matches!(effect.cause, FlippedBit | LyingFlush | MisdirectedWrite))
 }
 
+fn has_timestamps_ahead(view: &dyn View, node: NodeId, plan: &Plan, now: SimTime) -> bool {
+    let ahead_ns = |since| view.clock_span(node, since, now).ahead_ms.saturating_mul(1_000_000);
+    let worst_ns = ahead_ns(SimTime(0));
+    let correction_ns = worst_ns.saturating_mul(CLOCK_CORRECTION_FACTOR);
+    now < SimTime::from_us(plan.quiesce_us).plus_ns(correction_ns)
+        && ahead_ns(SimTime(now.0.saturating_sub(worst_ns))) > 0
+}
+
 impl World {
     /// Why a node that is not ready may stay so.
     pub(super) fn reason_to_be_unready(&self, node: NodeId) -> Option<Reason> {
@@ -113,13 +123,13 @@ impl World {
             Some(Reason::Stopped)
         } else if recovery.lacks_space_to_start() {
             Some(Reason::NoSpace)
-        } else if self.has_hidden_state() {
+        } else if has_hidden_state(&self.plan) {
             has_read_corruption(&self.view(), node).then_some(Reason::Damaged)
         } else {
             // A built-in store opens whatever its damage. Only a boot counter, which is outside it, must be intact.
             let damage = self.view().damage_read(node, recovery.failed_boot?);
             let is_outside =
-                damage.iter().any(|effect| effect.path.parent().as_ref() != Some(&self.storage.store_root));
+                damage.iter().any(|effect| effect.path.parent().as_ref() != Some(self.storage.store_root()));
             is_outside.then_some(Reason::Damaged)
         }
     }
@@ -131,7 +141,7 @@ impl World {
             return Some((node, Reason::NoSpace));
         }
         let mut reason = self.protection().excuse(self, retry);
-        if self.has_hidden_state() && reason != Some(Reason::Declared) {
+        if has_hidden_state(&self.plan) && reason != Some(Reason::Declared) {
             let has_lacked_space = retry.has_lacked_space(self);
             reason = if has_lacked_space {
                 Some(Reason::NoSpace)
@@ -141,7 +151,9 @@ impl World {
         }
         // The longest waits end before a clock that is a century ahead is correct.
         if reason.is_none_or(|reason| reason == Reason::Temporary)
-            && [retry.from, retry.node].into_iter().any(|node| self.has_timestamps_ahead(node))
+            && [retry.from, retry.node]
+                .into_iter()
+                .any(|node| has_timestamps_ahead(&self.view(), node, &self.plan, self.now()))
         {
             reason = Some(Reason::Clock);
         }
@@ -160,17 +172,8 @@ impl World {
             } else if suspect == node && recovery.failed_call_in == Some(self.life(node)) {
                 Some(Reason::DiskError)
             } else {
-                self.has_timestamps_ahead(suspect).then_some(Reason::Clock)
+                has_timestamps_ahead(&self.view(), suspect, &self.plan, self.now()).then_some(Reason::Clock)
             }
         })
-    }
-
-    fn has_timestamps_ahead(&self, node: NodeId) -> bool {
-        let now = self.now();
-        let ahead_ns = |since| self.view().clock_span(node, since, now).ahead_ms.saturating_mul(1_000_000);
-        let worst_ns = ahead_ns(SimTime(0));
-        let correction_ns = worst_ns.saturating_mul(CLOCK_CORRECTION_FACTOR);
-        now < SimTime::from_us(self.plan.quiesce_us).plus_ns(correction_ns)
-            && ahead_ns(SimTime(now.0.saturating_sub(worst_ns))) > 0
     }
 }

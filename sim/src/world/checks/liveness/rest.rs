@@ -3,7 +3,7 @@
 //! After the retries and one more wait for every lifetime, each node gets a *visit*: a task in which a new sender
 //! calls its engine, and which then counts what has expired.
 
-use super::{CLOCK_MARGIN, Reason, stored_state_subject};
+use super::{CLOCK_MARGIN, Liveness, Reason, stored_state_subject};
 use crate::accounts::derive_key;
 use crate::invariants::of_world::REST;
 use crate::ledger::actor::Task;
@@ -83,11 +83,9 @@ impl Node {
     /// Waits for the disk calls with which a store finishes a batch after it has returned the results. That takes at
     /// least a second, which also refills any quota.
     pub(crate) async fn wait_until_idle(&self) {
-        let is_busy =
-            |world: &mut World| world.storage.calls.open_slots().any(|(_, call)| call.node == self.id());
         loop {
             self.host().sleep(Duration::from_secs(1)).await;
-            if self.alive(is_busy) != Some(true) {
+            if self.alive(|world| world.storage.is_busy(self.id())) != Some(true) {
                 return;
             }
         }
@@ -112,32 +110,24 @@ impl Node {
     }
 }
 
-impl World {
+impl Liveness {
     fn rest(&mut self) -> &mut Rest {
-        self.liveness.rest.as_mut().expect("the plan checks rest")
-    }
-
-    /// Ends the run unless it checks rest.
-    pub(super) fn begin_rest(&mut self) {
-        match self.liveness.rest {
-            Some(_) => {
-                self.timeline.schedule(self.now().plus_ns(self.every_lifetime_ns()), QueueEntry::Visit)
-            }
-            None => self.end.has_come = true,
-        }
+        self.rest.as_mut().expect("the plan checks rest")
     }
 
     pub(in crate::world) fn postpone_rest(&mut self, message_arrives_at: SimTime) {
-        if let Some(rest) = &mut self.liveness.rest {
+        if let Some(rest) = &mut self.rest {
             rest.last_message_at = rest.last_message_at.max(message_arrives_at);
         }
     }
+}
 
+impl World {
     /// Starts the visits, or gives up on those that are in progress.
     pub(in crate::world) fn start_or_abandon_visits(&mut self) {
-        let hanging = std::mem::take(&mut self.rest().visited);
+        let hanging = std::mem::take(&mut self.liveness.rest().visited);
         if hanging.is_empty() {
-            let last_message_at = self.rest().last_message_at;
+            let last_message_at = self.liveness.rest().last_message_at;
             if last_message_at.plus_ns(self.every_lifetime_ns() / CLOCK_MARGIN) > self.now() {
                 return self
                     .timeline
@@ -149,13 +139,14 @@ impl World {
         for node in hanging {
             self.report_unrest(node, "never answered a new sender");
         }
-        self.end.has_come = self.rest().visited.is_empty();
+        self.end.has_come = self.liveness.rest().visited.is_empty();
     }
 
     fn start_visit(&mut self, node: NodeId) {
         if self.is_ready(node) {
-            let (machine, task) = self.rest().visitors.remove(&node).expect("each boot registers a visit");
-            self.rest().visited.insert(node);
+            let (machine, task) =
+                self.liveness.rest().visitors.remove(&node).expect("each boot registers a visit");
+            self.liveness.rest().visited.insert(node);
             machine.start(Task::Program { does: "visitor", of: "", peer: None }, task);
         } else if let Some(reason) = self.reason_to_be_unready(node) {
             self.liveness.count(REST, Some(reason));
@@ -170,8 +161,8 @@ impl World {
             (None, Answer::Excused(_, reason)) => self.liveness.count(REST, Some(reason)),
             (None, _) => self.liveness.count(REST, None),
         }
-        self.rest().visited.remove(&node);
-        self.end.has_come = self.rest().visited.is_empty();
+        self.liveness.rest().visited.remove(&node);
+        self.end.has_come = self.liveness.rest().visited.is_empty();
     }
 
     fn report_unrest(&mut self, node: NodeId, problem: &str) {

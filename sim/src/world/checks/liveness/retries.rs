@@ -5,7 +5,7 @@
 //! reason.
 
 use super::extra_messages::{ExtraMessage, Purpose};
-use super::{FailedRetry, MAX_WAIT_MS, Reason, Symptom, stored_state_subject};
+use super::{FailedRetry, MAX_WAIT_MS, Reason, Symptom, has_hidden_state, stored_state_subject};
 use crate::invariants::of_world::DELIVERS;
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
@@ -168,16 +168,16 @@ impl Retries {
 
 impl World {
     pub(super) fn begin_retries(&mut self) {
-        self.links.network.make_perfect();
+        self.links.make_perfect();
         // The three long waits together give a program as much time as its backlog has had.
         let settle_ns = (self.plan.end_us - self.plan.quiesce_us).saturating_mul(1_000);
         let mut lifetimes_ns = settle_ns.max(end::MIN_TIMEOUT_NS) / 3;
-        if !self.has_hidden_state() {
+        if !has_hidden_state(&self.plan) {
             lifetimes_ns = lifetimes_ns.max(self.every_lifetime_ns());
         }
         let mut retries = Retries { began_at: self.now(), lifetimes_ns, ..Retries::default() };
         for (route, traffic) in self.liveness.routes.sorted() {
-            let Some(is_served) = self.is_served(&traffic) else { continue };
+            let Some(is_served) = traffic.is_served(&self.plan) else { continue };
             let unready = [route.from, route.to].into_iter().filter(|node| !self.is_ready(*node));
             // Only a lack of space ends by itself.
             let obstacle =
@@ -240,7 +240,10 @@ impl World {
     /// protection include that time.
     fn wait_for_clock_ns(&mut self) -> Option<u64> {
         let retries = self.liveness.retries.as_ref()?;
-        if !self.has_hidden_state() || retries.next_round != SHORT_WAITS_NS.len() || !retries.due.is_empty() {
+        if !has_hidden_state(&self.plan)
+            || retries.next_round != SHORT_WAITS_NS.len()
+            || !retries.due.is_empty()
+        {
             return None;
         }
         let mut excused =
@@ -335,6 +338,10 @@ impl World {
         let Retries { unserved, began_at, .. } =
             self.liveness.retries.take().expect("the retries are in progress");
         for (route, series) in unserved {
+            // A node that lacked space when the retries began may get far enough to read damaged data only later.
+            let is_kept_down = |node: &NodeId| {
+                !self.is_ready(*node) && self.reason_to_be_unready(*node) == Some(Reason::Damaged)
+            };
             match series.failure {
                 // A third-party protection need not implement `send_probe`.
                 _ if series.sent == 0 => self.liveness.count(DELIVERS, Some(Reason::Settings)),
@@ -343,21 +350,18 @@ impl World {
                 None if self.liveness.recovery.node(route.to).lacks_space_to_start() => {
                     self.liveness.excuse_route(route.to, Reason::NoSpace);
                 }
-                _ if let Some(node) = self.end_that_damage_keeps_down(route) => {
+                _ if let Some(node) = [route.from, route.to].into_iter().find(is_kept_down) => {
                     self.liveness.excuse_route(node, Reason::Damaged);
                 }
                 _ => self.report_unserved(route, &series, began_at),
             }
         }
-        self.begin_rest();
-    }
-
-    /// A node that lacked space when the retries began may get far enough to read damaged data only later.
-    fn end_that_damage_keeps_down(&self, Route { from, to, .. }: Route) -> Option<NodeId> {
-        let is_kept_down = |node: &NodeId| {
-            !self.is_ready(*node) && self.reason_to_be_unready(*node) == Some(Reason::Damaged)
-        };
-        [from, to].into_iter().find(is_kept_down)
+        match self.liveness.rest {
+            Some(_) => {
+                self.timeline.schedule(self.now().plus_ns(self.every_lifetime_ns()), QueueEntry::Visit)
+            }
+            None => self.end.has_come = true,
+        }
     }
 
     fn report_unserved(&mut self, Route { from, to, .. }: Route, series: &Series, began_at: SimTime) {
@@ -370,7 +374,7 @@ impl World {
                 let refuser = if node == to { String::new() } else { format!(" by {node}") };
                 let text = format!("refused as {reason}{refuser}").into();
                 let report = RefusalReport { reason, text, subject: subject.into() };
-                if self.has_hidden_state() {
+                if has_hidden_state(&self.plan) {
                     self.observe(node, &report);
                 }
                 subject = report.subject.into_inner();

@@ -1,6 +1,8 @@
 //! Follows the latest message of each route during the work, to find the routes that must be retried.
 
+use super::has_hidden_state;
 use crate::ledger::event::Event;
+use crate::plan::Plan;
 use crate::sorted::SharedSort;
 use crate::units::{MessageId, Route, SimTime};
 use crate::world::World;
@@ -13,6 +15,20 @@ pub(super) struct Traffic {
     is_latest_delivered: bool,
     /// When the newest of the delivered messages was offered, if that was after the faults.
     pub served_at: Option<SimTime>,
+}
+
+impl Traffic {
+    /// Whether the workload has shown that a route is in service. `None` if the route is not checked.
+    pub fn is_served(&self, plan: &Plan) -> Option<bool> {
+        let is_after_faults = self.offered_at.as_us() >= plan.quiesce_us;
+        if has_hidden_state(plan) {
+            // A correct program may have filled a table whose lifetime is unknown. So it must serve only the routes
+            // that its scenario tests, and each only once.
+            is_after_faults.then_some(self.served_at.is_some())
+        } else {
+            Some(self.is_latest_delivered && (is_after_faults || plan.faults.is_empty()))
+        }
+    }
 }
 
 #[derive(Default)]
@@ -34,7 +50,7 @@ impl World {
     /// Reads a recorded event, or the decision that one stands for.
     #[inline]
     pub(crate) fn follow_routes(&mut self, event: &Event<'_>) {
-        if self.is_in_aftermath() {
+        if self.liveness.is_in_aftermath() {
             return self.follow_retries(event);
         }
         let now = self.now();
@@ -62,18 +78,6 @@ impl World {
                 }
             }
             _ => {}
-        }
-    }
-
-    /// Whether the workload has shown that a route is in service. `None` if the route is not checked.
-    pub(super) fn is_served(&self, traffic: &Traffic) -> Option<bool> {
-        let is_after_faults = traffic.offered_at.as_us() >= self.plan.quiesce_us;
-        if self.has_hidden_state() {
-            // A correct program may have filled a table whose lifetime is unknown. So it must serve only the routes
-            // that its scenario tests, and each only once.
-            is_after_faults.then_some(traffic.served_at.is_some())
-        } else {
-            Some(traffic.is_latest_delivered && (is_after_faults || self.plan.faults.is_empty()))
         }
     }
 }

@@ -1,9 +1,10 @@
 //! Hunts false passes. A *saboteur* is a node that stops serving for good, which the checks of liveness must notice.
 
-use crate::plan::{Death, Dice};
+use super::Liveness;
+use crate::plan::Dice;
 use crate::units::{NodeId, SimTime};
 use crate::world::World;
-use crate::world::timeline::QueueEntry;
+use crate::world::timeline::{QueueEntry, Timeline};
 use std::fmt;
 
 /// The share of saboteurs that never start again.
@@ -47,7 +48,7 @@ impl World {
         let mut routes = self.liveness.routes.sorted();
         routes.retain(|(route, traffic)| {
             traffic.served_at.is_some()
-                && self.is_served(traffic) == Some(true)
+                && traffic.is_served(&self.plan) == Some(true)
                 && self.is_ready(route.from)
                 && self.is_ready(route.to)
         });
@@ -59,30 +60,26 @@ impl World {
         };
         Some(Saboteur { node: route.to, from: SimTime(dice.between(0, traffic.served_at?.0)), manner })
     }
+}
 
-    pub(crate) fn add_saboteur(&mut self, saboteur: Saboteur) {
-        self.liveness.saboteur = Some(saboteur);
-        self.timeline.schedule(saboteur.from, QueueEntry::Sabotage(saboteur.node));
+impl Liveness {
+    pub fn add_saboteur(&mut self, saboteur: Saboteur, timeline: &mut Timeline) {
+        self.saboteur = Some(saboteur);
+        timeline.schedule(saboteur.from, QueueEntry::Sabotage(saboteur.node));
     }
 
-    pub(in crate::world) fn begin_sabotage(&mut self, node: NodeId) {
-        if self.is_start_sabotaged(node) && self.is_up(node) {
-            self.crash_and_reboot(node, Death::Process, 0);
-        }
+    fn sabotage_at(&self, node: NodeId, now: SimTime) -> Option<Manner> {
+        let saboteur = self.saboteur?;
+        (saboteur.node == node && saboteur.from <= now).then_some(saboteur.manner)
     }
 
-    fn sabotage_at(&self, node: NodeId) -> Option<Manner> {
-        let saboteur = self.liveness.saboteur?;
-        (saboteur.node == node && saboteur.from <= self.now()).then_some(saboteur.manner)
-    }
-
-    pub(in crate::world) fn is_start_sabotaged(&self, node: NodeId) -> bool {
-        matches!(self.sabotage_at(node), Some(Manner::NeverStarts))
+    pub(in crate::world) fn is_start_sabotaged(&self, node: NodeId, now: SimTime) -> bool {
+        matches!(self.sabotage_at(node, now), Some(Manner::NeverStarts))
     }
 
     /// The reason with which `node` refuses a message before its engine sees it, if it is a saboteur.
-    pub(crate) fn sabotaged_refusal(&self, node: NodeId) -> Option<&'static str> {
-        let Manner::Refuses(reason) = self.sabotage_at(node)? else { return None };
+    pub fn sabotaged_refusal(&self, node: NodeId, now: SimTime) -> Option<&'static str> {
+        let Manner::Refuses(reason) = self.sabotage_at(node, now)? else { return None };
         Some(reason)
     }
 }

@@ -1,10 +1,9 @@
-//! Records until when faults have delayed a node's work or a link's frames.
+//! Records until when faults have delayed a node's work.
 //!
 //! Invariants read these times through `View::delayed_until`, so that they do not blame a protection for a
 //! delay that a fault caused.
 
-use crate::sorted::SortedMap;
-use crate::units::{NodeId, SimTime};
+use crate::units::SimTime;
 
 /// The delays of one node, from crashes and from faults of its disk or processor.
 #[derive(Debug, Default)]
@@ -40,22 +39,5 @@ impl NodeDelays {
     /// When the last delay ends, or `None` if there was none. Infinite while a faulty operation is in flight.
     pub const fn until(&self) -> Option<SimTime> {
         if self.faulty_operations > 0 { Some(SimTime(u64::MAX)) } else { self.until }
-    }
-}
-
-/// When the last delayed frame between two nodes arrives or is given up. The key has the lower node first.
-#[derive(Debug, Default)]
-pub(crate) struct LinkDelays {
-    until_by_pair: SortedMap<(NodeId, NodeId), SimTime>,
-}
-
-impl LinkDelays {
-    pub fn extend(&mut self, a: NodeId, b: NodeId, until: SimTime) {
-        let latest = self.until_by_pair.entry((a.min(b), a.max(b))).or_default();
-        *latest = until.max(*latest);
-    }
-
-    pub fn until(&self, a: NodeId, b: NodeId) -> Option<SimTime> {
-        self.until_by_pair.get(&(a.min(b), a.max(b))).copied()
     }
 }

@@ -8,20 +8,17 @@
 
 mod clocks;
 mod delays;
-mod operations;
 mod reads;
 
-pub(crate) use delays::LinkDelays;
-
-use crate::world::World;
-use crate::world::clock::Clock;
-use crate::world::disk::{Disk, EffectOrigin};
-use crate::world::nodes::lifecycle::Status;
 use crate::ledger::effects::Effect;
 use crate::ledger::effects::journal_reader::JournalReader;
 use crate::plan::Death;
 use crate::sorted::SortedMap;
 use crate::units::{FaultId, Life, NodeId, SimTime};
+use crate::world::World;
+use crate::world::clock::Clock;
+use crate::world::disk::{Disk, EffectOrigin};
+use crate::world::meters::Meters;
 use clocks::ClockHistory;
 use delays::NodeDelays;
 use groundhog_engine::host::disk::DiskPath;
@@ -76,6 +73,16 @@ impl NodeRecord {
         }
     }
 
+    /// Takes the effects that the node's disk has just recorded with `origin`.
+    pub fn collect(&mut self, node: NodeId, disk: &mut Disk, origin: EffectOrigin, meters: &mut Meters) {
+        for effect in disk.take_effects() {
+            if let Some(causes) = meters.causes(origin.at) {
+                causes.add_effect(node, &effect);
+            }
+            self.add(effect, origin.life);
+        }
+    }
+
     /// The effects on one file since a boot.
     pub fn effects_on(&self, path: &DiskPath, since: Life) -> impl Iterator<Item = &Effect> {
         self.effects.get(path).into_iter().flat_map(move |effects| relevant_since(effects, since))
@@ -92,13 +99,6 @@ fn relevant_since(logged: &[LoggedEffect], since: Life) -> impl Iterator<Item = 
 }
 
 impl World {
-    /// The node's current boot, or its previous one while it is down.
-    fn latest_boot(&self, node: NodeId) -> Life {
-        let state = &self.nodes[node.index()];
-        // While a node is down, `life` is already the number of its next boot.
-        if state.status == Status::Down { Life(state.life.0.saturating_sub(1)) } else { state.life }
-    }
-
     /// The effects on a node's files that followed the one with this number, oldest first.
     #[cfg(feature = "external")]
     pub(crate) fn effects_after(&self, node: NodeId, number: u64) -> Vec<Effect> {
@@ -108,15 +108,6 @@ impl World {
         effects
     }
 
-    /// The time, boot and fault with which a disk labels the effects that happen now.
-    pub(in crate::world) fn effect_origin(&self, node: NodeId, fault: Option<FaultId>) -> EffectOrigin {
-        EffectOrigin { at: self.now(), life: self.latest_boot(node), fault }
-    }
-
-    pub(in crate::world) fn origin_without_fault(&self, node: NodeId) -> EffectOrigin {
-        self.effect_origin(node, None)
-    }
-
     /// Runs `change` on the node's disk and collects the effects that the disk records meanwhile.
     pub(in crate::world) fn with_effects<T>(
         &mut self,
@@ -124,13 +115,10 @@ impl World {
         origin: EffectOrigin,
         change: impl FnOnce(&mut Disk) -> T,
     ) -> T {
-        let disk = &mut self.storage.disks[node.index()];
+        let disk = self.storage.disk_mut(node);
         disk.set_effect_origin(origin);
         let result = change(disk);
-        for effect in disk.take_effects() {
-            self.record_damage(node, &effect);
-            self.nodes[node.index()].fault_record.add(effect, origin.life);
-        }
+        self.nodes[node.index()].fault_record.collect(node, disk, origin, &mut self.meters);
         result
     }
 
@@ -144,7 +132,8 @@ impl World {
     ) -> T {
         // The world caches the disk images that a crash could leave. The edit makes them out of date.
         self.invalidate_crash_states();
-        self.with_effects(node, self.effect_origin(node, fault), |disk| disk.record_tampering(edit))
+        let origin = self.nodes[node.index()].effect_origin(self.now(), fault);
+        self.with_effects(node, origin, |disk| disk.record_tampering(edit))
     }
 
     /// Gives a node that is down a copy of another node's durable data. Damaged content is copied too, but
@@ -163,7 +152,8 @@ impl World {
         }
         // Answering `false` for each unflushed change loses it, which leaves exactly the durable data. `heal`
         // then makes the bad sectors readable.
-        self.with_effects(to, self.origin_without_fault(to), |disk| {
+        let origin = self.nodes[to.index()].effect_origin(self.now(), None);
+        self.with_effects(to, origin, |disk| {
             disk.record_power_failure(|disk| disk.power_failure(&mut |_| false));
             disk.heal();
         });

@@ -6,10 +6,9 @@ use crate::ledger::effects::{Effect, EffectKind, FileVersion, JournalImage, Load
 use crate::ledger::view::RecordImage;
 use crate::plan::DiskOperation;
 use crate::sorted::{SharedSort, SortedMap};
-use crate::units::{Life, NodeId};
-use crate::world::World;
+use crate::units::Life;
 use crate::world::disk::{Disk, Request, without_large_content};
-use crate::world::nodes::lifecycle::Status;
+use crate::world::nodes::{NodeState, Status};
 use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskErrorKind, DiskPath};
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::name::{FileName, JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER, with_record_path};
@@ -156,17 +155,17 @@ impl Reads {
     }
 }
 
-impl World {
+impl NodeState {
     /// Records what an operation has shown to the program. `failure` is the effect of an injected error.
     pub(in crate::world) fn record_read(
         &mut self,
-        node: NodeId,
+        disk: &Disk,
+        store_root: &DiskPath,
         request: &Request,
         answer: &Result<DiskAnswer, DiskError>,
         failure: Option<Effect>,
     ) {
-        let disk = &self.storage.disks[node.index()];
-        let is_opening = self.nodes[node.index()].status == Status::Opening;
+        let is_opening = self.status == Status::Opening;
         let operation = request.operation();
         let is_read = matches!(
             operation,
@@ -187,34 +186,30 @@ impl World {
             (None, ..) => disk.visible_damage(&path),
         };
         if is_opening {
-            let reads = &mut self.nodes[node.index()].fault_record.reads;
+            let reads = &mut self.fault_record.reads;
             match (operation, answer) {
-                (DiskOperation::List, Ok(answer)) if path == self.storage.store_root => {
-                    reads.list_store(answer)
-                }
+                (DiskOperation::List, Ok(answer)) if path == *store_root => reads.list_store(answer),
                 _ => reads.note_answer(operation, &path, answer, &damage),
             }
         }
-        self.record_damage_read(node, damage);
+        self.record_damage_read(damage);
     }
 
     /// Records that a starting node has read all damage on its disk. A program that starts from a snapshot of
     /// its disk does that without any read operation.
-    pub(in crate::world) fn record_inspection(&mut self, node: NodeId) {
-        let disk = &self.storage.disks[node.index()];
-        if self.nodes[node.index()].status == Status::Opening && disk.has_effects() {
-            self.record_damage_read(node, disk.all_visible_damage());
+    pub(in crate::world) fn record_inspection(&mut self, disk: &Disk) {
+        if self.status == Status::Opening && disk.has_effects() {
+            self.record_damage_read(disk.all_visible_damage());
         }
     }
 
     /// Records that the current boot has read this damage, if it is unavoidable. Also adds it to the node's
     /// record of fault effects, unless it is already there.
-    pub(in crate::world) fn record_damage_read(&mut self, node: NodeId, damage: Vec<Effect>) {
-        let state = &mut self.nodes[node.index()];
+    fn record_damage_read(&mut self, damage: Vec<Effect>) {
         for effect in damage.into_iter().filter(|effect| effect.cause.is_unavoidable()) {
-            state.fault_record.reads.damage.insert(effect.number, (state.life, effect.clone()));
+            self.fault_record.reads.damage.insert(effect.number, (self.life, effect.clone()));
             let last_relevant_boot = effect.life;
-            state.fault_record.add(effect, last_relevant_boot);
+            self.fault_record.add(effect, last_relevant_boot);
         }
     }
 }

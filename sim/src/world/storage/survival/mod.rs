@@ -12,12 +12,11 @@
 mod versions;
 
 use self::versions::surviving_versions;
-use crate::world::World;
-use crate::world::disk::{Choice, Disk, PowerLossReport, Request};
-use crate::world::disk_calls::DiskCallMeta;
+use super::DiskCall;
 use crate::plan::{Fault, FaultKind, Plan, Survivors};
 use crate::random::{Purpose, RandomSource, RandomValue};
 use crate::units::{FaultId, Life, NodeId};
+use crate::world::disk::{Choice, Disk, PowerLossReport, Request};
 
 /// The share of changes that [`survives`] keeps, per 1,000. Each crash picks one entry.
 ///
@@ -26,25 +25,15 @@ use crate::units::{FaultId, Life, NodeId};
 /// everything.
 const INDEPENDENTLY_KEPT_PER_MILLE: [u16; 4] = [500, 500, 900, 100];
 
-impl World {
-    /// Prepares the decisions for the crash at `index` in the plan.
-    pub(in crate::world) fn survival(&self, index: usize, node: NodeId) -> Survival {
-        let Fault { id, kind, .. } = &self.plan.faults[index];
-        let survivors = if let FaultKind::Crash { survivors, .. } = kind { survivors.clone() } else { None };
-        let seeded = Survival::without_fault(&self.plan, node, self.nodes[node.index()].life);
-        Survival { fault: Some(*id), survivors, ..seeded }
-    }
-}
-
 #[derive(Clone, Debug)]
-pub(crate) struct Survival {
+pub(in crate::world) struct Survival {
     seed: u64,
     /// Whether a power failure picks one version of each sector.
     sector_versions: bool,
-    pub(in crate::world) node: NodeId,
-    pub(in crate::world) life: Life,
+    pub node: NodeId,
+    pub life: Life,
     /// The fault that caused the crash, if any.
-    pub(in crate::world) fault: Option<FaultId>,
+    pub fault: Option<FaultId>,
     /// The surviving changes, if the plan lists them.
     survivors: Option<Survivors>,
     decided: usize,
@@ -52,13 +41,20 @@ pub(crate) struct Survival {
 
 impl Survival {
     /// For a crash that no fault caused.
-    pub(in crate::world) fn without_fault(plan: &Plan, node: NodeId, life: Life) -> Self {
+    pub fn without_fault(plan: &Plan, node: NodeId, life: Life) -> Self {
         let sector_versions = plan.crash_model().sector_versions;
         Self { seed: plan.seed, sector_versions, node, life, fault: None, survivors: None, decided: 0 }
     }
 
+    /// For the crash at `index` in the plan.
+    pub fn of_fault(plan: &Plan, index: usize, node: NodeId, life: Life) -> Self {
+        let Fault { id, kind, .. } = &plan.faults[index];
+        let survivors = if let FaultKind::Crash { survivors, .. } = kind { survivors.clone() } else { None };
+        Self { fault: Some(*id), survivors, ..Self::without_fault(plan, node, life) }
+    }
+
     /// The number of changes decided so far, if the plan lists the survivors.
-    pub(in crate::world) fn decided_count(&self) -> Option<usize> {
+    pub fn decided_count(&self) -> Option<usize> {
         self.survivors.as_ref().map(|_| self.decided)
     }
 
@@ -79,13 +75,13 @@ impl Survival {
     }
 
     /// Applies part of the operation that the crash interrupts.
-    pub(in crate::world) fn interrupt(&mut self, disk: &mut Disk, request: &Request) {
+    pub fn interrupt(&mut self, disk: &mut Disk, request: &Request) {
         disk.interrupt(request, &mut self.decider(Purpose::DiskPartly, disk.interruption_choices(request)));
     }
 
     /// Applies none, part or all of an operation that happens to be in flight at the crash. In contrast,
     /// `interrupt` always treats its operation as partly done.
-    pub(in crate::world) fn resolve_in_flight(&mut self, disk: &mut Disk, call: &DiskCallMeta) {
+    pub(super) fn resolve_in_flight(&mut self, disk: &mut Disk, call: &DiskCall) {
         // Listed survivors leave nothing to chance: they decide each part of the operation.
         if self.survivors.is_some() {
             return self.interrupt(disk, &call.request);
@@ -100,7 +96,7 @@ impl Survival {
     }
 
     /// Cuts the disk's power, and decides which of its unflushed changes survive.
-    pub(in crate::world) fn power_failure(&mut self, disk: &mut Disk) -> PowerLossReport {
+    pub fn power_failure(&mut self, disk: &mut Disk) -> PowerLossReport {
         // Closing the handles frees unlinked files, so that they need no decisions.
         disk.process_crash();
         if self.sector_versions && self.survivors.is_none() {
@@ -112,7 +108,7 @@ impl Survival {
 }
 
 /// Whether one pending change survives. The random value is keyed by the change's identity.
-pub(in crate::world) fn survives(seed: u64, purpose: Purpose, node: NodeId, life: Life, choice: Choice) -> bool {
+pub(super) fn survives(seed: u64, purpose: Purpose, node: NodeId, life: Life, choice: Choice) -> bool {
     // Flatten the choice into words for the key. `kind` distinguishes the variants.
     let (kind, operation, inode, sector) = match choice {
         Choice::Name { operation } => (0, operation, 0, 0),

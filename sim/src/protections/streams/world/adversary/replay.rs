@@ -86,7 +86,7 @@ impl StreamsWorld<'_> {
     /// Replays the frames that a node dispatched last, if it has just restarted from a crash.
     pub fn replay_recent(&mut self, node: NodeId) {
         // A node is exposed if it has restarted from a planned crash while faults are still active.
-        if !self.is_exposed_by_crash(node) {
+        if !self.faults.is_exposed_by_crash(node) {
             return;
         }
         // This attack is not an action of the plan, so it takes an id from the top of the range. The id

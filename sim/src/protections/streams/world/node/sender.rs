@@ -132,7 +132,7 @@ async fn sign_and_send(process: &Process, job: &SendJob, sequence: Sequence) {
     }
     process.record(&Observed::ReserveAnswered { message, node, life, answer: Some(sequence), refusal: None });
     let destination = process.with_world(|world| world.account_of(job.signed_for));
-    let sequence = process.with_world(|world| world.number_to_sign(message, life, sequence));
+    let sequence = process.with_world(|world| world.liveness.number_to_sign(message, life, sequence));
     let data = message_data(process, message, job.bytes);
     let draft = Draft {
         destination,
