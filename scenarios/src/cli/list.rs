@@ -198,7 +198,7 @@ fn entry_json(kind: Kind, term: &Term) -> serde_json::Value {
     {
         entry["due_in_1000_seeds"] = point.per_thousand_seeds.into();
         entry["due_in_1000_swarm_seeds"] =
-            names::swarm_target(point.id).unwrap_or(point.per_thousand_seeds).into();
+            names::swarm_minimum(point.id).unwrap_or(point.per_thousand_seeds).into();
         entry["scenarios"] = point.scenarios.into();
     }
     entry

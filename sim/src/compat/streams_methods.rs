@@ -3,6 +3,7 @@
 
 use crate::protections::streams::model::SharedModel;
 use crate::protections::streams::model::batches::Batches;
+use crate::protections::streams::model::lifespan::Lifespans;
 use crate::protections::streams::model::reference_slots::ReferenceSlots;
 use crate::protections::streams::model::store_acts::StoreChange;
 use crate::protections::streams::monitor::Found;
@@ -10,6 +11,7 @@ use crate::protections::streams::ring::{Order, Position, View};
 use crate::units::NodeId;
 use groundhog_engine::streams::key::{StreamKey, Table};
 use groundhog_engine::streams::record::Introducer;
+use groundhog_engine::units::WallMs;
 use std::collections::BTreeMap;
 
 #[doc(hidden)]
@@ -62,5 +64,13 @@ impl View {
     #[deprecated(note = "use `is_responsible_for`")]
     pub fn answers_for(&self, order: &Order, own: NodeId, position: Position) -> bool {
         self.is_responsible_for(order, own, position)
+    }
+}
+
+#[doc(hidden)]
+impl Lifespans {
+    #[deprecated(note = "use `note_admission`")]
+    pub fn arrived(&mut self, node: NodeId, wall: WallMs) {
+        self.note_admission(node, wall);
     }
 }

@@ -1,4 +1,6 @@
 //! Builds the one `Report` from which all outputs are rendered.
+//!
+//! A *target* here is always a [`Target`]: a scenario or a fixed plan.
 
 use super::causes::Cause;
 use super::failures::{self, ShrinkResult};
@@ -18,6 +20,9 @@ use groundhog_reports::{Exit, Failure, Part, Report, ScenarioFacts, Totals, coun
 
 /// With fewer seeds, a coverage point may miss its required count by chance.
 const SEEDS_FOR_COVERAGE: u64 = 200;
+
+/// The output calls the required counts of coverage points "targets".
+const COVERAGE_NOT_JUDGED: &str = "targets not checked";
 
 /// The data that a `Report` borrows.
 pub(super) struct ReportContents {
@@ -48,15 +53,19 @@ impl Results<'_> {
         let mut coverage = names::coverage_due(&totals.scenario);
         if !totals.swarm.is_empty() {
             for (point, minimum) in &mut coverage {
-                *minimum = names::swarm_target(point).unwrap_or(*minimum);
+                *minimum = names::swarm_minimum(point).unwrap_or(*minimum);
             }
         }
         let totals = Totals { may_rise_percent: target.may_rise_percent(), ..totals.clone() };
-        ScenarioFacts { totals, coverage, not_judged: why_not_judged.map(str::to_owned) }
+        ScenarioFacts {
+            totals,
+            coverage,
+            not_judged: why_not_judged.map(|reason| format!("{COVERAGE_NOT_JUDGED}: {reason}")),
+        }
     }
 
     /// The required counts of coverage points apply only to enough complete runs of an unmodified scenario.
-    /// Returns the reason if they do not apply. In these messages, "targets" means the counts, not scenarios.
+    /// Returns the reason if they do not apply.
     fn why_coverage_is_not_judged(
         &self,
         target: &Target,
@@ -64,23 +73,23 @@ impl Results<'_> {
         state: State<'_>,
     ) -> Option<&'static str> {
         if !target.pristine {
-            Some("targets not checked: the scenario differs from the catalogue")
+            Some("the scenario differs from the catalogue")
         } else if !self.bugs.is_empty() {
-            Some("targets not checked: an injected bug is enabled")
+            Some("an injected bug is enabled")
         } else if !matches!(state, State::Done) {
-            Some("targets not checked: the runs were stopped")
+            Some("the runs were stopped")
         } else if totals.seeds < SEEDS_FOR_COVERAGE {
-            Some("targets not checked: fewer than 200 seeds")
+            Some("fewer than 200 seeds")
         } else {
             None
         }
     }
 
-    /// Whether the first seed of a target belongs to these shards. A nightly run starts with one seed of each
+    /// Whether the first seed of the target at `index` belongs to these shards. A nightly run starts with one seed of each
     /// target, so that seed's index in the work list is the target's. Always true outside a nightly run.
-    fn has_first_seed(&self, target: usize) -> bool {
+    fn has_first_seed(&self, index: usize) -> bool {
         let Some(ShardSet { shards, shard_count, .. }) = &self.shard_set else { return true };
-        shards.iter().any(|number| Shard { number: *number, count: *shard_count }.contains_index(target))
+        shards.iter().any(|number| Shard { number: *number, count: *shard_count }.contains_index(index))
     }
 
     /// The `deviations.NAME=N` settings under which the runs of a cause would pass. The counts come from the

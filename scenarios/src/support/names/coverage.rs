@@ -14,7 +14,7 @@ pub fn coverage_due(scenario: &str) -> BTreeMap<String, u64> {
 }
 
 /// A coverage point's minimum count per 1,000 seeds under swarm testing, if it has a separate one.
-pub fn swarm_target(point: &str) -> Option<u64> {
+pub fn swarm_minimum(point: &str) -> Option<u64> {
     let mut targets = protection::all().iter().flat_map(|protection| protection.swarm_coverage_targets());
     targets.find(|(id, _)| *id == point).map(|(_, target)| *target)
 }
@@ -23,7 +23,7 @@ pub fn swarm_target(point: &str) -> Option<u64> {
 pub(super) fn coverage_details(point: &Point) -> Vec<(&'static str, String)> {
     let times = counted(point.per_thousand_seeds, "time");
     let mut details = vec![("due", format!("{times} in 1,000 seeds of {}", point.scenarios.join(", ")))];
-    if let Some(times) = swarm_target(point.id) {
+    if let Some(times) = swarm_minimum(point.id) {
         details.push(("with --swarm", counted(times, "time")));
     }
     details

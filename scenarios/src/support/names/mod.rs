@@ -10,7 +10,7 @@ mod explain_only;
 mod tests;
 mod topics;
 
-pub use coverage::{coverage_due, swarm_target};
+pub use coverage::{coverage_due, swarm_minimum};
 pub use explain_only::{all_terms, meaning_of_failure};
 pub use topics::all;
 

@@ -2,13 +2,12 @@
 //!
 //! An accepted packet is remembered, so that attackers can replay it.
 
-use super::inboxes::record_note;
 use super::late_crashes::Progress;
 use super::{CHALLENGE_SALT, FrameHeader, Transport, send_frame};
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
 use crate::program::attacks::tampering;
-use crate::program::event::RETRY_REQUESTED;
+use crate::program::event::{NodeEvent, RETRY_REQUESTED};
 use crate::program::tested_topics::TopicReport;
 use crate::program::work::{Message, Packet, Sent};
 use crate::units::NodeId;
@@ -105,4 +104,10 @@ pub(in crate::program) fn request_retry(world: &mut World, node: NodeId, packet:
         let cause = world.network().disconnection_cause(sender, node);
         world.record(&Event::NotSent { message: message.id, node: sender, cause });
     }
+}
+
+/// Records an event that tells the invariants what happened to `packet`.
+pub(super) fn record_note(world: &mut World, node: NodeId, packet: &Packet, what: &'static str) {
+    let life = world.life(node);
+    world.record_event(&NodeEvent::Noted { message: packet.id(), node, life, copy: packet.copy, what });
 }

@@ -4,12 +4,9 @@
 //! it, so that a crash can record everything that the node held as lost.
 
 use super::Transport;
-use super::late_crashes::Progress;
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
-use crate::program::attacks::history;
-use crate::program::event::{NodeEvent, TAKEN};
-use crate::program::work::{ControlMessage, Packet, Work};
+use crate::program::work::{ControlMessage, Work};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{FrameNumber, MessageId, NodeId};
 use crate::world::World;
@@ -66,6 +63,24 @@ impl<T> Queue<T> {
     }
 }
 
+impl Inbox {
+    /// Takes the next item and keeps track of it, or registers `waker`.
+    pub(super) fn take_work(&mut self, waker: &Waker) -> Option<Work> {
+        let work = self.work.pop(waker)?;
+        match &work {
+            Work::Send(message) => {
+                self.unsent_messages.insert(message.id);
+            }
+            // Losing a network duplicate loses nothing.
+            Work::Packet(packet) if packet.duplicate => {}
+            Work::Packet(packet) => {
+                self.undecided_packets.insert(packet.frame, packet.message_at_stake());
+            }
+        }
+        Some(work)
+    }
+}
+
 impl Transport {
     /// Whether the node is waiting for work. A concurrent external program does so before it has finished.
     pub fn is_idle(&self, node: NodeId) -> bool {
@@ -73,23 +88,6 @@ impl Transport {
         let is_deciding = self.abilities[node.index()].is_concurrent && !inbox.undecided_packets.is_empty();
         inbox.work.waker.is_some() && !is_deciding && !inbox.owes_response
     }
-}
-
-/// The amount of unfinished work for which the end of the run must wait. The world already waits for the
-/// workload's messages, but not for their replays and retries. If the plan replays accepted packets or has a
-/// server, or the program reports its retries, this therefore counts the drills and the held work. Otherwise it is 0.
-pub(in crate::program) fn unfinished_work(world: &World) -> u64 {
-    let transport = world.protection_state::<Transport>();
-    if !transport.history.is_enabled && transport.server.is_none() && !transport.reports_due_work {
-        return 0;
-    }
-    // The world itself decides how long to wait for a node that does not start.
-    let waiting_steps = if super::are_all_ready(world) {
-        transport.late_crashes.unfinished_work() + transport.holds.unfinished_work()
-    } else {
-        0
-    };
-    transport.drills.unfinished_work() + waiting_steps + held_work(world)
 }
 
 /// Counts the queued work, the undecided packets and the frames in flight.
@@ -102,51 +100,16 @@ pub(super) fn held_work(world: &World) -> u64 {
             + inbox.due_work
     };
     let held: usize = transport.inboxes.iter().map(held_by).sum();
-    held as u64 + u64::from(world.last_arrival_due() >= world.now())
+    let has_frames_in_flight = world.last_arrival_due() >= world.now();
+    held as u64 + u64::from(has_frames_in_flight)
 }
 
 pub(in crate::program) fn inbox(world: &mut World, node: NodeId) -> &mut Inbox {
     &mut world.protection_state_mut::<Transport>().inboxes[node.index()]
 }
 
-/// Hands the next item to a program, or registers `waker`.
-pub(in crate::program) fn next_work(world: &mut World, node: NodeId, waker: &Waker) -> Option<Work> {
-    let inbox = inbox(world, node);
-    let Some(work) = inbox.work.pop(waker) else {
-        // An attacker's replay may be waiting for its target to become idle, as this node just has.
-        history::replay_to_idle_nodes(world);
-        return None;
-    };
-    match &work {
-        Work::Send(message) => {
-            inbox.unsent_messages.insert(message.id);
-        }
-        Work::Packet(packet) => {
-            // Losing a network duplicate loses nothing.
-            if !packet.duplicate {
-                inbox.undecided_packets.insert(packet.frame, packet.message_at_stake());
-            }
-            world.protection_state_mut::<Transport>().record_progress(node, Progress::TookPacket);
-            // If the guarantee lasts only for a time horizon, invariants must know when a packet was taken.
-            if world.protection_state::<Transport>().has_horizon && packet.is_authentic() {
-                record_note(world, node, packet, TAKEN);
-            }
-        }
-    }
-    Some(work)
-}
-
-/// Records an event that tells the invariants what happened to `packet`.
-pub(super) fn record_note(world: &mut World, node: NodeId, packet: &Packet, what: &'static str) {
-    let life = world.life(node);
-    world.record_event(&NodeEvent::Noted { message: packet.id(), node, life, copy: packet.copy, what });
-}
-
-/// Records everything that a crashed node held as lost.
-pub(in crate::program) fn node_crashed(world: &mut World, node: NodeId) {
-    let transport = world.protection_state_mut::<Transport>();
-    transport.late_crashes.record_crash(node);
-    transport.history.record_crash(node, transport.server == Some(node));
+/// Empties the inbox of a crashed node, and records what it held as lost.
+pub(super) fn record_losses(world: &mut World, node: NodeId) {
     let Inbox { work, unsent_messages, undecided_packets, .. } = std::mem::take(inbox(world, node));
     let mut lost_packets = undecided_packets;
     // After the faults, a node that never starts again must not keep the run going with its messages.

@@ -22,17 +22,18 @@ pub(super) mod replays;
 pub(super) use actions::{execute_action, first_due_us, offer_single_message, send_probe};
 pub(super) use decisions::{MAX_RETRIES, Verdict, packet_decided, request_retry};
 pub(super) use frames::{FrameHeader, frame_arrived, send_control_message, send_frame, send_packet};
-pub(super) use inboxes::{inbox, next_work, node_crashed, unfinished_work};
+pub(super) use inboxes::inbox;
 pub(super) use replays::replay;
 
 use super::abilities::Abilities;
-use super::attacks::history::History;
+use super::attacks::history::{self, History};
 use super::attacks::retries::Retries;
 use super::attacks::{holds, races, tampering};
+use super::event::TAKEN;
 use super::guarantee::{Guarantee, Restarts};
 use super::plan_fields::PlanFields;
 use super::tested_topics::TopicReport;
-use super::work::{CapturedPacket, Packet, Sent, Tampering};
+use super::work::{CapturedPacket, Packet, Sent, Tampering, Work};
 use super::workload::ParsedAction;
 use crate::plan::Plan;
 use crate::plan::traffic::ExtraAccounts;
@@ -45,6 +46,7 @@ use bytes::Bytes;
 use groundhog_engine::identity::Did;
 use inboxes::Inbox;
 use std::sync::Arc;
+use std::task::Waker;
 
 // A frame's delay and loss are derived from its route, number and salt. The salts keep frames of different
 // kinds independent if they have the same number. The replays of a plan use their action's id plus 1.
@@ -182,6 +184,49 @@ pub(crate) fn is_quiet(world: &World) -> bool {
         && are_all_ready(world)
         && world.backlog() == 0
         && inboxes::held_work(world) == 0
+}
+
+/// The amount of unfinished work for which the end of the run must wait. The world already waits for the
+/// workload's messages, but not for their replays and retries. If the plan replays accepted packets or has a
+/// server, or the program reports its retries, this therefore counts the drills and the held work. Otherwise it is 0.
+pub(super) fn unfinished_work(world: &World) -> u64 {
+    let transport = world.protection_state::<Transport>();
+    if !transport.history.is_enabled && transport.server.is_none() && !transport.reports_due_work {
+        return 0;
+    }
+    // The world itself decides how long to wait for a node that does not start.
+    let waiting_steps = if are_all_ready(world) {
+        transport.late_crashes.unfinished_work() + transport.holds.unfinished_work()
+    } else {
+        0
+    };
+    transport.drills.unfinished_work() + waiting_steps + inboxes::held_work(world)
+}
+
+/// Hands the next item to a program, or registers `waker`.
+pub(super) fn next_work(world: &mut World, node: NodeId, waker: &Waker) -> Option<Work> {
+    let work = inbox(world, node).take_work(waker);
+    match &work {
+        // An attacker's replay may be waiting for its target to become idle, as this node just has.
+        None => history::replay_to_idle_nodes(world),
+        Some(Work::Send(_)) => {}
+        Some(Work::Packet(packet)) => {
+            let transport = world.protection_state_mut::<Transport>();
+            transport.record_progress(node, late_crashes::Progress::TookPacket);
+            // If the guarantee lasts only for a time horizon, invariants must know when a packet was taken.
+            if transport.has_horizon && packet.is_authentic() {
+                decisions::record_note(world, node, packet, TAKEN);
+            }
+        }
+    }
+    work
+}
+
+pub(super) fn node_crashed(world: &mut World, node: NodeId) {
+    let transport = world.protection_state_mut::<Transport>();
+    transport.late_crashes.record_crash(node);
+    transport.history.record_crash(node, transport.server == Some(node));
+    inboxes::record_losses(world, node);
 }
 
 /// Shows a node's abilities to the invariants. If it has restarted from a crash, replays the packets that it

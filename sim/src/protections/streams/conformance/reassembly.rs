@@ -173,19 +173,21 @@ impl ReassemblyModel {
         let key = (envelope.origin, envelope.id);
         if !self.model_of(peer).is_some_and(|model| model.is_admitted(key)) {
             let expires = Header::from_envelope(envelope).expires;
-            self.add_tombstone(peer, Tombstone { key, expires, is_admitted: true }, actual);
+            self.add_tombstone_and_evict(peer, Tombstone { key, expires, is_admitted: true }, actual);
         }
         self.check_usage(peer, actual);
     }
 
-    fn add_tombstone(&mut self, peer: Did, tombstone: Tombstone, actual: &Reassembly) {
+    /// Adds a tombstone, and evicts older ones to stay within the limits.
+    fn add_tombstone_and_evict(&mut self, peer: Did, tombstone: Tombstone, actual: &Reassembly) {
         let key = tombstone.key;
-        let mut model = self.take_peer(peer, actual);
+        let mut model = self.take_peer(peer);
+        self.evict_if_too_many_peers(actual);
         model.completed.retain(|earlier| earlier.key != key);
         model.completed.push_front(tombstone);
         model.completed.truncate(self.limits.tombstones);
         while self.tombstones() + model.completed.len() > MAX_TOMBSTONES {
-            if !self.drop_departed_tombstones(actual) {
+            if !self.evict_departed_tombstones(actual) {
                 model.completed.pop_back();
             }
         }
@@ -255,7 +257,7 @@ impl ReassemblyModel {
         )
     }
 
-    /// Applies a valid chunk to the model, and returns its expected outcome.
+    /// Applies a valid chunk to the model, evicts what must make room for it, and returns its expected outcome.
     fn receive(
         &mut self,
         peer: Did,
@@ -266,7 +268,7 @@ impl ReassemblyModel {
         let cost = envelope.chunk.data.len() + self.limits.slot_cost_bytes;
         let key = (envelope.origin, envelope.id);
         if matches!(self.conflict(peer, envelope, cost, outcome), Some("too-many-messages" | "peer-full")) {
-            self.drop_repeats((peer, key), &|other| *other == peer);
+            self.evict_repeats((peer, key), &|other| *other == peer);
         }
         if let Some(refusal) = self.conflict(peer, envelope, cost, outcome) {
             return refusal;
@@ -274,25 +276,26 @@ impl ReassemblyModel {
         let is_started = self.model_of(peer).is_some_and(|model| model.partial.contains_key(&key));
         let new_entries = usize::from(!is_started);
         if !self.has_room(cost, new_entries, &|_| true) {
-            self.drop_repeats((peer, key), &|_| true);
+            self.evict_repeats((peer, key), &|_| true);
         }
         let fits = self.has_room(cost, new_entries, &|_| true)
-            || (self.connected.contains(&peer) && self.make_room(cost, new_entries, actual));
+            || (self.connected.contains(&peer) && self.evict_departed_to_fit(cost, new_entries, actual));
         if !fits {
             return "reassembly-full";
         }
-        let mut model = self.take_peer(peer, actual);
+        let mut model = self.take_peer(peer);
+        self.evict_if_too_many_peers(actual);
         let expected = Self::store(&mut model, envelope);
         self.put_peer(peer, model);
         if expected == "complete" {
             let expires = Header::from_envelope(envelope).expires;
-            self.add_tombstone(peer, Tombstone { key, expires, is_admitted: false }, actual);
+            self.add_tombstone_and_evict(peer, Tombstone { key, expires, is_admitted: false }, actual);
         }
         expected
     }
 
     /// Evicts the repeats of the selected peers, except `spared`.
-    fn drop_repeats(&mut self, spared: (Did, MessageKey), is_selected: &dyn Fn(&Did) -> bool) {
+    fn evict_repeats(&mut self, spared: (Did, MessageKey), is_selected: &dyn Fn(&Did) -> bool) {
         for (peer, model) in self.peers.iter_mut().filter(|(peer, _)| is_selected(peer)) {
             model.partial.retain(|key, message| {
                 let is_dropped = message.is_repeat && (*peer, *key) != spared;
@@ -306,7 +309,7 @@ impl ReassemblyModel {
     }
 
     /// Evicts the departed peers that the engine has evicted for a chunk, and returns whether the chunk fits now.
-    fn make_room(&mut self, cost: usize, new_entries: usize, actual: &Reassembly) -> bool {
+    fn evict_departed_to_fit(&mut self, cost: usize, new_entries: usize, actual: &Reassembly) -> bool {
         let mut freed = Vec::new();
         for peer in Vec::from_iter(self.departed().map(|(peer, _)| *peer)) {
             if actual.pending_of(&peer) == 0 {
@@ -324,9 +327,14 @@ impl ReassemblyModel {
         fits
     }
 
-    /// Removes the entries of a peer that is about to get another, and makes room for that peer.
-    fn take_peer(&mut self, peer: Did, actual: &Reassembly) -> PeerModel {
+    /// Removes a peer's entries, to be changed and passed to `put_peer`.
+    fn take_peer(&mut self, peer: Did) -> PeerModel {
         let existing = self.peers.extract_if(.., |(other, _)| *other == peer).next();
+        existing.map(|(_, model)| model).unwrap_or_default()
+    }
+
+    /// Evicts a departed peer if there is no room for one more peer.
+    fn evict_if_too_many_peers(&mut self, actual: &Reassembly) {
         let is_kept = |peer| actual.pending_of(peer) + actual.tombstones_of(peer) > 0;
         if self.peers.len() >= MAX_PEERS
             && let Some(&(victim, _)) =
@@ -335,7 +343,6 @@ impl ReassemblyModel {
             self.evict(victim, actual);
             self.peers.retain(|(peer, _)| *peer != victim);
         }
-        existing.map(|(_, model)| model).unwrap_or_default()
     }
 
     fn put_peer(&mut self, peer: Did, model: PeerModel) {
@@ -345,8 +352,8 @@ impl ReassemblyModel {
         }
     }
 
-    /// Drops the tombstones that the engine has dropped of a departed peer, and returns whether there are any.
-    fn drop_departed_tombstones(&mut self, actual: &Reassembly) -> bool {
+    /// Evicts the tombstones that the engine has dropped of a departed peer, and returns whether there are any.
+    fn evict_departed_tombstones(&mut self, actual: &Reassembly) -> bool {
         let mut departed = self.peers.iter_mut().filter(|(peer, _)| !self.connected.contains(peer));
         let victim = departed.find(|(peer, model)| actual.tombstones_of(peer) < model.completed.len());
         let Some((peer, model)) = victim else { return false };

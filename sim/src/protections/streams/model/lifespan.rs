@@ -47,7 +47,7 @@ pub struct Lifespans {
 impl Lifespans {
     /// Records the node's wall clock at an admission.
     #[inline]
-    pub fn arrived(&mut self, node: NodeId, wall: WallMs) {
+    pub fn note_admission(&mut self, node: NodeId, wall: WallMs) {
         for highest in [self.highest_clock.at(node), self.highest_clock_since_boot.at(node)] {
             *highest = wall.max(*highest);
         }
@@ -161,7 +161,7 @@ mod tests {
         // Each pair is the clock at an admission, and whether the record may then be retired. Setting the
         // clock back to 1 ms cannot undo a retirement.
         for (wall, retired) in [(5_000, false), (5_001, true), (1, true)] {
-            lifespans.arrived(node, WallMs(wall));
+            lifespans.note_admission(node, WallMs(wall));
             assert_eq!(lifespans.may_be_retired(node, Some(known)), retired, "{wall}");
         }
         assert!(!lifespans.may_be_retired(node, None), "no event has named the record");

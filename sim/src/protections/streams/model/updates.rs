@@ -78,7 +78,7 @@ impl SharedModel {
             Event::World(World::Died { node, .. }) => _ = self.ready.remove(node),
             Event::Seen(Observed::Arrived { node, wall, transaction, .. }) => {
                 // Note the clock even for a link-local transaction, since any admission retires streams.
-                self.lifespans.arrived(*node, *wall);
+                self.lifespans.note_admission(*node, *wall);
                 self.slots.at(*node).saw_clock(*wall);
                 if self.link.is_none() {
                     // Remember the record's spent time before this transaction can extend it.
