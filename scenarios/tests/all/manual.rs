@@ -107,12 +107,12 @@ fn relative_links_resolve() {
 }
 
 #[test]
-fn the_readme_links_every_page() {
-    let root = Path::new(ROOT);
-    let readme = read(&root.join("README.md"));
-    for page in files_below(&root.join("docs"), &["md"]) {
-        let page = page.strip_prefix(root).expect("the page is in the repository").display();
-        assert!(readme.contains(&format!("]({page}")), "README.md does not link {page}");
+fn the_summary_lists_every_page() {
+    let docs = Path::new(ROOT).join("docs");
+    let summary = read(&docs.join("SUMMARY.md"));
+    for page in files_below(&docs, &["md"]).iter().filter(|page| !page.ends_with("SUMMARY.md")) {
+        let page = page.strip_prefix(&docs).expect("the page is in docs/").display();
+        assert!(summary.contains(&format!("]({page})")), "docs/SUMMARY.md does not list {page}");
     }
 }
 
