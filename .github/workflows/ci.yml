@@ -25,4 +25,8 @@ jobs:
           persist-credentials: false
       # The clone belongs to the runner's user.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      # Without micromamba, the script would compile the tools for the book.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - run: .ci/run
