@@ -62,7 +62,9 @@ impl SummaryWriter {
                 self.item("", &format!("({})", section.note));
             }
         } else {
-            self.text.push('\n');
+            if !self.text.ends_with("\n\n") {
+                self.text.push('\n');
+            }
             self.paragraph(section.title);
             self.table(section);
             if !section.note.is_empty() {

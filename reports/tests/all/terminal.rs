@@ -67,7 +67,7 @@ fn a_percentile_without_ten_samples_above_is_a_dash() {
 }
 
 #[test]
-fn a_pass_lists_only_the_limits_that_came_close() {
+fn a_missed_requirement_lists_the_limits_that_came_close_and_a_pass_lists_none() {
     let mut outcome = passing_outcome(7);
     for (id, most) in [("nearly-full", 75), ("roomy", 74)] {
         let shape = Shape::Limit { used: LimitUse { most, limit: 100 }, over_time: Vec::new() };
@@ -76,10 +76,16 @@ fn a_pass_lists_only_the_limits_that_came_close() {
     let text = run_summary(
         &sample_plan("a", 7),
         &outcome,
-        Exit::Passed,
+        Exit::Slow,
         TerminalOptions { verbose: false, ..OPTIONS },
     );
     assert!(text.contains("nearly-full") && !text.contains("roomy"), "{text}");
+    let brief = TerminalOptions { verbose: false, ..OPTIONS };
+    let text = run_summary(&sample_plan("a", 7), &outcome, Exit::Passed, brief);
+    assert!(
+        text.contains("messages") && !text.contains("nearly-full") && !text.contains("simulated"),
+        "{text}"
+    );
 }
 
 #[test]

@@ -44,7 +44,7 @@ fn rewritten_records_make_streams_unavailable_or_exhausted() {
 fn the_default_seed_fills_the_table_that_its_scenario_is_named_after() {
     for (scenario, refusal) in [("registry-flood", "refused full"), ("wait-table-full", "refused waits-full")]
     {
-        let text = single_spaced(&stdout(&groundhog(&["run", scenario])));
+        let text = single_spaced(&stdout(&groundhog(&["run", scenario, "-v"])));
         assert!(text.contains(refusal), "{text}");
     }
 }

@@ -123,14 +123,14 @@ fn a_lease_of_length_l_costs_one_write_per_l_sequences() {
 
 #[test]
 fn the_summary_names_a_guards_store() {
-    let printed = terminal_text("run steady-guard", "guard.store=journal traffic.duration_ms=200");
+    let printed = terminal_text("run steady-guard -v", "guard.store=journal traffic.duration_ms=200");
     assert!(printed.contains("guard.store journal (production files)"), "{printed}");
 }
 
 #[test]
 fn a_full_guard_refuses_new_peers_and_the_summary_reports_it() {
     // There is room for 15 of the 20 senders, so a quarter of the messages is refused.
-    let printed = terminal_text("run steady-guard", "guard.max_peers=15 traffic.duration_ms=1000");
+    let printed = terminal_text("run steady-guard -v", "guard.max_peers=15 traffic.duration_ms=1000");
     for expected in [
         "PASSED",
         "100/s offered, 75/s delivered",
@@ -177,7 +177,7 @@ fn senders_beyond_the_connection_slots_use_relays_and_each_stream_has_two_files(
 
 #[test]
 fn a_custody_stall_is_in_the_summary_and_mail_has_latency() {
-    let printed = terminal_text("run custody-stall", "");
+    let printed = terminal_text("run custody-stall -v", "");
     let (lead, rest) = printed.split_once(" simulated ").expect("a summary");
     assert!(lead.contains("about 64 untaken mails"), "{printed}");
     assert!(rest.contains("custody was full for up to 7.01 days"), "{printed}");
@@ -187,7 +187,7 @@ fn a_custody_stall_is_in_the_summary_and_mail_has_latency() {
 #[test]
 fn a_limit_that_varies_between_seeds_is_reported_as_a_range() {
     let printed = terminal_text(
-        "run steady-receipts --seeds 12",
+        "run steady-receipts --seeds 12 -v",
         "traffic.rate_per_s=0.01 receipts.waits={min=1,max=3}",
     );
     assert!(printed.contains("receipts.waits 1 to 3 (production 256)"), "{printed}");

@@ -161,6 +161,8 @@ pub struct OtherResults {
     run_time_before_resume: Duration,
     /// The output folders of failing seeds. Keeping them here keeps them locked against other commands.
     locked_folders: BTreeMap<PathBuf, RunFolder>,
+    /// Those of them that got a plan before all seeds had finished.
+    interim_folders: BTreeSet<PathBuf>,
     /// The HTML report of each failing run, by target and seed.
     report_paths: BTreeMap<(usize, u64), PathBuf>,
     /// The subjects of the failures that were printed when they were found.

@@ -81,9 +81,32 @@ impl Results<'_> {
                 && !folder.join(PLAN).exists()
             {
                 let _ = write_files(&folder, &[(PLAN.to_owned(), plan.to_json())]);
+                self.other_results().interim_folders.insert(folder);
             }
         }
         let _ = self.write(State::Running);
+    }
+
+    /// Removes the plan of each run that showed a cause only until an earlier seed had finished. Which runs those
+    /// are depends on timing.
+    fn remove_displaced_plans(&self) {
+        let interim_folders = std::mem::take(&mut self.other_results().interim_folders);
+        if interim_folders.is_empty() {
+            return;
+        }
+        let current =
+            Vec::from_iter(self.causes().iter().filter_map(|cause| self.folder(&self.plan(cause)).ok()));
+        let mut other_results = self.other_results();
+        for folder in interim_folders {
+            // The other file is the marker. Any further one has been written for another purpose.
+            let has_only_plan = std::fs::read_dir(&folder).is_ok_and(|files| files.count() == 2);
+            if has_only_plan
+                && !current.contains(&folder)
+                && other_results.locked_folders.remove(&folder).is_some()
+            {
+                let _ = std::fs::remove_dir_all(folder);
+            }
+        }
     }
 
     /// Whether enough time has passed since `last_write` to report more failing seeds, or to save the state
@@ -138,6 +161,9 @@ impl Results<'_> {
     pub fn finish(&self, stopped: Option<&Reason>) -> Exit {
         let state = stopped.map_or(State::Done, State::Stopped);
         self.withdraw_unmatched();
+        if stopped.is_none() {
+            self.remove_displaced_plans();
+        }
         let mut write_errors = std::mem::take(&mut self.other_results().write_errors);
         // A command with a single run writes the report of that run. Any other writes a report of all runs.
         let single_run = self.tally().single_run.take();

@@ -19,7 +19,7 @@ impl Run {
         );
         std::fs::write(folder.path().join("case.toml"), format!("{keys}\nscript = [{{ {script} }}]"))
             .unwrap();
-        let output = groundhog_in(folder.path(), &["run", "case.toml", "--out", "out"]);
+        let output = groundhog_in(folder.path(), &["run", "case.toml", "--out", "out", "-v"]);
         assert_exit(&output, exit::SUCCESS, "PASSED");
         Self { folder, printed: single_spaced(&stdout(&output)) }
     }

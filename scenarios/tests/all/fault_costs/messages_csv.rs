@@ -92,7 +92,7 @@ fn the_results_of_every_quick_scenario_follow_from_its_messages() {
     for scenario in quick_scenarios() {
         println!("{scenario}");
         let folder = tempfile::tempdir().unwrap();
-        let output = groundhog_in(folder.path(), &["run", &scenario, "--seed", "1", "--out", "out"]);
+        let output = groundhog_in(folder.path(), &["run", &scenario, "--seed", "1", "--out", "out", "-v"]);
         let read = |name| std::fs::read_to_string(folder.path().join("out").join(name)).unwrap();
         let summary = serde_json::from_str(&read("summary.json")).unwrap();
         let csv = read("messages.csv");

@@ -93,8 +93,8 @@ fn a_message_stays_in_the_backlog_until_its_last_try() {
     let send = "do = 'send', at_us = '2s', node = 1, to = 0, count = 5, every_us = '50ms'";
     let partition = "do = 'partition', at_us = '1s', from = 0, to = 1, lasts_us = '3s'";
     let scenario = Scripted::new(RECEIPTS, &[partition, send]);
-    scenario.assert("run test.toml", exit::SUCCESS, "backlog up to 5 messages, 0 at the end");
-    let lasting = "run test.toml --set script.0.lasts_us=60s --out out";
+    scenario.assert("run test.toml -v", exit::SUCCESS, "backlog up to 5 messages, 0 at the end");
+    let lasting = "run test.toml --set script.0.lasts_us=60s --out out -v";
     scenario.assert(lasting, exit::INCOMPLETE, "backlog up to 5 messages, 0 at the end");
     let line = "replay out/plan.json --message 0#0";
     scenario.assert(line, exit::INCOMPLETE, "was lost to partition and was given up after 27.");

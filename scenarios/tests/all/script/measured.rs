@@ -14,7 +14,7 @@ impl Scripted {
             self.assert(&format!("run test.toml --require {requirement}"), exit::METRIC_MISSED, "");
         }
         self.assert(
-            &format!("run test.toml --out met --require {}", met.join(" --require ")),
+            &format!("run test.toml -v --out met --require {}", met.join(" --require ")),
             exit::SUCCESS,
             "",
         )

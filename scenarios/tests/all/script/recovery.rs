@@ -144,7 +144,7 @@ fn a_custody_stall() {
     let expected_s = served_at_s(&with_mails(9)) - 2.0;
     let single = with_mails(1);
     assert_metric_is(&single, "effect-of-lost-mail.recovery", expected_s);
-    single.assert("run test.toml", exit::SUCCESS, "custody was full for up to 7.");
+    single.assert("run test.toml -v", exit::SUCCESS, "custody was full for up to 7.");
     single.assert(
         "run test.toml --require custody-stalls.longest<1d",
         exit::METRIC_MISSED,
@@ -161,7 +161,7 @@ fn a_stall_counts_from_the_mail_that_fills_custody_and_its_idle_time_is_skipped(
     let keys = "config.custody_entries = 2\ntime.settle_ms = '8d'";
     let scenario = Scripted::new(keys, &[&LOST_MAIL[..], &late_mail].concat());
     // A pass in each second would take five million polls.
-    let line = "run test.toml --max-polls 50000 --require effect-of-lost-mail.delayed==1";
+    let line = "run test.toml -v --max-polls 50000 --require effect-of-lost-mail.delayed==1";
     scenario.assert(line, exit::SUCCESS, "custody was full for up to 7.01 days");
 }
 

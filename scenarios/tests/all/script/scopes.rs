@@ -198,7 +198,7 @@ fn waiting_messages_stay_in_the_backlog_of_the_trace() {
     let never_taken = "do = 'mail-taking', at_us = '10ms', node = 2";
     let crash = "do = 'process-crash', at_us = '145ms', node = 2, down_us = '200ms'";
     let scenario = Scripted::new("", &[SEND, never_taken, crash]);
-    scenario.assert("run test.toml --out out --require waiting==5", exit::SUCCESS, "5 at the end");
+    scenario.assert("run test.toml --out out --require waiting==5 -v", exit::SUCCESS, "5 at the end");
     let trace: Value = serde_json::from_str(&scenario.read("out/trace.json")).unwrap();
     let last = trace["traceEvents"].as_array().unwrap().iter().rfind(|event| event["name"] == "backlog");
     assert_eq!(last.unwrap()["args"]["messages"], 5);
