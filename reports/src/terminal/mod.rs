@@ -110,13 +110,8 @@ fn campaign_summary(
     if let Some(excused) = overview::excused_across_scenarios(report.scenarios) {
         writer.item("excused", &excused);
     }
-    let adjusted =
-        report.scenarios.iter().filter(|scenario| !scenario.totals.adjustments().is_empty()).count();
-    if adjusted > 0 && !shows_metrics {
-        writer.paragraph(&format!(
-            "Settings were adjusted in {}; -v lists them.",
-            counted(adjusted as u64, "scenario")
-        ));
+    if !shows_metrics {
+        writer.count_adjusted_scenarios(report);
     }
     if let Some(warning) = report.describe_hardly_tested() {
         writer.paragraph(&warning);

@@ -39,6 +39,7 @@ pub fn terminal_nightly_with_known(
             writer.verdict_row(&indented_name, scenario.exit(), &describe_scenario_seeds(totals));
         }
     }
+    writer.count_adjusted_scenarios(report);
     if let Some(warning) = report.describe_hardly_tested() {
         writer.paragraph(&warning);
     }

@@ -3,7 +3,7 @@
 
 use super::{MIN_WIDTH, TerminalOptions};
 use crate::failure::Exit;
-use crate::format::count;
+use crate::format::{count, counted};
 use crate::report::Report;
 use crate::sections::{Section, counts_with_shares};
 use crate::text::{LABEL_WIDTH, labelled, one_line, table, wrapped};
@@ -109,6 +109,17 @@ impl SummaryWriter {
                 part.verdict,
                 &format!("{} of {}", count(part.passed), count(part.of)),
             );
+        }
+    }
+
+    /// For a summary that does not list the adjustments.
+    pub fn count_adjusted_scenarios(&mut self, report: &Report<'_>) {
+        let adjusted = report.scenarios.iter().filter(|scenario| !scenario.totals.adjustments().is_empty());
+        if let scenarios @ 1.. = adjusted.count() as u64 {
+            self.paragraph(&format!(
+                "Settings were adjusted in {}; -v lists them.",
+                counted(scenarios, "scenario")
+            ));
         }
     }
 

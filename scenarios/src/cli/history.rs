@@ -88,11 +88,19 @@ fn describe_failures(runs: &[NightlyRun], known: &[KnownPeriod<'_>], name: &str)
         return Ok(descriptions.join("\n"));
     }
     // Nothing failed under this name. That is an answer for a known invariant, and an error otherwise.
+    let others = match Vec::from_iter(failure_names(runs)).join(", ") {
+        names if names.is_empty() => names,
+        names => format!(" The recorded failures are: {}.", groundhog_reports::one_line(&names)),
+    };
     if crate::support::arguments::parse_invariant(name).is_err() {
-        return Err(format!("the history has no scenario or failure named `{name}`").into());
+        return Err(format!("the history has no scenario or failure named `{name}`.{others}").into());
     }
     let run_count = counted(runs.len() as u64, "nightly run");
-    Ok(format!("No violation of {name} in {run_count}. Some runs may not have checked it.\n"))
+    let answer = format!(
+        "No violation of {name} is recorded in {run_count}. Some runs may not have checked it, and a failure that \
+         violates several invariants has the name of only one.{others}"
+    );
+    Ok(text::wrapped(&answer, text::width(), 0) + "\n")
 }
 
 fn labelled_line(label: &str, value: &str) -> String {

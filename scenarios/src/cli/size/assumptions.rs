@@ -162,7 +162,7 @@ fn describe_log(scenario: &Scenario, log: &Log) -> Vec<String> {
     let plays = played_ms.unsigned_abs() * 1_000 / log.length_us;
     if plays > 1 {
         sentences.push(format!(
-            "The traffic goes on like this: the log is repeated to {plays} plays, so that the tables settle."
+            "The traffic goes on like this: the log is played {plays} times, so that the tables settle."
         ));
     }
     let remembers_senders =

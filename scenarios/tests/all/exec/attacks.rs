@@ -139,10 +139,12 @@ fn a_program_that_does_not_number_packets_is_not_reported_to_withhold_them() {
 fn the_printed_settings_find_a_bug_at_the_wrap_of_numbers() {
     let project = Project::new().with_file("wraps.py", include_str!("wraps.py"));
     let exec = |options: &str, modes: &str| {
-        format!("{IN_MEMORY} --seed 0 --set load.bursts=2 {options} -- python3 wraps.py {modes}")
+        format!("{IN_MEMORY} --seeds 1 --set load.bursts=2 {options} -- python3 wraps.py {modes}")
     };
     project.assert_run(&exec("", "forgets-late undeclared"), exit::SUCCESS, r#"declare "numbers_wrap":true"#);
-    let summary = stdout_json(&project.run(&exec("--json", "")));
+    project.assert_run(&exec("", "without-bits"), exit::INCOMPLETE, "numbers_wrap needs number_bits");
+    let unordered = "--json --set links.ordered_per_mille=0 --set links.jitter_us=50ms";
+    let summary = stdout_json(&project.run(&exec(unordered, "")));
     let topics = summary["scenarios"][0]["not_tested"].as_array().unwrap();
     let remedy =
         |id: &str| topics.iter().find(|topic| topic["id"] == id).expect(id)["remedy"].as_str().unwrap();

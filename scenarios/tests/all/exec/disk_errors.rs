@@ -54,11 +54,11 @@ fn a_retry_is_a_duplicate_only_if_the_failed_write_can_have_landed() {
 fn experiments_judge_a_lost_retry_whatever_the_files_and_reasons() {
     const UNJUDGED: &str = "the loss of 1 message whose retry was refused after a fault";
     let scenario = "format = 1\nname = 'one'\nnodes = 2\nload = { bursts = 0, after_quiesce_bursts = 0, replays = 0 }\n\
-        script = [{ at_us = '10ms', do = 'send', node = 0, to = 1 },\n\
-        { at_us = '5ms', do = 'FAULT', node = 1, count = 1, lasts_us = '20ms' }]";
+        script = [{ at_us = '20ms', do = 'send', node = 0, to = 1, count = 2, every_us = '20ms' },\n\
+        { at_us = '35ms', do = 'FAULT', node = 1, count = 1, lasts_us = '20ms' }]";
     for (fault, mode, options, code, text) in [
         ("no-space", "keeps-id", "", exit::FAILED, "it accepts the retry if restarted"),
-        ("no-space", "forgets-id", "", exit::SUCCESS, "1 delivered"),
+        ("no-space", "forgets-id", "", exit::SUCCESS, "2 delivered"),
         ("no-space", "pauses", "", exit::SUCCESS, "1 not delivered"),
         ("no-space", "stops-half", "", exit::SUCCESS, UNJUDGED),
         // The write has landed.

@@ -110,7 +110,7 @@ fn a_spare_job_hides_no_loss_and_the_cause_follows_the_id_of_the_job() {
 fn only_some_seeds_watch_a_worker_for_hours() {
     let project = project(SQLITE);
     for (seed, is_long) in [(1, true), (2, false)] {
-        let run = exec(&format!("--seed {seed}"), "sqlite atomic finishes-last 1 9999");
+        let run = exec(&format!("--seed {seed} -v"), "sqlite atomic finishes-last 1 9999");
         let text = single_spaced(&project.assert_run(&run, exit::SUCCESS, "PASSED"));
         assert_eq!(text.contains("simulated 7,"), is_long, "{text}");
     }

@@ -1,4 +1,4 @@
-"""A window of 64 over 16-bit numbers that wrap. Usage: wraps.py [forgets-late] [undeclared]
+"""A window of 64 over 16-bit numbers that wrap. Usage: wraps.py [forgets-late] [undeclared] [without-bits]
 
 With `forgets-late`, it does not mark a late packet from before the wrap.
 """
@@ -24,6 +24,7 @@ def is_new(sender: int, number: int) -> bool:
 
 
 sys.stdin.readline()
-print(json.dumps({"ready": True, "number_bits": 16, "numbers_wrap": "undeclared" not in sys.argv}), flush=True)
+bits = None if "without-bits" in sys.argv else 16
+print(json.dumps({"ready": True, "number_bits": bits, "numbers_wrap": "undeclared" not in sys.argv}), flush=True)
 for packet in map(json.loads, sys.stdin):
     print(json.dumps({"verdict": "accept" if is_new(packet["from"], packet["number"]) else "refuse"}), flush=True)

@@ -39,3 +39,10 @@ fn a_buffer_without_a_bandwidth_is_reported() {
     let scenario = Scripted::new("links.send_buffer_bytes = 1", &[CONTROL]);
     scenario.assert("run test.toml", exit::SUCCESS, "set links.bandwidth_bytes_per_s");
 }
+
+#[test]
+fn a_search_from_zero_leaves_out_the_unlimited_buffer() {
+    let line = "size test.toml --vary links.send_buffer_bytes=0..60000 --require max{class=control}<40ms --precision 25";
+    let text = Scripted::new(&link(1), &[BULK, CONTROL]).assert(line, exit::SUCCESS, "0 means no limit");
+    assert!(text.starts_with("The highest links.send_buffer_bytes"), "{text}");
+}

@@ -142,6 +142,9 @@ impl ProgramNode {
         if !declarations.ready {
             return Err(Stop::NotReady);
         }
+        if declarations.numbers_wrap && !declarations.can_reach_wrap() {
+            return Err("the declaration numbers_wrap needs number_bits below 53".to_owned().into());
+        }
         let reasons: Vec<_> = declarations.expected_refusals.iter().flatten().cloned().map(intern).collect();
         let mut abilities = Abilities::new().expected_refusals(&reasons);
         if declarations.authenticates {
@@ -152,7 +155,7 @@ impl ProgramNode {
         }
         // The gaps span the whole range, after which the first numbers of a counter that wraps are new again.
         if let Some(NumberBits(bits)) = declarations.number_bits
-            && !declarations.crosses_wrap()
+            && !declarations.numbers_wrap
         {
             abilities = abilities.number_bits(bits);
         }
@@ -176,7 +179,7 @@ impl ProgramNode {
         self.peer.declare_abilities(abilities);
         // A program that numbers its own packets can be asked to skip numbers, but a crash right after a skip
         // is not tested.
-        if declarations.sends && declarations.number_bits.is_some() && !declarations.crosses_wrap() {
+        if declarations.sends && declarations.number_bits.is_some() && !declarations.numbers_wrap {
             self.peer.observe(&TopicReport::Unavailable(Topic::CrashAfterSkip));
         }
         for report in ExternalProgram::http().into_iter().flat_map(topic_reports) {

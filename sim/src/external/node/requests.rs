@@ -206,7 +206,7 @@ impl ProgramNode {
         let outgoing = self.prepare_to_send(message);
         let max_number = self.declarations.max_number();
         let next = |numbering: &mut Numbering| numbering.next(message.skip_to(), max_number);
-        let number = if self.declarations.crosses_wrap() {
+        let number = if self.declarations.numbers_wrap {
             let below_max = self.peer.random(WRAP_PURPOSE) % MAX_PACKETS_BEFORE_WRAP;
             self.boot.with_session(|session| session.numbering.next_wrapping(below_max, max_number))
         } else if ExternalProgram::http().is_some_and(RequestFile::needs_shared_numbers) {
@@ -271,8 +271,7 @@ impl ProgramNode {
     fn count_wrap(&mut self, sender: NodeId, number: u64) {
         let half_range = self.declarations.max_number() / 2;
         let previous = self.latest_numbers.insert(sender, number);
-        if self.declarations.crosses_wrap() && previous.is_some_and(|previous| number > previous + half_range)
-        {
+        if self.declarations.numbers_wrap && previous.is_some_and(|previous| number > previous + half_range) {
             self.peer.observe(&TopicReport::Tried(Topic::NumberWrap));
         }
     }

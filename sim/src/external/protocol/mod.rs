@@ -161,10 +161,6 @@ impl Opened {
     pub fn can_reach_wrap(&self) -> bool {
         self.max_number() < NUMBER_LIMIT - 1
     }
-
-    pub fn crosses_wrap(&self) -> bool {
-        self.numbers_wrap && self.can_reach_wrap()
-    }
 }
 
 impl Answer for Opened {

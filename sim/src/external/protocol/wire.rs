@@ -68,8 +68,7 @@ impl Wire {
         if self.forged {
             // A forgery must still fit the width that the receiver has declared.
             let max = receiver.max_number();
-            self.number =
-                if receiver.crosses_wrap() { self.number % (max + 1) } else { self.number.min(max) };
+            self.number = if receiver.numbers_wrap { self.number % (max + 1) } else { self.number.min(max) };
         }
         // A program that does not authenticate packets gets the field `authentic` only on a forgery.
         let reports_authenticity = receiver.authenticates || self.forged;

@@ -75,7 +75,7 @@ impl Study<'_> {
             }
         }
         let trade = format!(
-            "The recommended burst holds only batches as long as the log's, and a higher {} carries any length. But a \
+            "A longer batch than the log's would exceed the recommended burst, but not a higher {}. A \
              flood can then keep up that rate too.",
             paths.join(" and ")
         );

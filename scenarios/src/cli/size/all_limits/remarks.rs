@@ -97,7 +97,7 @@ impl Study<'_> {
                     "must also hold all floors and shares at once, or a flood could lock out honest senders."
                 }
                 Usage::Argument(_) => {
-                    "is no key, but an argument. It also has room for a burst and the deferred queue."
+                    "is an argument, not a key. Its recommended value also holds a full burst and the deferred queue."
                 }
                 Usage::Derived => "must exceed guard.max_age_ms + guard.max_skew_ms.",
                 Usage::Evicts => {

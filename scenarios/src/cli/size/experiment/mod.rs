@@ -79,7 +79,7 @@ impl<'a> Experiment<'a> {
         check_seed_range(arguments.from, sampling.max_seeds())?;
 
         let mut narrowed = None;
-        let (varied, values) = match read_values(name, arguments, &vary, &question.by) {
+        let (varied, mut values) = match read_values(name, arguments, &vary, &question.by) {
             Err(error) if vary.is_range => {
                 let part = range::runnable_part(name, arguments, &vary, &by_combinations(&question.by));
                 let (varied, part) = part.ok_or(error)?;
@@ -89,6 +89,11 @@ impl<'a> Experiment<'a> {
             }
             result => result?,
         };
+        if let Values::Range { low, high } = &mut values
+            && let Some(part) = range::without_unlimited(varied, [*low, *high])
+        {
+            *low = narrowed.insert(part).ends[0];
+        }
         let refusal_bound = refusal_bound(name, arguments, &vary, &question.by)?;
         let lifts_refusal_bound = refusal_bound.is_some();
         let mut requirements = question.require;

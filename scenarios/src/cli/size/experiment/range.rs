@@ -16,6 +16,23 @@ pub struct NarrowedRange {
     pub reason: String,
 }
 
+/// The keys whose 0 is not their smallest value, but lifts their limit.
+const UNLIMITED_AT_ZERO: [&str; 7] = [
+    "config.quota_messages_per_s",
+    "links.bandwidth_bytes_per_s",
+    "links.send_buffer_bytes",
+    "machines.disk_capacity_bytes",
+    "machines.flush_depth",
+    "machines.queue_depth",
+    "peers.mailbox_messages",
+];
+
+/// Leaves out a 0 that stands for no limit, because a search expects its values to be in order.
+pub fn without_unlimited(varied: VariedKey, [low, high]: [i64; 2]) -> Option<NarrowedRange> {
+    let starts_unlimited = low == 0 && high > 1 && UNLIMITED_AT_ZERO.contains(&varied.path());
+    starts_unlimited.then(|| NarrowedRange { ends: [1, high], reason: "0 means no limit".to_owned() })
+}
+
 /// The part of a range that runs with each of the `combinations` of `--by`. `None` if there is none, or if an end is
 /// not a number.
 pub fn runnable_part(
