@@ -31,6 +31,7 @@ pub use crate::world::nondeterminism::Nondeterminism;
 pub use crate::world::options::{POLL_BUDGET, RunOptions};
 use crate::world::panics::{THREAD_NAME, install_panic_hook, last_panic};
 use crate::world::probe::{Probe, Probed};
+#[cfg(feature = "external")]
 use crate::world::run_state::Part;
 use crate::world::{Shared, World};
 use groundhog_engine::identity::tally::{TALLY, Tally};
@@ -120,6 +121,7 @@ pub fn run_within(plan: &Plan, options: RunOptions, tolerance: Tolerance) -> Res
 
 /// A check of a protection that needs further runs, and so must wait for the end of this one. The protection leaves it
 /// in the run's [`Part`]. It gets the flag that stops a run, and returns the explanation of a violation that it adds.
+#[cfg(feature = "external")]
 pub(crate) type LaterCheck =
     Box<dyn FnOnce(&Plan, &Arc<AtomicBool>, &mut Outcome) -> Option<Explanation> + Send>;
 
@@ -133,6 +135,7 @@ struct FinishedRun {
     moments: Moments,
     unseen_recoveries: Vec<UnseenRecovery>,
     excused: Excused,
+    #[cfg(feature = "external")]
     later_check: Option<LaterCheck>,
     /// For a repeat of this run.
     saboteur: Option<Saboteur>,
@@ -241,6 +244,7 @@ fn run_with(plan: &Plan, options: RunOptions, inquiry: Inquiry, logs: Logs) -> R
     let mut probe_options = repeat_options(&options, LASTING);
     let mut first = run_on_thread(Arc::clone(&plan), options, inquiry, logs)?;
     test_excuses(&plan, &liveness_options, &mut first)?;
+    #[cfg(feature = "external")]
     if let Some(check) = first.later_check.take() {
         first.explanations.extend(check(&plan, &liveness_options.stop, &mut first.outcome));
     }
@@ -383,6 +387,7 @@ async fn drive_to_outcome(
             moments,
             unseen_recoveries,
             excused: std::mem::take(&mut world.liveness.excused),
+            #[cfg(feature = "external")]
             later_check: Part::of(world).with(Option::take),
             saboteur: world.sample_saboteur(),
             outcome,
