@@ -8,7 +8,7 @@ use crate::support::clock::Instant;
 use crate::support::simulate::{RunSettings, simulate_unchecked};
 use crate::support::targets::reordered;
 use groundhog_reports::{count, counted};
-use groundhog_sim::metrics::{EFFECT_PREFIX, REFUSED_MESSAGES};
+use groundhog_sim::metrics::{EFFECT_PREFIX, MAIL_TAKING, REFUSED_MESSAGES};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use std::cmp::Reverse;
@@ -58,6 +58,8 @@ pub struct Shortfall {
 pub struct Delivery {
     pub offered: u64,
     pub delivered: u64,
+    /// The mail that was still waiting for its application at the end.
+    untaken: u64,
     /// The undelivered messages by the reason of their refusal or loss, and by the kind of fault that cost them.
     reasons: BTreeMap<String, u64>,
     faults: BTreeMap<String, u64>,
@@ -81,6 +83,7 @@ impl Delivery {
         let effect_prefix = format!("figure {EFFECT_PREFIX}");
         let mut reasons = BTreeMap::new();
         let mut faults = BTreeMap::new();
+        let mut untaken = 0;
         for (key, value) in values {
             if let Some(reason) = key.strip_prefix("lost by ").or(key.strip_prefix(&refusal_prefix)) {
                 *reasons.entry(reason.to_owned()).or_default() += number(key)?;
@@ -90,18 +93,25 @@ impl Delivery {
             {
                 let cell = format!("{effect_prefix}{kind} table rows 0 {column}");
                 *faults.entry(kind.to_owned()).or_default() += number(&cell)?;
+                if kind == MAIL_TAKING && value == "waiting" {
+                    untaken = number(&cell)?;
+                }
             }
         }
         reasons.retain(|reason, _| !REFUSAL_CAUSES.contains(&reason.as_str()));
         let offered = number("messages intended")?;
-        Some(Self { offered, delivered: number("messages dispatched")?, reasons, faults })
+        Some(Self { offered, delivered: number("messages dispatched")?, untaken, reasons, faults })
     }
 
     /// A build that is offered fewer messages, as in a closed loop, delivers fewer without losing any. So the
     /// difference must show in the undelivered messages too.
+    ///
+    /// Mail that waits for its application is not lost. A build that has saved more of it may have spent the
+    /// origin's quota on that, so the difference must exceed that surplus.
     fn is_clearly_below(&self, other: &Self) -> bool {
         let undelivered = |run: &Self| run.offered.saturating_sub(run.delivered);
-        let difference = MIN_MESSAGES.max((self.offered * MIN_PERCENT).div_ceil(100));
+        let surplus = self.untaken.saturating_sub(other.untaken);
+        let difference = surplus + MIN_MESSAGES.max((self.offered * MIN_PERCENT).div_ceil(100));
         self.delivered + difference <= other.delivered && undelivered(other) + difference <= undelivered(self)
     }
 }
@@ -191,7 +201,8 @@ mod tests {
     use super::*;
 
     fn runs(offered: u64, delivered: &[u64]) -> Vec<Delivery> {
-        let run = |&delivered| Delivery { offered, delivered, reasons: [].into(), faults: [].into() };
+        let run =
+            |&delivered| Delivery { offered, delivered, untaken: 0, reasons: [].into(), faults: [].into() };
         delivered.iter().map(run).collect()
     }
 
@@ -201,5 +212,13 @@ mod tests {
         assert!(!are_all_below(&runs(100, &[50, 88]), &runs(100, &[90, 100])));
         assert!(!are_all_below(&runs(1_000, &[981]), &runs(1_000, &[1_000])));
         assert!(!are_all_below(&runs(50, &[50]), &runs(100, &[100])), "nothing is lost");
+    }
+
+    #[test]
+    fn untaken_mail_excuses_only_as_many_losses_as_a_build_has_more_of_it() {
+        let run = |delivered, untaken| Delivery { untaken, ..runs(77, &[delivered]).remove(0) };
+        assert!(!run(52, 14).is_clearly_below(&run(60, 4)));
+        assert!(run(47, 14).is_clearly_below(&run(60, 4)));
+        assert!(run(52, 14).is_clearly_below(&run(60, 14)));
     }
 }
