@@ -53,6 +53,25 @@ fn a_plan_that_is_not_clearly_worse_is_only_counted() {
 }
 
 #[test]
+fn a_loss_of_mail_counts_unless_it_needs_one_exact_interval_between_passes() {
+    let scenario = "format = 1\nname = 'small'\nnodes = 3\ncrypto = 'keyed-hash'\n\
+        mail = { lifetime_ms = '1h', drain_every_ms = 500, carrier_bytes = 2000 }\n\
+        script = [{ at_us = '10ms', do = 'process-crash', node = 1, down_us = '1s' },\n\
+        { at_us = '500ms', do = 'send', node = 0, to = 1, count = 8 }]";
+    let more_room = r#"s/"carrier_bytes":2000/"carrier_bytes":99999/"#;
+    let at_one_interval = format!(r#"/"drain_every_us":500000/{more_room}"#);
+    for (edit, code, counts) in
+        [(more_room, exit::METRIC_MISSED, "1 worse"), (&at_one_interval, exit::SUCCESS, "compared 1 plan")]
+    {
+        let folder = tempfile::tempdir().unwrap();
+        set_up(folder.path(), edit);
+        std::fs::write(folder.path().join("small.toml"), scenario).unwrap();
+        let text = single_spaced(&assert_exit(&nightly(folder.path(), "small.toml --seeds 1"), code, ""));
+        assert!(text.contains(counts), "{text}");
+    }
+}
+
+#[test]
 #[ignore = "exhaustive: runs for half a minute"]
 fn exhaustive_a_night_with_a_time_limit_compares_seeds_and_scripts() {
     let folder = tempfile::tempdir().unwrap();

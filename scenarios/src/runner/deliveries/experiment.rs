@@ -11,6 +11,7 @@ use groundhog_reports::{count, counted};
 use groundhog_sim::metrics::{EFFECT_PREFIX, MAIL_TAKING, REFUSED_MESSAGES};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
+use serde_json::Value;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -23,6 +24,9 @@ pub const ORDERS: u64 = 8;
 /// A clear difference has at least this many messages, and this share of those that were offered.
 pub const MIN_MESSAGES: u64 = 3;
 const MIN_PERCENT: u64 = 2;
+
+/// The number of other intervals between passes over mail with which a worse plan is tried.
+const OTHER_INTERVALS: u64 = 4;
 
 /// The columns of a fault's effect that count undelivered messages.
 const UNDELIVERED_COLUMNS: [&str; 4] = ["refused", "lost", "unsent", "waiting"];
@@ -155,6 +159,50 @@ fn are_all_below(lower: &[Delivery], higher: &[Delivery]) -> bool {
     lower.iter().all(|low| higher.iter().all(|high| low.is_clearly_below(high)))
 }
 
+/// The results of `plan` in this build, unless that is `known`, and in the older one. An error ends the comparison.
+fn run_both(
+    older: &OlderBuild,
+    plan: &Plan,
+    known: Option<&Outcome>,
+    events: u64,
+    run_settings: &RunSettings,
+) -> Result<[Delivery; 2], Box<Comparison>> {
+    let here = match known {
+        Some(outcome) => Delivery::of(outcome),
+        None => match simulate_unchecked(plan, run_settings) {
+            Ok((outcome, ..)) if outcome.cut.is_none() => Delivery::of(&outcome),
+            _ => return Err(Comparison::Unfinished.into()),
+        },
+    };
+    match older.passing_values(plan, events, run_settings).map(|values| Delivery::read(&values)) {
+        Ok(Some(there)) => Ok([here, there]),
+        _ if run_settings.stop.load(Ordering::Relaxed) => Err(Comparison::Unfinished.into()),
+        Ok(None) => Err(Comparison::Unanswered("does not count its messages".to_owned()).into()),
+        Err(why) => Err(Comparison::Unanswered(why).into()),
+    }
+}
+
+/// Whether a shortfall is gone for most slightly longer intervals between passes over mail. A pass that takes longer
+/// delays all later ones, which can then meet a message by chance, whatever the order of the tasks.
+fn is_due_to_timing(
+    older: &OlderBuild,
+    plan: &Plan,
+    events: u64,
+    run_settings: &RunSettings,
+) -> Result<bool, Box<Comparison>> {
+    let config: Value = plan.config.read().expect("any entry is JSON");
+    let Some(interval_us) = config["mail"]["drain_every_us"].as_u64() else { return Ok(false) };
+    let mut shortfalls = 0;
+    for percent in 1..=OTHER_INTERVALS {
+        let longer_us = interval_us + interval_us * percent / 100;
+        let mut variant = plan.clone();
+        variant.config.change(|config: &mut Value| config["mail"]["drain_every_us"] = longer_us.into());
+        let [here, there] = run_both(older, &variant, None, events, run_settings)?;
+        shortfalls += u64::from(here.is_clearly_below(&there));
+    }
+    Ok(shortfalls < OTHER_INTERVALS / 2)
+}
+
 /// `outcome` is the result of `plan` in this build. Most plans need only one run in the older build.
 pub fn compare(older: &OlderBuild, plan: &Plan, outcome: &Outcome, run_settings: &RunSettings) -> Comparison {
     let began = Instant::now();
@@ -165,29 +213,24 @@ pub fn compare(older: &OlderBuild, plan: &Plan, outcome: &Outcome, run_settings:
     let mut there = Vec::new();
     for order in 0..ORDERS {
         let variant = reordered(plan.clone(), order);
-        here.push(if order == 0 && adapted.is_none() {
-            Delivery::of(outcome)
-        } else {
-            match simulate_unchecked(&variant, run_settings) {
-                Ok((outcome, ..)) if outcome.cut.is_none() => Delivery::of(&outcome),
-                _ => return Comparison::Unfinished,
+        let known = (order == 0 && adapted.is_none()).then_some(outcome);
+        match run_both(older, &variant, known, outcome.events, run_settings) {
+            Ok([own, other]) => {
+                here.push(own);
+                there.push(other);
             }
-        });
-        match older
-            .passing_values(&variant, outcome.events, run_settings)
-            .map(|values| Delivery::read(&values))
-        {
-            Ok(Some(delivery)) => there.push(delivery),
-            _ if run_settings.stop.load(Ordering::Relaxed) => return Comparison::Unfinished,
-            Ok(None) => return Comparison::Unanswered("does not count its messages".to_owned()),
-            Err(why) => return Comparison::Unanswered(why),
+            Err(comparison) => return *comparison,
         }
         if !are_all_below(&here, &there) && !are_all_below(&there, &here) {
             break;
         }
     }
     if are_all_below(&here, &there) {
-        return Comparison::Worse(Shortfall { here, there, cost: began.elapsed() });
+        match is_due_to_timing(older, plan, outcome.events, run_settings) {
+            Ok(false) => return Comparison::Worse(Shortfall { here, there, cost: began.elapsed() }),
+            Ok(true) => {}
+            Err(comparison) => return *comparison,
+        }
     }
     if here[0].delivered == 0 && there[0].delivered == 0 {
         return Comparison::NothingDelivered;
