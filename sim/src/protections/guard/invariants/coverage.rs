@@ -56,7 +56,8 @@ pub(in crate::protections::guard) const COVERAGE: &[Point] = &[
         id: NO_SPACE_FOR_EXTRA_ROOM,
         says: "A compaction did not fit on the disk with extra room, and had to try a smaller file.",
         scenarios: &["journal-full-disk"],
-        per_thousand_seeds: 1_000,
+        // Each seed reaches it once, but a nightly run shrinks the limits of up to a quarter of them.
+        per_thousand_seeds: 700,
     },
     Point {
         id: ROLLBACK_REFUSED,
