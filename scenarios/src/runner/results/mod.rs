@@ -179,6 +179,8 @@ struct LastWrite {
     failed_seeds: u64,
     /// `None` makes the next write due immediately.
     at: Option<Instant>,
+    /// How long the last finished write took.
+    cost: Duration,
 }
 
 /// How far the command has got when its results are written.

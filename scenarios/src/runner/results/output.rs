@@ -26,6 +26,10 @@ const SUMMARY_INTERVAL: Duration = Duration::from_secs(5);
 /// The checkpoint interval of a nightly run.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(10);
 
+/// A write holds up the workers, and takes longer as the results grow. So the interval grows with it, up to a limit.
+const INTERVAL_PER_COST: u32 = 30;
+const MAX_CHECKPOINT_INTERVAL: Duration = Duration::from_secs(60);
+
 /// The index of the scenario or plan, in a command with a single run.
 const ONLY_TARGET: usize = 0;
 
@@ -74,7 +78,9 @@ impl Results<'_> {
         if !have_causes_changed && !is_due {
             return;
         }
-        other_results.last_write = LastWrite { causes: causes.len(), failed_seeds, at: Some(Instant::now()) };
+        let began = Instant::now();
+        other_results.last_write =
+            LastWrite { causes: causes.len(), failed_seeds, at: Some(began), ..last_write };
         drop(other_results);
         for plan in causes.iter().map(|cause| self.plan(cause)) {
             if let Ok(folder) = self.folder(&plan)
@@ -85,6 +91,7 @@ impl Results<'_> {
             }
         }
         let _ = self.write(State::Running);
+        self.other_results().last_write.cost = began.elapsed();
     }
 
     /// Removes the plan of each run that showed a cause only until an earlier seed had finished. Which runs those
@@ -115,7 +122,9 @@ impl Results<'_> {
         let Some(written_at) = last_write.at else { return true };
         let has_new_failures = failed_seeds > last_write.failed_seeds;
         let is_summary_due = has_new_failures && written_at.elapsed() >= SUMMARY_INTERVAL;
-        let is_checkpoint_due = self.is_nightly() && written_at.elapsed() >= CHECKPOINT_INTERVAL;
+        let interval =
+            (last_write.cost * INTERVAL_PER_COST).clamp(CHECKPOINT_INTERVAL, MAX_CHECKPOINT_INTERVAL);
+        let is_checkpoint_due = self.is_nightly() && written_at.elapsed() >= interval;
         is_summary_due || is_checkpoint_due
     }
 
