@@ -217,7 +217,7 @@ fn a_copy_of_the_starter_has_all_five_faults_and_needs_none_of_them() {
     };
     let effects = [
         ("[clocks]", "clock offset"),
-        ("[network]", "stalled channel"),
+        ("[network]", "stalled channel "),
         // A custody stall has crashes too, but no power failure.
         ("[crashes]", "power-failure"),
         ("[adversaries]", "attackers opened"),

@@ -120,7 +120,7 @@ fn a_log_is_repeated_if_a_lifetime_outlasts_it() {
     let size = format!("size {REGISTRY} --set registry.valid_for_s=30");
     let result = folder.json(&format!("{size} --json"));
     assert_eq!(limit(&result, "registry.max_entries")["peak"], needed_entries(&repeated, 30, 0));
-    assert!(result["assumes"].as_str().unwrap().contains("the log is repeated"));
+    assert!(result["assumes"].as_str().unwrap().contains("the log is played"));
     folder.assert_prints(
         &format!("{size} --set traffic.warmup_ms=0"),
         exit::INCOMPLETE,
