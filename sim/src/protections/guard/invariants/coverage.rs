@@ -56,8 +56,7 @@ pub(in crate::protections::guard) const COVERAGE: &[Point] = &[
         id: NO_SPACE_FOR_EXTRA_ROOM,
         says: "A compaction did not fit on the disk with extra room, and had to try a smaller file.",
         scenarios: &["journal-full-disk"],
-        // Each seed reaches it once, but a nightly run shrinks the limits of up to a quarter of them.
-        per_thousand_seeds: 700,
+        per_thousand_seeds: 1_000,
     },
     Point {
         id: ROLLBACK_REFUSED,
