@@ -24,7 +24,7 @@ fn assert_contains(text: &Value, expected: &str) {
 fn a_search_fails_a_value_whose_table_will_be_full() {
     let size = "size steady-guard --require undelivered==0 --vary";
     let result = missed(&new_senders(), &format!("{size} traffic.scale=1..2 --set guard.max_peers=100"));
-    assert_contains(&result["answer"], "at 1, guard.max_peers will be exceeded after about 3");
+    assert_contains(&result["answer"], "at 1, guard.max_peers will be exceeded after about 32.2 minutes");
     let result = new_senders().json(&format!("{size} guard.max_peers=10..400 {LOG} --json"));
     assert!((175..195).contains(&result["last_good"].as_u64().unwrap()), "{}", result["answer"]);
 }
