@@ -140,15 +140,18 @@ fn scaled_ratio(part: u64, scale: u64, whole: u64) -> u64 {
 }
 
 impl ScenarioFacts {
-    /// Every coverage point that has a target or was reached, sorted by id.
+    /// Every coverage point that has a target or was reached, sorted by id. A target describes the scenario's own
+    /// limits, so seeds in which a nightly run has shrunk those count neither for nor against it.
     pub fn point_rates(&self) -> Vec<PointRate<'_>> {
         let times_reached = &self.totals.coverage;
-        let seeds = self.totals.seeds;
         let ids: BTreeSet<&str> =
             self.coverage.keys().map(String::as_str).chain(times_reached.keys().copied()).collect();
         let rate = |id| {
-            let reached = times_reached.get(id).copied().unwrap_or(0);
             let due_per_thousand = self.coverage.get(id).copied();
+            let (reached, seeds) = match due_per_thousand {
+                Some(_) => (self.totals.reached_with_own_limits(id), self.totals.seeds_with_own_limits()),
+                None => (times_reached[id], self.totals.seeds),
+            };
             let due = due_per_thousand.unwrap_or(0).saturating_mul(seeds) / 1_000;
             let standing = match due_per_thousand {
                 None => CoverageStatus::NotDue,

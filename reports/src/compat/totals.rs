@@ -17,8 +17,12 @@ const FIXED_PLAN_ID: &str = "groundhog-fixed-plan";
 /// The id of an entry that is present if the runs had a scripted flood.
 const SCRIPTED_FLOOD_ID: &str = "groundhog-scripted-flood";
 
+/// The ids of the entries that count the seeds with shrunk limits, and the coverage points that those reached.
+const SHRUNK_SEEDS_ID: &str = "groundhog-shrunk-seeds";
+const SHRUNK_COVERAGE_ID: &str = "groundhog-shrunk-coverage";
+
 fn is_metric(id: &str) -> bool {
-    ![ADJUSTMENTS_ID, FIXED_PLAN_ID, SCRIPTED_FLOOD_ID].contains(&id)
+    ![ADJUSTMENTS_ID, FIXED_PLAN_ID, SCRIPTED_FLOOD_ID, SHRUNK_SEEDS_ID, SHRUNK_COVERAGE_ID].contains(&id)
 }
 
 /// The id of the metric that counts seeds without a delivered message.
@@ -107,6 +111,29 @@ impl Totals {
     #[doc(hidden)]
     pub fn record_known_failure(&mut self) {
         self.count_seed(KNOWN_FAILURES, "Seeds with a known failure");
+    }
+
+    /// Counts this seed as one whose limits a nightly run has shrunk.
+    #[doc(hidden)]
+    pub fn record_shrunk_limits(&mut self) {
+        self.count_seed(SHRUNK_SEEDS_ID, "Seeds with shrunk limits");
+        let figure = Figure::new(SHRUNK_COVERAGE_ID, "", Shape::Counts(self.coverage.clone()));
+        self.figures.insert(SHRUNK_COVERAGE_ID, FigureTotal { figure, seed: None });
+    }
+
+    /// The number of seeds that ran with the scenario's own limits.
+    #[doc(hidden)]
+    pub fn seeds_with_own_limits(&self) -> u64 {
+        self.seeds.saturating_sub(self.counted_seeds(SHRUNK_SEEDS_ID))
+    }
+
+    /// How often those seeds reached a coverage point.
+    pub(crate) fn reached_with_own_limits(&self, point: &str) -> u64 {
+        let reached = self.coverage.get(point).copied().unwrap_or(0);
+        match self.figures.get(SHRUNK_COVERAGE_ID).map(|total| &total.figure.shape) {
+            Some(Shape::Counts(counts)) => reached.saturating_sub(counts.get(point).copied().unwrap_or(0)),
+            _ => reached,
+        }
     }
 
     fn counted_seeds(&self, id: &str) -> u64 {

@@ -36,7 +36,11 @@ pub(crate) fn scenario_coverage_table(scenario: &ScenarioFacts) -> Section {
         Some(reason) => format!("; {reason}"),
         None => String::new(),
     };
-    let seeds = counted(scenario.totals.seeds, "seed");
+    let mut seeds = counted(scenario.totals.seeds, "seed");
+    let with_own_limits = scenario.totals.seeds_with_own_limits();
+    if with_own_limits < scenario.totals.seeds {
+        seeds += &format!(", but targets only over the {} without shrunk limits", count(with_own_limits));
+    }
     let headings = vec!["point", "times", "in 1,000 seeds", "target per 1,000", ""];
     let rows = scenario.point_rates().iter().map(row).collect();
     Section::styled(headings, rows).with_id_and_title("coverage", "Coverage points").with_note(format!(

@@ -178,3 +178,14 @@ fn missed_and_unreached_coverage_points_are_listed() {
     let expected = ["death/process/sender/directory-flush", "failed-batch-with-another-on-top"];
     assert_eq!(unreached.collect::<Vec<_>>(), expected);
 }
+
+#[test]
+fn seeds_with_shrunk_limits_do_not_make_up_for_a_missed_target() {
+    let outcome = Outcome { coverage: BTreeMap::from([("point", 5)]), ..passing_outcome(1) };
+    let mut totals = run_totals(&sample_plan("s", 1), &outcome);
+    totals.record_shrunk_limits();
+    totals.add(run_totals(&sample_plan("s", 2), &passing_outcome(2)));
+    let scenario = scenario_facts(totals, BTreeMap::from([("point".to_owned(), 1_000)]));
+    let missed: Vec<_> = scenario.missed().iter().map(|point| (point.reached, point.due)).collect();
+    assert_eq!(missed, [(0, 1)]);
+}

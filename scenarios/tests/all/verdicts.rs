@@ -79,6 +79,17 @@ fn a_shard_does_not_fail_because_small_limits_refused_every_message() {
 }
 
 #[test]
+fn seeds_with_small_limits_do_not_miss_a_coverage_target() {
+    let folder = tempdir().expect("a folder");
+    let line = "nightly journal-full-disk --from 1 --seeds 20 --random-runs 0 --json";
+    let summary = stdout_json(&run_expecting(folder.path(), line, exit::SUCCESS));
+    let mut points = summary["scenarios"][0]["point_rates"].as_array().expect("a list").iter();
+    let point = points.find(|point| point["point"] == "limit/journal-disk").expect("a point");
+    assert_eq!(point["standing"], "reached");
+    assert!(point["at_least"].as_u64().is_some_and(|due| (10..20).contains(&due)), "{point}");
+}
+
+#[test]
 fn shards_of_the_random_phase_add_up_to_the_whole() {
     let folder = tempdir().expect("a folder");
     let nightly = "nightly handler-rejects --from 0 --seeds 2 --random-runs 5";

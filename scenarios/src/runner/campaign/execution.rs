@@ -94,7 +94,13 @@ impl<'a> Execution<'a> {
             }
             let plan_seed = plan.seed;
             let judged = judgement.map(|judgement| (judgement, plan.clone()));
-            let summary = RunSummary::new(plan, result, recording, keep_run, &targets[target].scoped_metrics);
+            let mut summary =
+                RunSummary::new(plan, result, recording, keep_run, &targets[target].scoped_metrics);
+            if let Ok(summary) = &mut summary
+                && !targets[target].small_limits(seed).is_empty()
+            {
+                summary.record_shrunk_limits();
+            }
             Some(FinishedRun { plan_seed, summary, judged, required, time: began.elapsed() })
         }))
     }

@@ -98,6 +98,10 @@ impl RunSummary {
         })
     }
 
+    pub(super) fn record_shrunk_limits(&mut self) {
+        self.totals.record_shrunk_limits();
+    }
+
     /// Removes known violations from the causes, which decide the verdict. The run still has not passed, and its
     /// other totals list every violation.
     pub(super) fn keep_new_causes(&mut self, judgement: &Judgement) {
