@@ -80,7 +80,15 @@ fn describe_scope(section: &str, mut protections: Vec<&str>) -> String {
         protections.push("and a `Program` of your own");
     }
     let is_universal = protections.len() == documented_protections().len();
-    if is_universal { "all protections".to_owned() } else { protections.join(", ") }
+    if is_universal { "all protections".to_owned() } else { name_protections(&protections) }
+}
+
+/// The bare name `streams` would read like a plural.
+fn name_protections(protections: &[&str]) -> String {
+    match protections {
+        ["streams"] => "the streams protection".to_owned(),
+        _ => protections.join(", "),
+    }
 }
 
 fn keys_page() -> String {
@@ -112,7 +120,7 @@ fn keys_page() -> String {
             page += &format!("\nFor {applies_to}:\n{}{rows}", header(&["Key", "Default", "Meaning"]));
         }
     }
-    page += "\n## Rare situations of streams\n";
+    page += "\n## Rare situations of the streams protection\n";
     page += &header(&["Section", "Keys"]);
     for (section, names) in staging_keys {
         page += &row(&[&format!("`[{section}]`"), &code_list(&names)]);
@@ -159,7 +167,7 @@ fn entries_page() -> String {
     let mut kinds = entries::all();
     kinds.sort_by_key(|shared| std::cmp::Reverse(shared.protections.len()));
     for of_protections in kinds.chunk_by(|shared, next| shared.protections == next.protections) {
-        page += &format!("\n## For {}\n", of_protections[0].protections.join(", "));
+        page += &format!("\n## For {}\n", name_protections(&of_protections[0].protections));
         let kinds = Vec::from_iter(of_protections.iter().map(|shared| shared.kind));
         // The variants of one action or fault have the same first tag, and share their tables.
         let first_tag =

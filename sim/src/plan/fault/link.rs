@@ -36,15 +36,15 @@ pub enum LinkFault {
     },
     /// One channel delivers nothing while this lasts, and then delivers everything that it held.
     StallChannel {
-        /// The channel. In streams, the classes control, storage, e2e and application use the channels 0 to 3,
-        /// modulo `links.channels`.
+        /// The channel. In the streams protection, the classes control, storage, e2e and application use the channels
+        /// 0 to 3, modulo `links.channels`.
         channel: u8,
     },
     /// The receiver's transport accepts the frames of one channel, but holds them while this lasts. The
     /// sender's lane continues until its credit runs out.
     StallReceiver {
-        /// The channel. In streams, the classes control, storage, e2e and application use the channels 0 to 3,
-        /// modulo `links.channels`.
+        /// The channel. In the streams protection, the classes control, storage, e2e and application use the channels
+        /// 0 to 3, modulo `links.channels`.
         channel: u8,
     },
     /// The connection is closed while both ends stay up. When the fault ends, a new connection opens.

@@ -61,7 +61,7 @@ invariants! {
             TombstonesInsteadOfWindow;
     honest::Honest, Outcome, "streams/honest",
         "A message that no node has acted on is not a duplicate, and mail that a carrier holds arrives. No copy of it is refused as \
-         a replay, as a fork or as stale, dropped silently, or deleted at its carriers, unless its loss was necessary.",
+         a replay, as a fork or as stale, dropped silently, or deleted at its carriers, unless the design allows that loss.",
         detects OneStreamForAllClasses ClassSpreadOverChannels LaneWindow64 ChunkEnvelopesAdmitted DrainPassesRefusedMail
             TombstoneBeforeAdmission;
     one_digest::OneDigest, Outcome, "streams/one-digest",
