@@ -178,7 +178,7 @@ impl Honest {
                 Some(NecessaryLoss::Expired)
             }
             Manner::Verdict(VerdictKind::Stale, passage)
-                if let Some(loss) = self.overtaking.explain_stale(number, passage) =>
+                if let Some(loss) = self.overtaking.explain_stale(node, number, passage, now) =>
             {
                 Some(loss)
             }

@@ -7,6 +7,7 @@
 use super::NecessaryLoss;
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::model::Wait;
+use crate::protections::streams::model::reference_custody::RecordState;
 use crate::protections::streams::model::stored_records::WINDOW_SLOTS;
 
 /// The highest sequences of one stream that have arrived at one node.
@@ -24,6 +25,8 @@ struct Arrivals {
     is_latest_copy_overtaken: bool,
     /// Whether a drain pass had it in time, but neglected it, or went on with mail that is a window ahead.
     is_passed_over: bool,
+    /// The same, while it was in custody. Custody delivers it whatever the window says, unless a fault removes it there.
+    is_passed_in_custody: bool,
     /// Whether it was overtaken while it had to wait.
     had_no_room: bool,
     /// Whether it exceeded the byte quota. Smaller mail need not wait for it then.
@@ -40,6 +43,11 @@ const fn is_window_ahead(sequence: u64, of: &Transaction) -> bool {
     sequence.saturating_sub(of.sequence.0) >= WINDOW_SLOTS
 }
 
+/// What faults have done to the mail's entry in custody, if the node has admitted it.
+fn custody_of(node: NodeId, mail: TransactionNumber, now: &Now<'_>) -> Option<RecordState> {
+    now.custody.get(node, mail).filter(|delivery| delivery.dispatched).map(|delivery| delivery.memory)
+}
+
 impl Overtaking {
     pub fn arrived(&mut self, node: NodeId, transaction: &Transaction, passage: Passage, now: &Now<'_>) {
         let sequence = transaction.sequence.0;
@@ -50,12 +58,17 @@ impl Overtaking {
                 let was_in_time = !is_window_ahead(highest.by_any_route, mail);
                 if was_in_time && is_window_ahead(sequence, mail) && mail.stream == transaction.stream {
                     let number = now.numbers.transaction_with_digest(node, &mail.digest);
-                    let overtaken = self.arrivals.at(number.expect("holding a mail numbers it"));
+                    let number = number.expect("holding a mail numbers it");
+                    let overtaken = self.arrivals.at(number);
+                    let is_passed = match custody_of(node, number, now) {
+                        Some(RecordState::Kept) => &mut overtaken.is_passed_in_custody,
+                        _ => &mut overtaken.is_passed_over,
+                    };
                     match now.wait_of(node, mail) {
-                        Some(Wait::Neglected) => overtaken.is_passed_over = true,
+                        Some(Wait::Neglected) => *is_passed = true,
                         Some(Wait::Refused | Wait::Behind) => overtaken.had_no_room = true,
                         None if overtaken.was_too_large => overtaken.had_no_room = true,
-                        None => overtaken.is_passed_over |= passage.is_from_inbox(),
+                        None => *is_passed |= passage.is_from_inbox(),
                     }
                 }
             }
@@ -78,11 +91,19 @@ impl Overtaking {
     }
 
     /// Why the copy that came by this passage had to be stale, if it had to.
-    pub fn explain_stale(&self, number: TransactionNumber, passage: Passage) -> Option<NecessaryLoss> {
+    pub fn explain_stale(
+        &self,
+        node: NodeId,
+        number: TransactionNumber,
+        passage: Passage,
+        now: &Now<'_>,
+    ) -> Option<NecessaryLoss> {
         let arrivals = self.arrivals.get(number)?;
         let is_overtaken =
             if passage.honest { arrivals.is_original_overtaken } else { arrivals.is_latest_copy_overtaken };
-        if !is_overtaken || arrivals.is_passed_over {
+        let is_owed_by_custody =
+            arrivals.is_passed_in_custody && custody_of(node, number, now) != Some(RecordState::Gone);
+        if !is_overtaken || arrivals.is_passed_over || is_owed_by_custody {
             return None;
         }
         Some(if arrivals.had_no_room { NecessaryLoss::NoRoom } else { NecessaryLoss::Overtaken })

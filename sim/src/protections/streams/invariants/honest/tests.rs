@@ -1,6 +1,7 @@
 //! Tests of `streams/honest`. Each necessary loss has a history that it excuses, and a similar one that it does not.
 
 use super::*;
+use crate::invariants::EffectCause;
 use crate::protections::streams::invariants::fake::{
     HONEST, Image, Ledger, RECEIVER, RETRANSMITTED, SENDER, message, record_of, transaction,
 };
@@ -29,6 +30,8 @@ enum Step {
     Leave(Wait),
     /// The record with this transaction replaces the old one.
     Rename,
+    /// An operator removes the record.
+    Clear,
     Restart,
 }
 
@@ -69,6 +72,14 @@ fn apply(ledger: &mut Ledger, step: Step) {
             let image =
                 Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(0, 1)] };
             return ledger.view.set_surviving(RECEIVER, record_of(&transaction), &[image]);
+        }
+        Clear => {
+            return ledger.apply_fault(
+                RECEIVER,
+                record_of(&transaction),
+                EffectCause::Operator,
+                Image::Absent,
+            );
         }
         Restart => return ledger.restarted(RECEIVER),
     };
@@ -122,6 +133,17 @@ fn only_a_whole_window_that_the_protection_did_not_reorder_makes_a_copy_stale() 
     assert!(!holds(&[Arrive(99, HONEST), Refuse(HONEST, Stale)]));
     assert!(holds(&[Mail(HELD), Arrive(32, INBOX), Fetch, Refuse(INBOX, Stale), Mail(DELETED)]));
     assert!(!holds(&[Mail(HELD), Fetch, Arrive(32, INBOX), Refuse(INBOX, Stale)]));
+}
+
+#[test]
+fn admitted_mail_may_become_stale_only_if_a_fault_removes_it_from_custody() {
+    // The model notices a fault only between two opens, so each history begins with one.
+    let in_order = [Restart, Mail(HELD), Fetch, Admit(INBOX), Dispatch, Arrive(32, INBOX)];
+    let reordered = [Restart, Mail(HELD), Fetch, Arrive(32, INBOX)];
+    let stale = [Restart, Arrive(33, HONEST), Refuse(INBOX, Stale)];
+    assert!(holds(&[&in_order[..], &[Clear], &stale].concat()));
+    assert!(!holds(&[&in_order[..], &stale].concat()));
+    assert!(!holds(&[&reordered[..], &[Clear], &stale].concat()));
 }
 
 #[test]
