@@ -75,8 +75,8 @@ impl Study<'_> {
             }
         }
         let trade = format!(
-            "A longer batch than the log's would exceed the recommended burst, but not a higher {}. A \
-             flood can then keep up that rate too.",
+            "The recommended values may refuse part of a longer batch than the log's. The alternative raises \
+             {} instead, which also lets a flood send faster.",
             paths.join(" and ")
         );
         (!paths.is_empty()).then_some((limits, trade))
