@@ -140,19 +140,16 @@ fn scaled_ratio(part: u64, scale: u64, whole: u64) -> u64 {
 }
 
 impl ScenarioFacts {
-    /// Every coverage point that has a target or was reached, sorted by id. A target describes the scenario's own
-    /// limits, so seeds in which a nightly run has shrunk those count neither for nor against it.
+    /// Every coverage point that has a target or was reached, sorted by id.
     pub fn point_rates(&self) -> Vec<PointRate<'_>> {
         let times_reached = &self.totals.coverage;
+        let seeds = self.totals.seeds;
         let ids: BTreeSet<&str> =
             self.coverage.keys().map(String::as_str).chain(times_reached.keys().copied()).collect();
         let rate = |id| {
+            let reached = times_reached.get(id).copied().unwrap_or(0);
             let due_per_thousand = self.coverage.get(id).copied();
-            let (reached, seeds) = match due_per_thousand {
-                Some(_) => (self.totals.reached_with_own_limits(id), self.totals.seeds_with_own_limits()),
-                None => (times_reached[id], self.totals.seeds),
-            };
-            let due = due_per_thousand.unwrap_or(0).saturating_mul(seeds) / 1_000;
+            let due = due_per_thousand.map_or(0, |target| self.due(id, target));
             let standing = match due_per_thousand {
                 None => CoverageStatus::NotDue,
                 Some(_) if reached == 0 => CoverageStatus::Unreached,
@@ -163,6 +160,13 @@ impl ScenarioFacts {
             PointRate { id, reached, seeds, per_thousand, due_per_thousand, due, standing }
         };
         ids.into_iter().map(rate).collect()
+    }
+
+    /// A target describes the scenario's own limits. So a seed with lower ones owes exactly what it has reached, and
+    /// counts neither for nor against the target.
+    fn due(&self, point: &str, per_thousand: u64) -> u64 {
+        let with_own_limits = per_thousand.saturating_mul(self.totals.seeds_with_own_limits()) / 1_000;
+        with_own_limits + self.totals.reached_with_shrunk_limits(point)
     }
 
     /// The result of all seeds, including coverage.

@@ -127,12 +127,11 @@ impl Totals {
         self.seeds.saturating_sub(self.counted_seeds(SHRUNK_SEEDS_ID))
     }
 
-    /// How often those seeds reached a coverage point.
-    pub(crate) fn reached_with_own_limits(&self, point: &str) -> u64 {
-        let reached = self.coverage.get(point).copied().unwrap_or(0);
+    /// How often the other seeds reached a coverage point.
+    pub(crate) fn reached_with_shrunk_limits(&self, point: &str) -> u64 {
         match self.figures.get(SHRUNK_COVERAGE_ID).map(|total| &total.figure.shape) {
-            Some(Shape::Counts(counts)) => reached.saturating_sub(counts.get(point).copied().unwrap_or(0)),
-            _ => reached,
+            Some(Shape::Counts(counts)) => counts.get(point).copied().unwrap_or(0),
+            _ => 0,
         }
     }
 

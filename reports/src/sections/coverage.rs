@@ -39,7 +39,10 @@ pub(crate) fn scenario_coverage_table(scenario: &ScenarioFacts) -> Section {
     let mut seeds = counted(scenario.totals.seeds, "seed");
     let with_own_limits = scenario.totals.seeds_with_own_limits();
     if with_own_limits < scenario.totals.seeds {
-        seeds += &format!(", but targets only over the {} without shrunk limits", count(with_own_limits));
+        seeds += &format!(
+            ", but only the {} with the scenario's own limits must meet a target",
+            count(with_own_limits)
+        );
     }
     let headings = vec!["point", "times", "in 1,000 seeds", "target per 1,000", ""];
     let rows = scenario.point_rates().iter().map(row).collect();

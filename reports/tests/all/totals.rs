@@ -187,5 +187,5 @@ fn seeds_with_shrunk_limits_do_not_make_up_for_a_missed_target() {
     totals.add(run_totals(&sample_plan("s", 2), &passing_outcome(2)));
     let scenario = scenario_facts(totals, BTreeMap::from([("point".to_owned(), 1_000)]));
     let missed: Vec<_> = scenario.missed().iter().map(|point| (point.reached, point.due)).collect();
-    assert_eq!(missed, [(0, 1)]);
+    assert_eq!(missed, [(5, 6)]);
 }

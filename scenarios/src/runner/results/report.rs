@@ -78,8 +78,10 @@ impl Results<'_> {
             Some("an injected bug is enabled")
         } else if !matches!(state, State::Done) {
             Some("the runs were stopped")
-        } else if totals.seeds_with_own_limits() < SEEDS_FOR_COVERAGE {
+        } else if totals.seeds < SEEDS_FOR_COVERAGE {
             Some("fewer than 200 seeds")
+        } else if totals.seeds_with_own_limits() < SEEDS_FOR_COVERAGE {
+            Some("fewer than 200 seeds had the scenario's own limits")
         } else {
             None
         }
