@@ -4,13 +4,13 @@
 #[path = "../../released/6074d20a/client/main.rs"]
 mod client;
 
-use super::{Fixtures, TWELFTH_RELEASE};
+use super::{Fixtures, THIRTEENTH_RELEASE, TWELFTH_RELEASE};
 use groundhog_engine::receipts::MessageId;
 use groundhog_engine::receipts::frame::Frame;
 
 #[test]
 fn the_client_of_the_engine_prints_the_results_of_the_latest_release() {
-    let expected = Fixtures::copy_of(TWELFTH_RELEASE).text("client.txt");
+    let expected = Fixtures::copy_of(THIRTEENTH_RELEASE).text("client.txt");
     let output = client::output();
     assert!(output == expected, "the client prints\n{output}\ninstead of\n{expected}");
 }

@@ -4,7 +4,7 @@
 use super::{
     EIGHTH_RELEASE, ELEVENTH_RELEASE, FIFTH_RELEASE, Fixtures, LATER_RELEASES, NINTH_RELEASE,
     RELEASES_WITH_CASES, SECOND_RELEASE, SEVENTH_RELEASE, SIXTH_RELEASE, TENTH_RELEASE, THIRD_RELEASE,
-    assert_keeps,
+    THIRTEENTH_RELEASE, assert_keeps,
 };
 use crate::common::{exit, groundhog_in, stderr, stdout, stdout_json};
 use groundhog_sim::plan::Plan;
@@ -19,6 +19,7 @@ fn plans_of_every_protection_keep_their_values_and_pass() {
         NINTH_RELEASE,
         TENTH_RELEASE,
         ELEVENTH_RELEASE,
+        THIRTEENTH_RELEASE,
     ]);
     for fixtures in releases.map(Fixtures::copy_of) {
         let mut files = fixtures.files("plans");
@@ -112,6 +113,14 @@ fn a_profile_sets_the_machines_of_a_plan() {
 fn a_plan_that_fitted_its_disk_still_does() {
     let fixtures = Fixtures::copy_of(SIXTH_RELEASE);
     fixtures.run("run plans/small-disk.json --require undelivered==0", exit::SUCCESS);
+}
+
+#[test]
+fn a_scenario_keeps_its_send_buffer_and_its_requirements() {
+    let fixtures = Fixtures::copy_of(THIRTEENTH_RELEASE);
+    fixtures.run("run scenarios/send-buffer.toml", exit::SUCCESS);
+    fixtures.run("run scenarios/send-buffer.toml --set links.send_buffer_bytes=200000", exit::METRIC_MISSED);
+    fixtures.run("run plans/send-buffer.json --require max{class=control}<55ms", exit::SUCCESS);
 }
 
 #[test]

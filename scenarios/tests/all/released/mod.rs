@@ -28,6 +28,7 @@ const NINTH_RELEASE: &str = "e0f857b6";
 const TENTH_RELEASE: &str = "6074d20a";
 const ELEVENTH_RELEASE: &str = "8a16388c";
 const TWELFTH_RELEASE: &str = "a103f096";
+const THIRTEENTH_RELEASE: &str = "267cab6d";
 
 /// The releases that introduced or changed baselines, histories, shard folders or stores of files.
 const LATER_RELEASES: [&str; 3] = [SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE];

@@ -6,7 +6,7 @@
 
 use super::{
     EIGHTH_RELEASE, FIFTH_RELEASE, FIRST_RELEASE, FOURTH_RELEASE, Fixtures, LATER_RELEASES, NINTH_RELEASE,
-    SECOND_RELEASE, SEVENTH_RELEASE, assert_keeps,
+    SECOND_RELEASE, SEVENTH_RELEASE, THIRTEENTH_RELEASE, assert_keeps,
 };
 use crate::common::{exit, stdout_json};
 use crate::store::{CRYPTO, NETWORK, signer};
@@ -171,6 +171,19 @@ fn a_journal_keeps_its_floors_and_lease() {
     assert_keeps(&listed, &fixtures.json("store-list.json"), "journal");
     fixtures.run("store check node/journal", exit::SUCCESS);
 
+    with_store(&fixtures, "node/journal", |host, root| async move {
+        let guard = Guard::open_journal(&host, root, guard_config(), JournalOptions::default()).await;
+        assert_guard_is_restored(guard.expect("it opens")).await;
+    });
+}
+
+/// The first peer has a durable counter, and its last message came over a connection that was not asked.
+#[test]
+fn a_record_with_the_mark_of_an_unasked_message_keeps_its_floor() {
+    let fixtures = Fixtures::copy_of(THIRTEENTH_RELEASE);
+    with_store(&fixtures, "node/guard", |host, root| async move {
+        assert_guard_is_restored(Guard::open(&host, root, guard_config()).await.expect("it opens")).await;
+    });
     with_store(&fixtures, "node/journal", |host, root| async move {
         let guard = Guard::open_journal(&host, root, guard_config(), JournalOptions::default()).await;
         assert_guard_is_restored(guard.expect("it opens")).await;
