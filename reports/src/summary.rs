@@ -10,7 +10,7 @@ use crate::untested;
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::Adjustment;
 use groundhog_sim::plan::swarm::{Levels, PerKind};
-use groundhog_sim::tested::Untested;
+use groundhog_sim::untested::Untested;
 use serde::Serialize;
 
 /// The format version of the JSON summary.

@@ -54,16 +54,23 @@
 mod builtin;
 mod cli;
 mod compat;
+mod error;
+mod input;
+mod names;
+mod nightly;
+mod process;
+mod requirements;
 mod runner;
-mod support;
+mod sizing;
+mod words;
 
+pub use process::registration::Own;
 pub use runner::sim_test::{SimTest, SimTestError};
-pub use support::registration::Own;
 
 use groundhog_sim::external::{allowed_write_warning, outside_server_warning};
 use groundhog_sim::protection;
+use process::registration::REGISTERED;
 use std::process::ExitCode;
-use support::registration::REGISTERED;
 
 /// Runs the command line with the built-in protections, scenarios and regression cases.
 #[cfg(feature = "builtin")]
@@ -89,7 +96,7 @@ fn start(own: Option<Own>) -> ExitCode {
     let code = cli::main();
     groundhog_sim::external::shut_down();
     for warning in outside_server_warning().into_iter().chain(allowed_write_warning()) {
-        support::print::text::err(format_args!("warning: {warning}\n"));
+        process::print::text::err(format_args!("warning: {warning}\n"));
     }
     code
 }

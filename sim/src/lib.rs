@@ -93,9 +93,9 @@ pub mod quantity;
 pub mod random;
 pub mod run;
 mod sorted;
-#[doc(hidden)]
-pub mod tested;
 pub mod units;
+#[doc(hidden)]
+pub mod untested;
 #[doc(hidden)]
 pub mod words;
 #[doc(hidden)]
@@ -106,7 +106,7 @@ pub mod world;
 pub use crate::compat::renamed::root::*;
 
 #[doc(hidden)]
-pub use crate::compat::modules::ring;
+pub use crate::compat::modules::{ring, tested};
 #[cfg(feature = "streams")]
 #[doc(hidden)]
 pub use crate::compat::paths::root::*;

@@ -14,7 +14,7 @@ use groundhog_sim::metrics::{ADMITTED_MAIL, OUTCOMES, STEADY_LATENCY};
 use groundhog_sim::outcome::{Cut, Violation};
 use groundhog_sim::plan::Crypto;
 use groundhog_sim::plan::swarm::{Level, PerKind};
-use groundhog_sim::tested::Tested;
+use groundhog_sim::untested::Tested;
 use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize, Serializer};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,6 +1,6 @@
 //! Fuzz targets for the engine's wire and storage formats.
 
-use crate::support::fuzz::{check, check_text};
+use crate::input::fuzz::{check, check_text};
 use bytes::Bytes;
 use groundhog_engine::bugs::Bugs;
 use groundhog_engine::identity::delegation::{Delegation, Signer};

@@ -1,7 +1,7 @@
 //! The machine of a node that runs without the simulator. Its time passes only on request, and its disk discards
 //! all writes, so that nearly all memory and processor time are the node's own.
 
-use crate::support::Result;
+use crate::error::Result;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
 use groundhog_engine::host::disk::{

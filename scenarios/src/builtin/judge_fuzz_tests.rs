@@ -1,8 +1,8 @@
 //! Fuzz targets for the logs of `groundhog judge`.
 
 use super::{guard, receipts, registry, streams};
+use crate::input::fuzz;
 use crate::runner::judge::{Judge, Options, recording};
-use crate::support::fuzz;
 use groundhog_reports::Exit;
 use serde_json::Value;
 

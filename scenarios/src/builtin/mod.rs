@@ -1,4 +1,4 @@
-//! Commands and output specific to the four built-in protections. It builds on `support` and `runner`.
+//! Commands and output specific to the four built-in protections.
 
 #[cfg(test)]
 mod codec_fuzz_tests;

@@ -4,21 +4,22 @@
 //!
 //! `check` reruns the seeds and reports slowdowns. `update` rewrites only the baselines that changed.
 
+use crate::error::Result;
+use crate::input::targets::Target;
+use crate::process::external;
+use crate::process::print::text::{self, wrapped};
+use crate::process::registration::repository_folder;
 use crate::runner::baselines::Baselines;
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::campaign::series::Seeds;
 use crate::runner::exit::{interrupted, print_answer, print_failures};
+use crate::runner::file_names::{hashed_stem, stem_among};
 use crate::runner::noise;
 use crate::runner::options::Jobs;
 use crate::runner::results::failures::withhold_baseline_updates;
 use crate::runner::seed_list;
+use crate::runner::simulate::RunSettings;
 use crate::runner::slowdowns::{self, FixedSeeds, Measurements};
-use crate::support::file_names::{hashed_stem, stem_among};
-use crate::support::print::text::{self, wrapped};
-use crate::support::registration::repository_folder;
-use crate::support::simulate::RunSettings;
-use crate::support::targets::Target;
-use crate::support::{Result, external};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use groundhog_reports::input::has_extension;

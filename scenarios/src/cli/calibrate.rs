@@ -2,11 +2,11 @@
 
 #[cfg(feature = "builtin")]
 use crate::builtin::streams::bench::admissions::time_admission;
+use crate::error::Result;
 use crate::runner::calibration::{DEFAULT_ROUNDS, calibrate, warn_of_debug_build};
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::exit::{check_writable, folder_timestamp, interrupted, print_answer, print_failures};
 use crate::runner::scratch_directory;
-use crate::support::Result;
 use clap::Args;
 use groundhog_reports::Exit;
 use std::path::PathBuf;

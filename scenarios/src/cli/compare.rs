@@ -5,13 +5,14 @@
 //! Given only a plan, it compares the messages that both versions deliver, as a nightly run does.
 
 use crate::compat::plan_for_version;
+use crate::error::Result;
+use crate::input::targets;
+use crate::process::invocation::{command, current_command_line};
+use crate::process::print::text;
 use crate::runner::campaign::check::{self, OlderBuild};
 use crate::runner::deliveries::{self, Finding};
 use crate::runner::exit::{claim_folder, exit_on_interrupt, is_within, print_failures, with_verdict};
-use crate::support::invocation::{command, current_command_line};
-use crate::support::print::text;
-use crate::support::simulate::{RunSettings, simulate};
-use crate::support::{Result, targets};
+use crate::runner::simulate::{RunSettings, simulate};
 use clap::Args;
 use groundhog_reports::{
     Comparison, Exit, Failure, Measured, Side, compare, counted, exit, labelled, measured, one_line,

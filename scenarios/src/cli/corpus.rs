@@ -1,18 +1,18 @@
 //! `groundhog corpus`: runs, lists and adds regression cases.
 
+use crate::error::Result;
+use crate::input::arguments::parse_invariant;
+use crate::input::arguments::unknown_name_error_in;
+use crate::input::targets;
+use crate::process::external::{self, with_program};
+use crate::process::invocation::{command, current_command_line};
+use crate::process::print::text;
+use crate::process::registration::REGISTERED;
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::corpus::{self, Corpus, RegressionCase};
 use crate::runner::exit::{exit_on_interrupt, print_answer, print_failures, print_with_statistics};
-use crate::runner::options::Jobs;
-use crate::support::Result;
-use crate::support::arguments::parse_invariant;
-use crate::support::arguments::unknown_name_error_in;
-use crate::support::external::{self, with_program};
-use crate::support::invocation::{command, current_command_line};
-use crate::support::print::text;
-use crate::support::registration::REGISTERED;
-use crate::support::simulate::{self, RunSettings};
-use crate::support::targets;
+use crate::runner::options::{Folders, Jobs};
+use crate::runner::simulate::{self, RunSettings};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use groundhog_reports::{Exit, count, counted, file_stem, labelled};
@@ -51,14 +51,6 @@ struct Run {
     folders: Folders,
     #[command(flatten)]
     jobs: Jobs,
-}
-
-/// The `--corpus` option.
-#[derive(Args, Clone, Debug, Default)]
-pub struct Folders {
-    /// A folder of regression cases to use in addition to the built-in ones; repeatable
-    #[arg(long, value_name = "DIR")]
-    pub corpus: Vec<PathBuf>,
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {

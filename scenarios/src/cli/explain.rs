@@ -3,15 +3,15 @@
 //! A term can have a definition in several categories. For an injected bug that reproduces a published
 //! incident, the published and the simulated metrics are printed too.
 
+use crate::error::Result;
+use crate::input::arguments::unknown_name_error;
+use crate::input::catalogue::{CATALOGUE, other_exec_scenarios, plans, questions};
+use crate::names::behaviours;
+use crate::names::{self, Term};
+use crate::process::print::text::{self, wrapped};
+use crate::process::registration::REGISTERED;
 use crate::runner::exit::print_answer;
 use crate::runner::incidents::{self, Comparison, Incident};
-use crate::support::Result;
-use crate::support::arguments::unknown_name_error;
-use crate::support::behaviours;
-use crate::support::catalogue::{CATALOGUE, other_exec_scenarios, plans, questions};
-use crate::support::names::{self, Term};
-use crate::support::print::text::{self, wrapped};
-use crate::support::registration::REGISTERED;
 use clap::Args;
 use groundhog_reports::{Exit, table};
 use groundhog_sim::metrics::{EFFECT_PREFIX, RANGE_PREFIX, REMOVAL_PREFIX};

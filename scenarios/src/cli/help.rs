@@ -1,6 +1,6 @@
 //! The top-level `--help`, which lists the commands by job. clap can only list them under one heading.
 
-use crate::support::invocation;
+use crate::process::invocation;
 use clap::Command;
 use groundhog_reports::labelled;
 

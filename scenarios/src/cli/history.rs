@@ -3,10 +3,10 @@
 //! Depending on its arguments, the command prints an overview, the commits between which a failure appeared,
 //! a scenario's latest metrics, or one metric over time.
 
+use crate::error::Result;
+use crate::process::print::text;
 use crate::runner::exit::print_answer;
 use crate::runner::results::history_file::History;
-use crate::support::Result;
-use crate::support::print::text;
 use clap::Args;
 use groundhog_reports::history::{
     FailurePeriod, KnownPeriod, NightlyRun, RecordedFailure, ScenarioResults, figure_words,
@@ -92,7 +92,7 @@ fn describe_failures(runs: &[NightlyRun], known: &[KnownPeriod<'_>], name: &str)
         names if names.is_empty() => names,
         names => format!(" The recorded failures are: {}.", groundhog_reports::one_line(&names)),
     };
-    if crate::support::arguments::parse_invariant(name).is_err() {
+    if crate::input::arguments::parse_invariant(name).is_err() {
         return Err(format!("the history has no scenario or failure named `{name}`.{others}").into());
     }
     let run_count = counted(runs.len() as u64, "nightly run");

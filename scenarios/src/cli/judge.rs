@@ -5,9 +5,9 @@
 //! the rest.
 
 use crate::builtin::{guard, receipts, registry, streams};
+use crate::error::Result;
+use crate::process::print::text;
 use crate::runner::judge::{Judge, Options, recording};
-use crate::support::Result;
-use crate::support::print::text;
 use clap::{Args, ValueEnum};
 use groundhog_reports::{Exit, input};
 use std::fs::File;

@@ -1,14 +1,14 @@
 //! `groundhog list`: lists scenarios, invariants and other topics.
 
+use crate::error::Result;
+use crate::input::arguments::unknown_name_error_in;
+use crate::input::catalogue::{STARTER, lacks_program};
+use crate::input::keys;
+use crate::names::behaviours;
+use crate::names::{self, Kind, Term};
+use crate::process::invocation::command;
+use crate::process::print::text::{self, wrapped};
 use crate::runner::exit::print_answer;
-use crate::support::Result;
-use crate::support::arguments::unknown_name_error_in;
-use crate::support::behaviours;
-use crate::support::catalogue::{STARTER, lacks_program};
-use crate::support::invocation::command;
-use crate::support::keys;
-use crate::support::names::{self, Kind, Term};
-use crate::support::print::text::{self, wrapped};
 use clap::Args;
 use groundhog_reports::Exit;
 use groundhog_sim::protection;

@@ -4,18 +4,18 @@
 //! The command checks that the shards belong together, adds up the results, reruns failing seeds to write
 //! their reports, and prints one verdict.
 
-use crate::cli::nightly;
+use crate::error::Result;
+use crate::input::arguments::parse_bug;
+use crate::nightly;
+use crate::process::external::is_program_of;
+use crate::process::print::text;
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::exit::{claim_folder, is_within};
 use crate::runner::results::history::{self, HistoryTarget};
 use crate::runner::results::run_identity::ShardSet;
 use crate::runner::results::saved::{self, Saved};
 use crate::runner::results::{Results, SummaryOptions};
-use crate::support::Result;
-use crate::support::arguments::parse_bug;
-use crate::support::external::is_program_of;
-use crate::support::print::text;
-use crate::support::simulate::RunSettings;
+use crate::runner::simulate::RunSettings;
 use clap::Args;
 use groundhog_reports::Exit;
 use std::path::{Path, PathBuf};

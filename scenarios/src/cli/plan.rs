@@ -1,9 +1,9 @@
 //! `groundhog plan`: prints the plan of one seed as JSON.
 
+use crate::error::Result;
+use crate::process::print::text;
 use crate::runner::exit::print_answer;
 use crate::runner::options::PlanOptions;
-use crate::support::Result;
-use crate::support::print::text;
 use clap::Args;
 use groundhog_reports::Exit;
 

@@ -6,34 +6,32 @@
 //! There are two stop flags. The monitor's flag stops the whole command. The campaign's flag stops only the
 //! regression cases and the seeds. It is set together with the monitor's, and also when `--for` expires.
 
-use crate::cli::corpus::Folders;
+use crate::error::Result;
+use crate::input::arguments::parse_nondeterminism;
+use crate::input::durations::{YEAR, parse_real_time};
+use crate::input::targets::{Source, Target};
+use crate::process::clock::Instant;
+use crate::process::external::with_program;
+use crate::process::invocation::{command, passed_options};
+use crate::process::print::progress::Progress;
+use crate::process::print::text;
+use crate::requirements::requirement::Requirement;
 use crate::runner::campaign::Campaign;
 use crate::runner::campaign::monitor::{Limits, Monitor, Reason};
 use crate::runner::campaign::series::Seeds;
 use crate::runner::campaign::tally::Tally;
 use crate::runner::corpus::{self, Corpus};
 use crate::runner::exit::claim_folder;
+use crate::runner::options::Folders;
 use crate::runner::options::{Jobs, PlanOptions, Polls, check_seed_range};
 use crate::runner::results::{Results, SummaryOptions, causes, failures};
+use crate::runner::self_test::detection_hints;
 use crate::runner::shrinking::Budget;
-use crate::support::Result;
-use crate::support::arguments::parse_nondeterminism;
-use crate::support::catalogue::{self, scenario_of};
-use crate::support::clock::Instant;
-use crate::support::durations::{YEAR, parse_real_time};
-use crate::support::external::with_program;
-use crate::support::invocation::{command, passed_options};
-use crate::support::print::progress::Progress;
-use crate::support::print::text;
-use crate::support::simulate::{Invariants, RunSettings};
-use crate::support::sizing::requirement::Requirement;
-use crate::support::targets::{Source, Target};
+use crate::runner::simulate::{Invariants, RunSettings};
 use clap::Args;
-use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
-use groundhog_sim::protection::detected_by;
 use groundhog_sim::run::Nondeterminism;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
@@ -356,29 +354,4 @@ pub fn failures_of_run(
         failures.extend(failures::nothing_checked_failure(&tally.by_target[0].totals));
     }
     failures
-}
-
-/// Suggests a command that detects each injected bug, for a campaign that passed despite them.
-pub(super) fn detection_hints(targets: &[Target], bugs: &[Bug]) -> String {
-    /// The column at which the text after the label starts.
-    const INDENT: usize = 13;
-    let hint = |bug: &Bug| {
-        let scenario = match scenario_of(*bug) {
-            Ok(scenario) => scenario,
-            Err(why) => return format!("  hint       {}\n", text::wrapped(&why, text::width(), INDENT)),
-        };
-        let (invariant, _) = detected_by(*bug);
-        let was_run = targets.iter().any(|target| target.scenario_name() == scenario);
-        let location = if was_run {
-            format!("some seeds of {scenario}, but not in these")
-        } else {
-            format!("{scenario}, which was not run")
-        };
-        let why =
-            text::wrapped(&format!("{} violates {invariant} in {location}", bug.id()), text::width(), INDENT);
-        let seeds_to_detect = catalogue::SEEDS.to_string();
-        let command = command(["run", scenario, "--bug", bug.id(), "--seeds", &seeds_to_detect]);
-        format!("  hint       {why}\n             {command}\n")
-    };
-    bugs.iter().map(hint).collect()
 }

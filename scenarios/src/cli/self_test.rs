@@ -3,18 +3,16 @@
 //! A bug passes if every search detects it, the same seeds pass without the bug, and a failing seed can be
 //! shrunk.
 
-use crate::runner::campaign::monitor::run_with_watcher;
-use crate::runner::campaign::{pool, signals};
+use crate::error::Result;
+use crate::input::arguments::parse_bug;
+use crate::input::catalogue::SEEDS;
+use crate::process::clock::Instant;
+use crate::process::invocation::{command, passed_options};
+use crate::process::print::text;
+use crate::runner::campaign::signals;
 use crate::runner::exit::{claim_folder, interrupted, print_failures};
 use crate::runner::options::{Jobs, check_seed_range};
-use crate::runner::self_test::{Case, Controls, SEARCH_SPACING, SelfTestConfig, test_bug};
-use crate::support::Result;
-use crate::support::arguments::parse_bug;
-use crate::support::catalogue::{SEEDS, scenario_of};
-use crate::support::clock::Instant;
-use crate::support::invocation::{command, passed_options};
-use crate::support::print::progress::Progress;
-use crate::support::print::text;
+use crate::runner::self_test::{Case, SEARCH_SPACING, SelfTestConfig, check_all, failures};
 use clap::Args;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure, counted, exit};
@@ -22,7 +20,6 @@ use groundhog_sim::protection;
 use std::fmt::Write;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 #[derive(Args)]
@@ -61,9 +58,6 @@ pub struct Arguments {
     #[arg(long)]
     json: bool,
 }
-
-/// How long work may continue after a stop request.
-const GRACE: Duration = Duration::from_secs(20);
 
 /// The summary counts the minimal cases with at most this many actions and faults.
 const SMALL_CASE_SIZE: usize = 10;
@@ -144,41 +138,6 @@ fn print_totals(exit: Exit, cases: &[Case], bug_count: usize, elapsed: Duration,
     ));
 }
 
-/// Tests bugs in parallel and passes each result to `on_result` in order. Returns fewer cases if interrupted.
-pub fn check_all(
-    bugs: &[Bug],
-    config: &SelfTestConfig<'_>,
-    on_result: impl Fn(&Case) + Sync,
-) -> Result<Vec<Case>> {
-    // Fail early if a bug has no scenario.
-    bugs.iter().try_for_each(|bug| scenario_of(*bug).map(drop))?;
-    let progress = Progress::new(Some(bugs.len() as u64), "injected bugs");
-    let mut cases = Vec::new();
-    let mut status = Ok(());
-    let poll_stop = || {
-        let is_interrupted = signals::is_interrupted();
-        config.stop.fetch_or(is_interrupted, Ordering::Relaxed);
-        is_interrupted
-    };
-    run_with_watcher(GRACE, poll_stop, config.on_forced_exit, || {
-        let pending_bugs = bugs.iter().take_while(|_| !config.is_stopped());
-        let controls = Controls::default();
-        let test = |_, bug: &&Bug| test_bug(**bug, config, &controls);
-        pool::run(config.jobs, pending_bugs, test, |_, case| match case {
-            // The test was interrupted.
-            Ok(None) => {}
-            Ok(Some(case)) => {
-                progress.suspend(|| on_result(&case));
-                let failure_count = || 0;
-                progress.step(failure_count);
-                cases.push(case);
-            }
-            Err(error) => status = Err(error),
-        });
-    });
-    status.map(|()| cases)
-}
-
 fn describe_case(case: &Case, width: usize) -> String {
     let other_invariants = case.other_invariants();
     let label = if case.is_passed() {
@@ -231,35 +190,4 @@ fn summary(cases: &[Case], allowed_seeds: u64) -> String {
         );
     }
     text
-}
-
-/// One failure for each injected bug whose self-test did not pass. `repeat` returns the command that
-/// reproduces it.
-pub fn failures(cases: &[Case], repeat: &dyn Fn(&Case) -> String) -> Vec<Failure> {
-    let failure = |case: &Case| {
-        Failure::new(Exit::Uncovered, format!("injected bug {}", case.bug), failure_reason(case))
-            .repeat(repeat(case))
-    };
-    cases.iter().filter(|case| !case.is_passed() && !case.is_triaged).map(failure).collect()
-}
-
-fn failure_reason(case: &Case) -> String {
-    let missing = case.trials().filter(|trial| !trial.detects()).map(|trial| trial.invariant);
-    let missing = missing.collect::<Vec<_>>().join(" and ");
-    let scenario = case.scenario;
-    let others = case.other_invariants().join(", ");
-    if !case.is_detected() {
-        return if others.is_empty() {
-            format!("was not detected by {missing}")
-        } else {
-            format!("was not detected by {missing}, but violates {others}")
-        };
-    }
-    let seed_failing_without_bug = case.broken_without;
-    match seed_failing_without_bug {
-        Some(seed) => {
-            format!("seed {seed} of {scenario} also fails without the bug, so the detection is invalid")
-        }
-        None => format!("could not be shrunk: {}", case.not_shrunk.as_deref().unwrap_or("unknown reason")),
-    }
 }

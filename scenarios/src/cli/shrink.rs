@@ -4,6 +4,13 @@
 //! violated, and writes the minimal case and its timeline. The violation is then reported as a failure, so
 //! success has exit code 1.
 
+use crate::error::Result;
+use crate::input::arguments::parse_invariant;
+use crate::input::durations::parse_real_time;
+use crate::input::targets;
+use crate::process::external::with_program;
+use crate::process::invocation::command;
+use crate::process::print::text;
 use crate::runner::campaign::signals;
 use crate::runner::diagnosis;
 use crate::runner::exit::{WriteErrors, check_writable, print_failures, print_with_statistics};
@@ -12,13 +19,7 @@ use crate::runner::options::{Jobs, Polls};
 use crate::runner::recording::simulate_or_record;
 use crate::runner::results::failures::violation_failure;
 use crate::runner::shrinking::{self, Budget, Criterion, FirstRun, ShrunkPlan, folder_of};
-use crate::support::arguments::parse_invariant;
-use crate::support::durations::parse_real_time;
-use crate::support::external::with_program;
-use crate::support::invocation::command;
-use crate::support::print::text;
-use crate::support::simulate::RunSettings;
-use crate::support::{Result, targets};
+use crate::runner::simulate::RunSettings;
 use clap::Args;
 use groundhog_reports::input::without_gz;
 use groundhog_reports::{Exit, Failure, count, hex};

@@ -3,7 +3,7 @@
 pub mod command_line;
 pub mod side_files;
 
-use crate::support::print::text;
+use crate::process::print::text;
 use groundhog_sim::plan::Plan;
 
 /// The old and the new name of each renamed section of a scenario.
@@ -32,7 +32,7 @@ pub fn scenario_key<'a>(key: &str, mut known_sections: impl Iterator<Item = &'a 
 /// protections had such invariants, so nothing is replaced if another protection is registered.
 pub fn invariant(id: &str) -> &str {
     match REPLACED_INVARIANTS.iter().find(|(old, _)| *old == id) {
-        Some((_, new)) if crate::support::registration::REGISTERED.get().is_none() => {
+        Some((_, new)) if crate::process::registration::REGISTERED.get().is_none() => {
             text::err(format_args!("note: the invariant {id} was removed; using {new} instead\n"));
             new
         }

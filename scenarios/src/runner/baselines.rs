@@ -1,8 +1,8 @@
 //! Finds the baseline of a scenario: in the folder that the user named, or else among the built-in ones.
 
-use crate::support::Result;
-use crate::support::registration::REGISTERED;
-use crate::support::targets::Target;
+use crate::error::Result;
+use crate::input::targets::Target;
+use crate::process::registration::REGISTERED;
 use groundhog_reports::{Measured, measured};
 use std::path::Path;
 

@@ -1,7 +1,7 @@
 //! Explains aborted runs, which ended without an outcome, and turns the [`Diagnosis`] of an external program
 //! into the labelled lines of a [`Failure`].
 
-use crate::support::external;
+use crate::process::external;
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::external::{Diagnosis, diagnose, split_abort_reason};
 use groundhog_sim::invariants::Explanation as FaultRecord;

@@ -4,13 +4,13 @@
 //! The *failure block* is the list of failures at the end of a command's output. The exit status is that of
 //! the most severe failure.
 
+use crate::error::Result;
+use crate::process::invocation::{current_command_line, passed_options};
+use crate::process::print::text;
 use crate::runner::campaign::monitor::{Limits, Monitor, Reason, run_with_watcher};
 use crate::runner::explanation::{KNOWN_SINCE, SAME_CAUSE};
 use crate::runner::shrinking::folder_of;
 use crate::runner::violation_output::{featured_violation, take_case};
-use crate::support::Result;
-use crate::support::invocation::{current_command_line, passed_options};
-use crate::support::print::text;
 use groundhog_reports::timeline::fits;
 use groundhog_reports::{
     Exit, FORMAT, Failure, RunFolder, SequenceDiagram, block, counted, exit, known_block,

@@ -13,7 +13,7 @@
 use crate::runner::campaign::signals;
 use crate::runner::explanation::Explanation;
 use crate::runner::recording::Recording;
-use crate::support::simulate::RunSettings;
+use crate::runner::simulate::RunSettings;
 use groundhog_sim::explore::shrink::{
     CandidateResult, OutOfTime, Plans, Runner, ShrinkError, Shrunk, Size, shrink_with_hints,
 };

@@ -3,10 +3,10 @@
 //! `incidents.toml` lists them with their published measurements. A run with the bug must match the
 //! measurements of the incident, and a run without it must match those that were published for correct code.
 
-use crate::support::Result;
-use crate::support::arguments::parse_bug;
-use crate::support::invocation::command;
-use crate::support::targets::{self, Target};
+use crate::error::Result;
+use crate::input::arguments::parse_bug;
+use crate::input::targets::{self, Target};
+use crate::process::invocation::command;
 use groundhog_reports::{count, duration};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::run::{RunOptions, run};

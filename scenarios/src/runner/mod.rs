@@ -1,4 +1,4 @@
-//! Runs many simulations, shrinks failures and collects results. It builds on `support`.
+//! Runs many simulations, shrinks failures and collects results.
 
 pub mod backlog;
 pub mod baselines;
@@ -10,6 +10,7 @@ pub mod diagnosis;
 pub mod exit;
 pub mod explanation;
 mod external_shrinking;
+pub mod file_names;
 pub mod incidents;
 #[cfg(feature = "builtin")]
 pub mod judge;
@@ -25,6 +26,7 @@ pub mod seed_list;
 pub mod self_test;
 pub mod shrinking;
 pub mod sim_test;
+pub mod simulate;
 pub mod slowdowns;
 pub mod timeline;
 pub mod triage;

@@ -1,8 +1,8 @@
 //! What `replay --state` needs from a run. The built-in protections supply the text, through [`INSPECTOR`].
 
+use crate::error::Result;
+use crate::process::print::text::{first_of, width, wrapped};
 use crate::runner::exit::print_answer;
-use crate::support::Result;
-use crate::support::print::text::{first_of, width, wrapped};
 use groundhog_engine::streams::key::StreamKey;
 use groundhog_engine::streams::window::Digest;
 use groundhog_reports::Exit;

@@ -1,8 +1,8 @@
 //! Measures the noise of new baselines, by repeating their seeds with other task orders and jitter.
 
+use crate::input::targets::Target;
+use crate::process::print::text;
 use crate::runner::slowdowns::{FixedSeeds, Measurements};
-use crate::support::print::text;
-use crate::support::targets::Target;
 use groundhog_reports::Measured;
 
 const MAX_REPETITIONS: u64 = 8;

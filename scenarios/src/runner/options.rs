@@ -2,17 +2,26 @@
 //!
 //! The doc comments of the `clap` fields are help text.
 
+use crate::error::Result;
+use crate::input::arguments::{parse_bug, parse_setting};
+use crate::input::catalogue::scenario_of;
+use crate::input::durations::parse_real_time;
+use crate::input::scenario_file::{Setting, profile};
+use crate::input::targets::{self, Target};
 use crate::runner::shrinking::{self, Budget};
-use crate::support::Result;
-use crate::support::arguments::{parse_bug, parse_setting};
-use crate::support::catalogue::scenario_of;
-use crate::support::durations::parse_real_time;
-use crate::support::scenario_file::{Setting, profile};
-use crate::support::targets::{self, Target};
 use clap::{Arg, ArgMatches, Args};
 use groundhog_engine::bugs::Bug;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::POLL_BUDGET;
+use std::path::PathBuf;
+
+/// The `--corpus` option.
+#[derive(Args, Clone, Debug, Default)]
+pub struct Folders {
+    /// A folder of regression cases to use in addition to the built-in ones; repeatable
+    #[arg(long, value_name = "DIR")]
+    pub corpus: Vec<PathBuf>,
+}
 
 /// The `--jobs` option.
 #[derive(Args, Clone, Copy)]

@@ -4,7 +4,7 @@
 //! that, and may behave differently the second time.
 
 use crate::runner::explanation::{Evidence, Explanation};
-use crate::support::simulate::{RunSettings, gather_recorded, gather_with_logs, simulate, simulate_recorded};
+use crate::runner::simulate::{RunSettings, gather_recorded, gather_with_logs, simulate, simulate_recorded};
 use groundhog_reports::Trace;
 use groundhog_sim::external::OperationLog;
 use groundhog_sim::ledger::observer::Line;

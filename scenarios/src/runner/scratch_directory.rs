@@ -1,7 +1,7 @@
 //! Temporary directories for disk measurements.
 
+use crate::process::print::text;
 use crate::runner::campaign::pool;
-use crate::support::print::text;
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 

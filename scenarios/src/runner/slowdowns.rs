@@ -3,18 +3,18 @@
 //! [`baseline_seeds`] lists the seeds, [`measure`] runs them, and [`judge`] compares the results with the
 //! baselines.
 
+use crate::input::targets::Target;
+use crate::process::external::with_program;
+use crate::process::invocation::{command, passed_options, quote};
+use crate::process::print::progress::Progress;
+use crate::process::print::text;
 use crate::runner::baselines::Baselines;
 use crate::runner::campaign::monitor::Monitor;
 use crate::runner::campaign::tally::{Tally, TargetResults};
 use crate::runner::campaign::{Campaign, Repeat};
 use crate::runner::results::{causes, failures};
+use crate::runner::simulate::RunSettings;
 use crate::runner::triage::Triage;
-use crate::support::external::with_program;
-use crate::support::invocation::{command, passed_options, quote};
-use crate::support::print::progress::Progress;
-use crate::support::print::text;
-use crate::support::simulate::RunSettings;
-use crate::support::targets::Target;
 use groundhog_reports::{Exit, Failure, Measured, Totals, compare, counted, first_of};
 use std::collections::BTreeMap;
 use std::sync::Mutex;

@@ -1,8 +1,10 @@
-//! Keeps the module paths of releases 0.1.1 and 0.1.2 compiling.
+//! Keeps the module paths of earlier releases compiling.
 //!
 //! Each module here is named after a real module, which re-exports its contents. For example, `crate::ledger`
 //! re-exports `ledger` below, so the old path `ledger::doer` still resolves to `ledger::actor`. In every
 //! `x as y`, `x` is the current name and `y` is the released one.
+
+pub use crate::untested as tested;
 
 pub mod ledger {
     pub use crate::ledger::{actor as doer, observer as onlooker};

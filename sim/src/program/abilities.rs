@@ -1,7 +1,7 @@
 //! What a program declares about itself, to enable the attacks that need its cooperation.
 
 use super::WITHHELD;
-use crate::tested::Topic;
+use crate::untested::Topic;
 use bytes::Bytes;
 
 /// `forge(genuine, ahead)` builds a packet whose authentication is invalid, and whose sequence number is

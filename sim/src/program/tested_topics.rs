@@ -13,8 +13,8 @@ use crate::ledger::paged_map::PagedMap;
 use crate::outcome::Outcome;
 use crate::plan::{Death, DiskProfile};
 use crate::sorted::SortedMap;
-use crate::tested::{LONG_RUN_MESSAGES, Tested, Topic};
 use crate::units::REPLAYED;
+use crate::untested::{LONG_RUN_MESSAGES, Tested, Topic};
 
 /// A value that a node passes to [`TestedTopics`] with `World::observe`. Invariants do not see it.
 pub(crate) enum TopicReport {

@@ -16,7 +16,7 @@ mod streams_mail;
 mod tests;
 
 use super::diskless::DisklessMachine;
-use crate::support::Result;
+use crate::error::Result;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, pending};
 use groundhog_engine::bugs::Bugs;

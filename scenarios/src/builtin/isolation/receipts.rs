@@ -1,7 +1,7 @@
 //! Receipts. Nothing in a frame is signed, and a peer can claim any identity that its connection does not prove.
 
 use super::{Attack, FLOOD_FRAMES, Honest, Link, Setup, Subject};
-use crate::support::Result;
+use crate::error::Result;
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, ready};
 use groundhog_engine::identity::Did;

@@ -1,7 +1,7 @@
 //! A send of receipts whose message is still in flight. The hostile peer knows its id and reaches both devices.
 
 use super::{Attack, Honest, Link, Setup, Subject};
-use crate::support::Result;
+use crate::error::Result;
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, ready};
 use groundhog_engine::identity::Did;

@@ -1,7 +1,7 @@
 //! The registry. It sees a message's id and expiry before the application has authenticated them.
 
 use super::{Attack, FLOOD_FRAMES, Honest, Link, Setup, Subject};
-use crate::support::Result;
+use crate::error::Result;
 use futures_util::future::BoxFuture;
 use groundhog_engine::registry::{Certificate, Message, MessageId, Registry, RegistryConfig};
 

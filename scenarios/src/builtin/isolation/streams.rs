@@ -2,7 +2,7 @@
 
 use super::{Attack, FLOOD_FRAMES, Honest, Link, Manner, Setup, Subject};
 use crate::builtin::streams::bench::admissions::node::{CRYPTO, NETWORK, NODE, PEER, signer};
-use crate::support::Result;
+use crate::error::Result;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use groundhog_engine::host::disk::DiskPath;

@@ -3,7 +3,7 @@
 use super::streams::{HOSTILE, sign};
 use super::{Attack, Honest, Link, Setup, Subject};
 use crate::builtin::streams::bench::admissions::node::{CRYPTO, NETWORK, NODE, PEER};
-use crate::support::Result;
+use crate::error::Result;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use groundhog_engine::host::disk::DiskPath;

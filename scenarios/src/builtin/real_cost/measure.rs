@@ -2,8 +2,8 @@
 //!
 //! Each verdict compares two measurements of one process, so it does not depend on the machine's speed.
 
+use crate::error::Result;
 use crate::runner::calibration::percentile_of;
-use crate::support::Result;
 use groundhog_reports::{Exit, Failure, count, duration, labelled};
 use serde::Serialize;
 

@@ -9,12 +9,12 @@ mod strangers;
 #[cfg(test)]
 mod tests;
 
+use crate::error::Result;
+use crate::process::invocation::current_command_line;
+use crate::process::print::text;
 use crate::runner::calibration::thread_time_ns;
 use crate::runner::campaign::executable;
 use crate::runner::exit::{exit_on_interrupt, print_with_statistics};
-use crate::support::Result;
-use crate::support::invocation::current_command_line;
-use crate::support::print::text;
 use groundhog_reports::Exit;
 use measure::{Costs, Meter, Settings};
 use nodes::{GuardNode, ReceiptsNode, RegistryNode, StreamsNode};

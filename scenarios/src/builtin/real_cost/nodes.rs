@@ -7,7 +7,7 @@
 use super::measure::{BURST_MESSAGES, Subject};
 use crate::builtin::diskless::DisklessMachine;
 use crate::builtin::streams::bench::admissions::node::{CRYPTO, NETWORK, NODE, PEER, sign_payload};
-use crate::support::Result;
+use crate::error::Result;
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, ready, try_join_all};
 use groundhog_engine::guard::envelope::Envelope;

@@ -112,7 +112,7 @@ pub(super) const GUARD: &[Path<GuardNode>] = &[
 ];
 
 impl GuardNode {
-    fn refuses(&self, sender: u64, stamped: WallMs, reason: &str) -> crate::support::Result<bool> {
+    fn refuses(&self, sender: u64, stamped: WallMs, reason: &str) -> crate::error::Result<bool> {
         let message = guard::Message { from: did_of(sender), sequence: Sequence(1), stamped, shown: None };
         let verdict = self.machine.finish(self.guard.judge(message))?;
         Ok(verdict.is_err_and(|refused| refused.reason.id() == reason))

@@ -3,7 +3,7 @@
 use super::measure::{BURST_MESSAGES, Costs, Meter, Path, Settings, Subject, Visit};
 use super::nodes::{GuardNode, ReceiptsNode, RegistryNode, StreamsNode};
 use super::strangers;
-use crate::support::Result;
+use crate::error::Result;
 use std::cell::Cell;
 
 const SETTINGS: Settings = Settings {

@@ -1,8 +1,8 @@
 //! Lays out labelled facts and tables, and names accounts and times as the events of a run do.
 
 use crate::builtin::store::format_time;
+use crate::process::print::text::{width, wrapped};
 use crate::runner::node_state::Look;
-use crate::support::print::text::{width, wrapped};
 use groundhog_engine::identity::Did;
 use groundhog_engine::units::{MonotonicNs, WallMs};
 use groundhog_reports::{count, hex, table};

@@ -1,6 +1,6 @@
 //! Formats the records of a streams store for `groundhog store`, as text or JSON.
 
-use crate::support::print::text::{self, width, wrapped};
+use crate::process::print::text::{self, width, wrapped};
 use groundhog_engine::streams::inspect::Inspected;
 use groundhog_engine::streams::key::Table;
 use groundhog_engine::streams::record::{Introducer, Stored};

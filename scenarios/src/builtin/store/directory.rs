@@ -1,8 +1,8 @@
 //! Reads and changes a store's directory on the real disk for `groundhog store`, and turns errors into
 //! advice.
 
-use crate::support::Result;
-use crate::support::print::text;
+use crate::error::Result;
+use crate::process::print::text;
 use groundhog_engine::guard::record::journal_schema;
 use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::{DiskError, DiskErrorKind, DiskPath};

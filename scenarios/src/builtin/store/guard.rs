@@ -3,10 +3,10 @@
 
 use super::describe;
 use super::directory::Store;
+use crate::error::Result;
+use crate::process::invocation::current_command_line;
+use crate::process::print::text::{self, width, wrapped};
 use crate::runner::exit::{print_answer, print_failures};
-use crate::support::Result;
-use crate::support::invocation::current_command_line;
-use crate::support::print::text::{self, width, wrapped};
 use groundhog_engine::guard::inspect::{Content, Defect, Inspected, inspect};
 use groundhog_engine::guard::record::peer_key;
 use groundhog_engine::guard::regime::Regime;

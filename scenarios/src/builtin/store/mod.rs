@@ -11,8 +11,8 @@ mod streams;
 pub use describe::{format_time, introducer_name};
 pub use guard::regime_name;
 
-use crate::support::Result;
-use crate::support::print::text::{self, width, wrapped};
+use crate::error::Result;
+use crate::process::print::text::{self, width, wrapped};
 use clap::{Args, Subcommand};
 use directory::Store;
 use groundhog_engine::guard::inspect::is_guard_store;

@@ -2,10 +2,10 @@
 
 use super::{Clear, Inspect, describe, directory, parse_name};
 use crate::builtin::state::store_totals;
+use crate::error::Result;
+use crate::process::invocation::current_command_line;
+use crate::process::print::text::{self, width, wrapped};
 use crate::runner::exit::{print_answer, print_failures};
-use crate::support::Result;
-use crate::support::invocation::current_command_line;
-use crate::support::print::text::{self, width, wrapped};
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::identity::Did;
 use groundhog_engine::store::name::{FileName, record_name};

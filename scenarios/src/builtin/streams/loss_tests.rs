@@ -1,6 +1,6 @@
 //! Generated scripts in which mail, long messages and retries meet passing faults and tight limits.
 
-use crate::support::scenario_file;
+use crate::input::scenario_file;
 use groundhog_engine::bugs::Bug;
 use groundhog_sim::figures::Shape;
 use groundhog_sim::outcome::Outcome;

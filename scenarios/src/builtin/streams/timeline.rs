@@ -98,10 +98,10 @@ fn observed_caption(line: &Line<'_>, event: &Observed) -> Option<Caption> {
 
 #[cfg(test)]
 mod tests {
+    use crate::input::arguments::{parse_bug, parse_setting};
+    use crate::input::targets;
+    use crate::runner::simulate::{RunSettings, gather_with_logs};
     use crate::runner::timeline::diagram;
-    use crate::support::arguments::{parse_bug, parse_setting};
-    use crate::support::simulate::{RunSettings, gather_with_logs};
-    use crate::support::targets;
     use groundhog_reports::timeline::{Until, picture};
     use groundhog_sim::plan::Plan;
     use groundhog_sim::run::RunError;

@@ -4,7 +4,7 @@ pub mod swarm;
 
 #[cfg(feature = "builtin")]
 use crate::builtin::streams::bench::{admissions, retained, world};
-use crate::support::Result;
+use crate::error::Result;
 use clap::Subcommand;
 use groundhog_reports::Exit;
 

@@ -3,15 +3,15 @@
 //! Each bug is injected into the scenario that is meant to detect it. A seed counts if it violates the bug's
 //! outcome invariant.
 
+use crate::error::Result;
+use crate::input::arguments::parse_bug;
+use crate::input::catalogue::scenario_of;
+use crate::input::targets::{self, Target};
+use crate::process::invocation::current_command_line;
+use crate::process::print::text;
 use crate::runner::campaign::pool;
 use crate::runner::exit::{exit_on_interrupt, print_answer};
 use crate::runner::options::{Jobs, check_seed_range};
-use crate::support::Result;
-use crate::support::arguments::parse_bug;
-use crate::support::catalogue::scenario_of;
-use crate::support::invocation::current_command_line;
-use crate::support::print::text;
-use crate::support::targets::{self, Target};
 use clap::Args;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, count, table};

@@ -9,9 +9,10 @@ mod options;
 mod scenarios;
 
 use super::run;
-use crate::support::print::text;
-use crate::support::registration::Own;
-use crate::support::{Result, external};
+use crate::error::Result;
+use crate::process::external;
+use crate::process::print::text;
+use crate::process::registration::Own;
 use clap::builder::ArgPredicate;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};

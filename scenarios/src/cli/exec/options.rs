@@ -1,7 +1,7 @@
 //! The options that describe an external program: `-- COMMAND`, `--server` and the others.
 
-use crate::support::Result;
-use crate::support::durations::parse_real_time;
+use crate::error::Result;
+use crate::input::durations::parse_real_time;
 use clap::Args;
 use groundhog_sim::external::ExternalProgram;
 use std::ffi::OsString;
@@ -83,7 +83,7 @@ impl ProgramOptions {
         if let Some(file) = &self.http {
             program.set_http(file)?;
             for warning in program.http_warnings() {
-                crate::support::print::text::err(format_args!("warning: --http: {warning}\n"));
+                crate::process::print::text::err(format_args!("warning: --http: {warning}\n"));
             }
         }
         if let Some(directory) = &self.image {

@@ -1,9 +1,9 @@
 //! `groundhog replay --disk`: writes a node's files to a real folder.
 
 use super::moment::Moment;
+use crate::error::Result;
+use crate::process::invocation::command;
 use crate::runner::exit::print_answer;
-use crate::support::Result;
-use crate::support::invocation::command;
 use groundhog_reports::Exit;
 use groundhog_sim::external::{ExternalProgram, write_disk};
 use groundhog_sim::plan::Plan;

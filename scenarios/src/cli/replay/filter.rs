@@ -5,8 +5,8 @@
 
 use super::Arguments;
 use super::pattern::StreamPattern;
-use crate::support::Result;
-use crate::support::print::text::first_of;
+use crate::error::Result;
+use crate::process::print::text::first_of;
 use groundhog_sim::ledger::event::Event;
 use groundhog_sim::ledger::observer::{Line, Subject};
 use groundhog_sim::plan::Plan;

@@ -1,10 +1,10 @@
 //! `replay --message`: shows one message from its offer to its outcome.
 
 use crate::cli::run::failures_of_run;
-use crate::support::Result;
-use crate::support::names::meaning_of_failure;
-use crate::support::print::text::{self, first_of, wrapped};
-use crate::support::simulate::{RunSettings, gather_recorded, gather_with_logs};
+use crate::error::Result;
+use crate::process::print::text::{self, first_of, wrapped};
+use crate::runner::simulate::{RunSettings, gather_recorded, gather_with_logs};
+use crate::words::glossary::meaning_of_failure;
 use groundhog_reports::timeline::{MessageNames, MessageStory};
 use groundhog_reports::{Exit, exit};
 use groundhog_sim::metrics::{MessageLog, MessageRecord};

@@ -1,12 +1,12 @@
 //! Selects the node and the time for `replay --disk` and `--state`, and runs the plan to copy that node.
 
 use super::{Arguments, disk, invariant_in_verdict, plan_node};
+use crate::error::Result;
+use crate::input::durations::parse_simulated_us;
+use crate::process::invocation::current_command_line;
 use crate::runner::exit::{exit_on_interrupt_within, print_failures};
 use crate::runner::node_state::{self, History};
-use crate::support::Result;
-use crate::support::durations::parse_simulated_us;
-use crate::support::invocation::current_command_line;
-use crate::support::simulate::{RunSettings, gather_with_logs};
+use crate::runner::simulate::{RunSettings, gather_with_logs};
 use clap::{ArgGroup, Args};
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::outcome::{Outcome, Violation};

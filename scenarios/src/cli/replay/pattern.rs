@@ -140,7 +140,7 @@ mod tests {
 
     #[test]
     fn fuzz_stream_filters() {
-        crate::support::fuzz::check_text(&["n3->n1/control", "node 3 => */app#41"], |text| {
+        crate::input::fuzz::check_text(&["n3->n1/control", "node 3 => */app#41"], |text| {
             let Ok(parsed) = parse_stream_pattern(text) else { return false };
             assert!(parse_stream_pattern(&parsed.to_string()) == Ok(parsed));
             true

@@ -4,8 +4,8 @@
 //! a violation, only the last few before it are wanted, so they are buffered until the run is over.
 
 use super::filter::{Filter, stream_name};
-use crate::support::print::escape::escape;
-use crate::support::print::text;
+use crate::process::print::escape::escape;
+use crate::process::print::text;
 use groundhog_reports::timeline::{MessageNames, Until, event_line, violation_lines};
 use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::Violation;

@@ -4,6 +4,8 @@
 //! is written as a plan, shrunk and explained.
 
 use super::{Sweep, SweepState};
+use crate::process::external::with_program;
+use crate::process::invocation::{command, current_command_line};
 use crate::runner::campaign::monitor::OnForcedExit;
 use crate::runner::diagnosis;
 use crate::runner::exit::WriteErrors;
@@ -11,9 +13,7 @@ use crate::runner::explanation::{Explanation, describe_violation};
 use crate::runner::results::failures::{ShrinkResult, add_other_violations};
 use crate::runner::results::overlap;
 use crate::runner::shrinking::shrink;
-use crate::support::external::with_program;
-use crate::support::invocation::{command, current_command_line};
-use crate::support::simulate::{RunSettings, simulate};
+use crate::runner::simulate::{RunSettings, simulate};
 use groundhog_reports::{Exit, Failure, counted, write_files};
 use groundhog_sim::explore::sweep::history::{Example, Findings};
 use groundhog_sim::outcome::Violation;

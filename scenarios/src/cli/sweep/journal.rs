@@ -3,11 +3,11 @@
 //! The file's name is a hash of the plan, the options and the build, so that only the same sweep finds it.
 
 use super::Arguments;
-use crate::support::external;
+use crate::process::external;
 use groundhog_sim::explore::sweep::{Settings, Tally};
 use groundhog_sim::plan::Plan;
-use groundhog_sim::tested::Tested;
 use groundhog_sim::units::NodeId;
+use groundhog_sim::untested::Tested;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::fs::{self, File, OpenOptions};

@@ -3,16 +3,16 @@
 //! The sweep passes only if no run violates an invariant, and nothing left it incomplete.
 
 use super::{Sweep, SweepState};
+use crate::process::external::with_program;
+use crate::process::invocation::{command, current_command_line, passed_options};
+use crate::process::print::text;
 use crate::runner::campaign::monitor::{OnForcedExit, Reason};
 use crate::runner::diagnosis;
 use crate::runner::exit::{WriteErrors, print_with_statistics};
-use crate::support::external::with_program;
-use crate::support::invocation::{command, current_command_line, passed_options};
-use crate::support::print::text;
 use groundhog_reports::{Exit, Failure, count, counted, exit};
 use groundhog_sim::explore::sweep::SweepError;
 use groundhog_sim::explore::sweep::history::Example;
-use groundhog_sim::tested::Caller;
+use groundhog_sim::untested::Caller;
 
 impl Sweep<'_> {
     /// Writes the failing plans, prints the result and returns the verdict. `reason` is set if the sweep was

@@ -1,8 +1,8 @@
 //! Formats the statistics of a sweep as text or JSON.
 
 use super::{Sweep, SweepState};
-use crate::support::invocation::elapsed;
-use crate::support::print::text;
+use crate::process::invocation::elapsed;
+use crate::process::print::text;
 use groundhog_reports::{Exit, Failure, adjustment_lines, count, counted, labelled, real};
 use groundhog_sim::explore::sweep::exemptions;
 use groundhog_sim::units::SimTime;

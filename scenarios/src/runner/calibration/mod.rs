@@ -16,9 +16,9 @@ mod spread;
 pub use cpu::{thread_time_ns, verification_ns};
 pub use simulated::SimulatedMachine;
 
-use crate::support::print::progress::Progress;
-use crate::support::print::text;
-use crate::support::scenario_file::Setting;
+use crate::input::scenario_file::Setting;
+use crate::process::print::progress::Progress;
+use crate::process::print::text;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::native::NativeMachine;
 use groundhog_sim::world::disk::SECTOR_BYTES;

@@ -4,8 +4,8 @@
 //! wrapped in a [`Program`] and runs on node 0.
 
 use super::Result;
-use crate::support::scenario_file::{self, Setting};
-use crate::support::simulate::{RunSettings, simulate};
+use crate::input::scenario_file::{self, Setting};
+use crate::runner::simulate::{RunSettings, simulate};
 use futures_util::future::BoxFuture;
 use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::DiskPath;

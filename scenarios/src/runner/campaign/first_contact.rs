@@ -3,9 +3,9 @@
 use super::Campaign;
 use super::monitor::Monitor;
 use super::tally::Tally;
-use crate::support::print::text;
-use crate::support::simulate::run_options;
-use crate::support::targets::Source;
+use crate::input::targets::Source;
+use crate::process::print::text;
+use crate::runner::simulate::run_options;
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::external::{RefusedContact, try_first_contact};
 use std::sync::Mutex;

@@ -20,15 +20,15 @@ pub mod tally;
 
 pub use execution::Execution;
 
+use crate::input::targets::Target;
+use crate::process::clock::Instant;
+use crate::process::external;
+use crate::process::registration::REGISTERED;
+use crate::requirements::requirement::Requirement;
 use crate::runner::diagnosis;
 use crate::runner::recording::{Recording, simulate_or_record};
+use crate::runner::simulate::{RunSettings, simulate_unchecked};
 use crate::runner::triage::Triage;
-use crate::support::clock::Instant;
-use crate::support::external;
-use crate::support::registration::REGISTERED;
-use crate::support::simulate::{RunSettings, simulate_unchecked};
-use crate::support::sizing::requirement::Requirement;
-use crate::support::targets::Target;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::executor;
@@ -88,7 +88,7 @@ fn claim_check_without_madsim() -> bool {
     if !needs_check_without_madsim() || CLAIMED.swap(true, Ordering::Relaxed) {
         return false;
     }
-    crate::support::print::text::err(
+    crate::process::print::text::err(
         "note: without --cfg madsim, std clocks and entropy are real; checking one seed for determinism\n",
     );
     true
@@ -246,9 +246,9 @@ impl Campaign {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::input::arguments::parse_setting;
+    use crate::input::targets;
     use crate::runner::campaign::monitor::Limits;
-    use crate::support::arguments::parse_setting;
-    use crate::support::targets;
 
     enum StopRequest {
         BeforeFirstRun,

@@ -1,10 +1,10 @@
 //! Judges each seed by the requirements of its scenario, and keeps the worst one.
 
 use super::check::OlderBuild;
+use crate::requirements::judgement::judge_seed;
+use crate::requirements::requirement::Requirement;
 use crate::runner::recording::Recording;
-use crate::support::simulate::RunSettings;
-use crate::support::sizing::judgement::judge_seed;
-use crate::support::sizing::requirement::Requirement;
+use crate::runner::simulate::RunSettings;
 use groundhog_reports::Totals;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;

@@ -5,13 +5,13 @@
 
 use super::RunResult;
 use super::required::Required;
+use crate::process::external;
+use crate::requirements::judgement::WorstSeeds;
+use crate::requirements::metrics::Metrics;
+use crate::requirements::requirement::Requirement;
+use crate::requirements::scope::{self, ScopedMetric, ScopedTotal};
 use crate::runner::recording::Recording;
 use crate::runner::triage::Judgement;
-use crate::support::external;
-use crate::support::sizing::judgement::WorstSeeds;
-use crate::support::sizing::metrics::Metrics;
-use crate::support::sizing::requirement::Requirement;
-use crate::support::sizing::scope::{self, ScopedMetric, ScopedTotal};
 use groundhog_reports::{Cause, Failure, Totals};
 use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::plan::Plan;

@@ -8,16 +8,16 @@
 //! cause that, but so can a checker that no longer sees the bug.
 
 use super::{Corpus, RegressionCase};
+use crate::process::external::with_program;
+use crate::process::invocation::command;
+use crate::process::print::text;
 use crate::runner::campaign::pool;
 use crate::runner::diagnosis;
 use crate::runner::explanation::explained;
 use crate::runner::recording::{Recording, simulate_or_record};
 use crate::runner::self_test::SEEDS_FOR_RAREST_BUG;
+use crate::runner::simulate::RunSettings;
 use crate::runner::triage::{Judgement, Triage};
-use crate::support::external::with_program;
-use crate::support::invocation::command;
-use crate::support::print::text;
-use crate::support::simulate::RunSettings;
 use groundhog_reports::{Exit, Failure, Part, counted, exit, file_stem};
 use groundhog_sim::explore::{SCHEDULE_SEEDS, schedule_seeds};
 use groundhog_sim::plan::Plan;

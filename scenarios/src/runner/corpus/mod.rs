@@ -8,9 +8,9 @@ mod check;
 pub use check::{CorpusResults, PART, check_all, skipped_failure};
 
 use crate::compat::side_files::parse_plan;
-use crate::support::Result;
-use crate::support::error_with_path;
-use crate::support::registration::{self, REGISTERED};
+use crate::error::Result;
+use crate::error::error_with_path;
+use crate::process::registration::{self, REGISTERED};
 use groundhog_reports::input::{has_extension, read_text, without_gz};
 use groundhog_reports::{file_stem, write_files};
 use groundhog_sim::plan::{Plan, Regression};
@@ -168,7 +168,7 @@ mod tests {
 
     fn plan() -> Plan {
         let target =
-            crate::support::targets::find("crash-mid-batch", &[]).expect("it is in the catalogue").remove(0);
+            crate::input::targets::find("crash-mid-batch", &[]).expect("it is in the catalogue").remove(0);
         target.plan(7, &[])
     }
 

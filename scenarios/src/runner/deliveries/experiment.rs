@@ -3,10 +3,10 @@
 //! Any change of the code can reorder tasks, and so move messages into or out of a fault. A difference therefore
 //! counts only if every task order in one build is clearly worse than every order in the other.
 
+use crate::input::targets::reordered;
+use crate::process::clock::Instant;
 use crate::runner::campaign::check::OlderBuild;
-use crate::support::clock::Instant;
-use crate::support::simulate::{RunSettings, simulate_unchecked};
-use crate::support::targets::reordered;
+use crate::runner::simulate::{RunSettings, simulate_unchecked};
 use groundhog_reports::{count, counted};
 use groundhog_sim::metrics::{EFFECT_PREFIX, MAIL_TAKING, REFUSED_MESSAGES};
 use groundhog_sim::outcome::Outcome;

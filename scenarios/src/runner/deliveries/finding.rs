@@ -1,14 +1,14 @@
 //! Describes a plan that delivers fewer messages than in an older build, and shrinks it while that holds.
 
 use super::experiment::{Comparison, Delivery, MIN_MESSAGES, ORDERS, Shortfall, compare};
+use crate::error::Result;
+use crate::process::invocation::command;
 use crate::runner::campaign::check::{self, OlderBuild};
 use crate::runner::campaign::monitor::OnForcedExit;
 use crate::runner::campaign::signals;
 use crate::runner::explanation::{MINIMAL_CASE, SETTINGS, changed_settings};
 use crate::runner::shrinking::{Budget, Criterion, FirstRun, shrink_from};
-use crate::support::Result;
-use crate::support::invocation::command;
-use crate::support::simulate::{RunSettings, simulate};
+use crate::runner::simulate::{RunSettings, simulate};
 use groundhog_reports::{Exit, Failure, count};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;

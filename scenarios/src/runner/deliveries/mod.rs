@@ -12,7 +12,7 @@ pub use finding::Finding;
 pub use tally::DeliveryTally;
 
 use crate::runner::campaign::check::OlderBuild;
-use crate::support::simulate::RunSettings;
+use crate::runner::simulate::RunSettings;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::{Dice, Plan};
 use std::sync::Mutex;

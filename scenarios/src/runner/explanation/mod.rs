@@ -13,8 +13,8 @@ mod sources;
 use self::faults::{UnplannedFaults, cause, faults_until, link_fault, unlisted_faults};
 pub use self::settings::changed_settings;
 use crate::runner::recording::Recording;
+use crate::runner::simulate::{Explained, RunSettings, gather_explained, simulate};
 use crate::runner::{diagnosis, timeline};
-use crate::support::simulate::{Explained, RunSettings, gather_explained, simulate};
 use groundhog_reports::Failure;
 use groundhog_reports::timeline::{Diagram, Timeline, Until};
 use groundhog_sim::explore::shrink::Hints;
@@ -416,7 +416,7 @@ mod tests {
 
     #[test]
     fn a_shortened_plan_keeps_its_largest_burst() {
-        let mut plan = crate::support::targets::find("registry-full", &[]).unwrap()[0].plan(0, &[]);
+        let mut plan = crate::input::targets::find("registry-full", &[]).unwrap()[0].plan(0, &[]);
         let first = plan.actions[0].clone();
         let burst = |at_us| {
             let count = if at_us == 15 { 9_000 } else { 2 };

@@ -1,7 +1,7 @@
 //! The engine's answer to one record of a node's log. `groundhog judge` prints it as a line of JSON.
 
 use super::Answering;
-use crate::support::logs::{keywords, spellings};
+use crate::input::logs::{keywords, spellings};
 use futures_util::future::ready;
 use serde::Serialize;
 use serde_json::{Map, Value};

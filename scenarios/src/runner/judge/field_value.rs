@@ -4,7 +4,7 @@
 //! date and time. [`FieldValue`] is a serde deserializer, so the record types of `groundhog judge` get these
 //! conversions by deriving `Deserialize`.
 
-use crate::support::logs::{keywords, spellings};
+use crate::input::logs::{keywords, spellings};
 use groundhog_sim::quantity::{Number, QuantityError, Unit};
 use serde::de::{Deserializer, Error as _, IntoDeserializer, Visitor};
 use serde_json::{Error, Value};

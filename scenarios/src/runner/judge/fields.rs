@@ -5,8 +5,8 @@
 //! there is no second list to maintain.
 
 use super::field_value::FieldValue;
-use crate::support::logs::keywords;
-use crate::support::logs::mapping::{self, Mapping, Pairs};
+use crate::input::logs::keywords;
+use crate::input::logs::mapping::{self, Mapping, Pairs};
 use serde::Deserializer;
 use serde::de::{DeserializeOwned, DeserializeSeed, Error as _, IntoDeserializer, MapAccess, Visitor};
 use serde_json::{Error, Value};

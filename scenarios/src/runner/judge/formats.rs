@@ -8,8 +8,8 @@ use super::diagnostics::missing_field_hint;
 use super::schema::Schema;
 use super::search::{Found, Search, is_blank_or_comment};
 use super::table::{self, Table};
-use crate::support::logs::record::Record;
-use crate::support::logs::splitter::{DELIMITERS, Splitter};
+use crate::input::logs::record::Record;
+use crate::input::logs::splitter::{DELIMITERS, Splitter};
 
 const NOT_UTF_8: &str = "not valid UTF-8; save the log as UTF-8 or UTF-16";
 

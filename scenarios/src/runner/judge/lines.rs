@@ -7,7 +7,7 @@
 
 use super::Judge;
 use super::fields::Fields;
-use crate::support::logs::{keywords, spellings};
+use crate::input::logs::{keywords, spellings};
 use groundhog_engine::host::memory::MemoryMachine;
 use serde::de::{DeserializeSeed, EnumAccess, Error as _, IntoDeserializer, VariantAccess, Visitor};
 use serde::{Deserialize, Deserializer};

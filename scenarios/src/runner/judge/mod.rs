@@ -2,7 +2,7 @@
 //!
 //! The engine is the one that a real node runs. Each record gets one answer, in the order of the log.
 //!
-//! A record passes through these modules and those of [`logs`](crate::support::logs), which [`recording`] connects:
+//! A record passes through these modules and those of [`logs`](crate::input::logs), which [`recording`] connects:
 //!
 //! 1. `records` splits the input, and `formats` classifies each line. `table` reads a row of CSV, and `search`
 //!    finds JSON or `logfmt` in any other line, by the names in the `schema`. Both produce a `record`.
@@ -31,7 +31,7 @@ mod unlogged;
 pub use answer::Answer;
 pub use unlogged::Divergence;
 
-use crate::support::logs::mapping;
+use crate::input::logs::mapping;
 use clap::Args;
 use futures_util::future::BoxFuture;
 use groundhog_engine::host::memory::MemoryMachine;

@@ -7,7 +7,7 @@ use super::diagnostics::{Diagnostics, quoted};
 use super::summary::Summary;
 use super::unlogged::{MessageTimes, UnloggedAdmissions};
 use super::{Answer, Judge};
-use crate::support::logs::{keywords, spellings};
+use crate::input::logs::{keywords, spellings};
 use serde_json::Value;
 use std::collections::VecDeque;
 use tokio::sync::oneshot::{Receiver, error::TryRecvError};

@@ -1,8 +1,8 @@
 //! The names by which the readers recognise a record.
 
 use super::{Judge, lines};
-use crate::support::logs::keywords;
-use crate::support::logs::mapping::{self, Mapping, Pairs};
+use crate::input::logs::keywords;
+use crate::input::logs::mapping::{self, Mapping, Pairs};
 
 /// Sets of fields that other lines of a log are unlikely to have. A line with one of them but without `do`
 /// is a malformed record, and must not be skipped.

@@ -4,9 +4,9 @@
 //! wrapper, so its values are searched in the same way.
 
 use super::schema::{Schema, has_name};
-use crate::support::logs::mapping::{self, Pairs};
-use crate::support::logs::record::Record;
-use crate::support::logs::{keywords, logfmt};
+use crate::input::logs::mapping::{self, Pairs};
+use crate::input::logs::record::Record;
+use crate::input::logs::{keywords, logfmt};
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use serde_json::Value;

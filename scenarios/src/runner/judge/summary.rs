@@ -1,7 +1,7 @@
 //! The table of `groundhog judge --summary`: how often each verdict was given for each origin.
 
 use super::Answer;
-use crate::support::print::text::width;
+use crate::process::print::text::width;
 use groundhog_reports::{count, table};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

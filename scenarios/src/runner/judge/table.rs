@@ -5,9 +5,9 @@
 
 use super::schema::Schema;
 use super::search::is_blank_or_comment;
-use crate::support::logs::record::Record;
-use crate::support::logs::spellings;
-use crate::support::logs::splitter::{DELIMITERS, Splitter};
+use crate::input::logs::record::Record;
+use crate::input::logs::spellings;
+use crate::input::logs::splitter::{DELIMITERS, Splitter};
 
 /// Guesses the names in what may be a header, without the cost of a parser.
 pub fn loose_names(line: &str) -> impl Iterator<Item = &str> {

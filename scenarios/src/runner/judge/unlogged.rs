@@ -5,7 +5,7 @@
 //! *unexplained*. Knowing more messages never makes a node accept a replay, so that remains a disagreement.
 
 use super::Answer;
-use crate::support::logs::{keywords, spellings};
+use crate::input::logs::{keywords, spellings};
 use std::collections::BTreeMap;
 
 /// How far ahead the clock of a sender without accepted messages is assumed to be at most.

@@ -236,7 +236,7 @@ impl<'a> EntrySampler<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::support::entries;
+    use crate::input::entries;
 
     #[test]
     fn every_field_is_given_and_every_number_reaches_its_minimum() {

@@ -2,7 +2,7 @@
 //! the mix can reach both at once.
 
 use super::sample::{MAX_ADDED_WORK, apply_steps, estimate_work, small_network};
-use crate::support::scenario_file::Setting;
+use crate::input::scenario_file::Setting;
 use groundhog_sim::plan::keys::TIME;
 use groundhog_sim::plan::{Dice, Key, Notation, Scenario, generate};
 use groundhog_sim::program::GUARANTEE_SECTION;
@@ -43,7 +43,7 @@ pub fn mix(base: &Scenario, other: &Scenario, seed: u64, settings: &mut Vec<Sett
 #[cfg(all(test, feature = "builtin"))]
 mod tests {
     use super::*;
-    use crate::support::targets::find;
+    use crate::input::targets::find;
 
     #[test]
     fn a_mix_has_the_keys_of_both_scenarios() {

@@ -4,7 +4,7 @@
 //! towards the target in steps, and keeps the last step at which the settings are consistent and the plan is
 //! not too much work.
 
-use crate::support::scenario_file::{Setting, conflict};
+use crate::input::scenario_file::{Setting, conflict};
 use groundhog_sim::plan::generator::generate_within;
 use groundhog_sim::plan::keys::{MACHINES, TIME};
 use groundhog_sim::plan::script::Script;

@@ -1,8 +1,8 @@
 //! Prints failures when they are found, because a job that is killed may leave nothing but its log.
 
 use super::{Results, State};
-use crate::support::print::progress::Progress;
-use crate::support::print::text;
+use crate::process::print::progress::Progress;
+use crate::process::print::text;
 use groundhog_reports::one_line;
 
 impl Results<'_> {

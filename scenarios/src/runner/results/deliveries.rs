@@ -1,11 +1,11 @@
 //! The comparison with an older build within the results of a nightly run.
 
 use super::{Results, State};
+use crate::process::clock::Instant;
 use crate::runner::campaign::monitor::OnForcedExit;
 use crate::runner::campaign::signals;
 use crate::runner::deliveries::{DeliveryTally, Finding};
 use crate::runner::shrinking::Budget;
-use crate::support::clock::Instant;
 use groundhog_reports::{Failure, ReportError, write_files};
 use std::path::Path;
 use std::sync::MutexGuard;

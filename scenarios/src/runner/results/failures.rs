@@ -1,12 +1,12 @@
 //! Converts violations, stopped runs and missed coverage to failures.
 
+use crate::process::external::with_program;
+use crate::process::invocation::command;
+use crate::process::print::text;
 use crate::runner::campaign::tally::TargetResults;
 use crate::runner::corpus::repository_folder;
 use crate::runner::explanation::{Explanation, MINIMAL_CASE, describe_violation};
 use crate::runner::shrinking::{self, ShrunkPlan};
-use crate::support::external::with_program;
-use crate::support::invocation::command;
-use crate::support::print::text;
 use groundhog_reports::{Exit, Failure, ScenarioFacts, Totals, count, counted, exit};
 use groundhog_sim::explore::shrink::ShrinkError;
 use groundhog_sim::outcome::{Cut, LastPoll, Violation};

@@ -2,10 +2,10 @@
 
 use super::history_file::{Entry, History, HistoryWriter};
 use super::{Results, State, report::ReportContents};
+use crate::error::Result;
 use crate::runner::exit::{WriteErrors, is_within};
 use crate::runner::explanation::KNOWN_SINCE;
 use crate::runner::shrinking::folder_of;
-use crate::support::Result;
 use groundhog_reports::history::{FailurePeriod, NightlyRun, RecordedFailure};
 use groundhog_reports::{Failure, exit, write_nights_with_known};
 use std::path::{Path, PathBuf};

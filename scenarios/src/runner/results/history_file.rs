@@ -6,9 +6,9 @@
 //! A run that is resumed, or merged again with more shards, has several *attempts*. Each appends an entry,
 //! and readers ignore an incomplete one that a later attempt has continued.
 
+use crate::error::error_with_path;
+use crate::process::print::text;
 use crate::runner::backlog::Backlog;
-use crate::support::error_with_path;
-use crate::support::print::text;
 use groundhog_reports::Exit;
 use groundhog_reports::history::{KnownPeriod, NightlyRun, RecordedFailure};
 use groundhog_reports::input::{self, TextFormat};
@@ -301,7 +301,7 @@ mod tests {
         let sample = include_str!("../../../tests/released/90409bd/history.jsonl");
         let appended = serde_json::to_vec(&entry("PASSED", 77)).unwrap();
         let parse = |bytes: &[u8]| History::parse(Path::new("history.jsonl"), bytes);
-        crate::support::fuzz::check(&[sample], |bytes| {
+        crate::input::fuzz::check(&[sample], |bytes| {
             if parse(bytes).is_err() {
                 return false;
             }

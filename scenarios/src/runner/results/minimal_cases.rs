@@ -3,11 +3,11 @@
 use super::causes::Cause;
 use super::failures::ShrinkResult;
 use super::{Results, State};
+use crate::process::clock::Instant;
 use crate::runner::campaign::monitor::OnForcedExit;
 use crate::runner::campaign::signals;
 use crate::runner::rule::Rule;
 use crate::runner::shrinking::{Budget, Criterion, FirstRun, shrink_from};
-use crate::support::clock::Instant;
 
 /// The maximum number of causes to shrink if there is no deadline.
 const MAX_SHRUNK: usize = 5;

@@ -6,14 +6,14 @@
 
 use super::report::ReportContents;
 use super::{LastWrite, Results, State};
+use crate::error::Result;
+use crate::input::targets::Target;
+use crate::process::clock::Instant;
+use crate::process::print::{github, text};
 use crate::runner::campaign::monitor::{Monitor, Reason};
 use crate::runner::exit::print_known_failures;
 use crate::runner::exit::{folder_timestamp, print_with_featured_diagram};
-use crate::support::Result;
-use crate::support::clock::Instant;
-use crate::support::file_names::stem_among;
-use crate::support::print::{github, text};
-use crate::support::targets::Target;
+use crate::runner::file_names::stem_among;
 use groundhog_reports::{Additions, Exit, PLAN, Report, RunFolder, exit, write_files, write_with};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;

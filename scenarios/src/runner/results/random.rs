@@ -1,8 +1,8 @@
 //! The tally of the random-settings phase within the results of a nightly run.
 
 use super::Results;
+use crate::process::print::text;
 use crate::runner::random_settings::RandomTally;
-use crate::support::print::text;
 use groundhog_reports::{ReportError, write_files};
 use std::path::Path;
 

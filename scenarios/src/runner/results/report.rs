@@ -7,15 +7,15 @@ use super::failures::{self, ShrinkResult};
 use super::run_identity::ShardSet;
 use super::unfinished::is_skipped_work;
 use super::{OtherResults, Results, State};
+use crate::input::targets::Target;
+use crate::names;
 use crate::runner::campaign::monitor::Reason;
 use crate::runner::campaign::required::Standing;
 use crate::runner::campaign::tally::{Tally, TargetResults};
 use crate::runner::explanation::mechanism;
 use crate::runner::seed_list::Shard;
+use crate::runner::simulate::Invariants;
 use crate::runner::triage::FailingRuns;
-use crate::support::names;
-use crate::support::simulate::Invariants;
-use crate::support::targets::Target;
 use groundhog_reports::{Exit, Failure, Part, Report, ScenarioFacts, Totals, count, counted, exit, first_of};
 
 /// With fewer seeds, a coverage point may miss its required count by chance.

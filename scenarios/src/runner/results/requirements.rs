@@ -2,14 +2,14 @@
 //! of the report.
 
 use super::Results;
+use crate::input::steady_state;
+use crate::input::targets::Target;
+use crate::process::print::text;
+use crate::requirements::column::{Aggregate, Unit};
+use crate::requirements::judgement::Judgement;
+use crate::requirements::metrics::Metrics;
+use crate::requirements::requirement::{Check, Requirement, Side};
 use crate::runner::campaign::tally::TargetResults;
-use crate::support::print::text;
-use crate::support::sizing::column::{Aggregate, Unit};
-use crate::support::sizing::judgement::Judgement;
-use crate::support::sizing::metrics::Metrics;
-use crate::support::sizing::requirement::{Check, Requirement, Side};
-use crate::support::sizing::steady_state;
-use crate::support::targets::Target;
 use groundhog_reports::requirement::{Charted, RequirementResult};
 use groundhog_reports::{Exit, Failure, LADDER, Part, exit, one_line};
 use groundhog_sim::program::DirectVerdict;

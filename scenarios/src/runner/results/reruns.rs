@@ -8,16 +8,16 @@ use super::causes::Cause;
 use super::failures::ShrinkResult;
 use super::report::ReportContents;
 use super::{Results, causes};
+use crate::error::Result;
+use crate::input::targets;
+use crate::process::external::with_program;
+use crate::process::invocation::{self, passed_options};
+use crate::process::print::text;
 use crate::runner::campaign::monitor::Monitor;
 use crate::runner::diagnosis;
 use crate::runner::explanation::Explanation;
 use crate::runner::recording::Recording;
-use crate::support::Result;
-use crate::support::external::with_program;
-use crate::support::invocation::{self, passed_options};
-use crate::support::print::text;
-use crate::support::simulate::RunSettings;
-use crate::support::targets;
+use crate::runner::simulate::RunSettings;
 use groundhog_reports::{
     Additions, Exit, Failure, PLAN, Report, Run, ScenarioFacts, Totals, Trace, write_files, write_with,
 };

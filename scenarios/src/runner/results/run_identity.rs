@@ -3,8 +3,8 @@
 //! `groundhog merge` combines shards only if they have the same work list (`NightlySpec`). The default first
 //! seed depends on the UTC date, so shards that started around midnight may differ in that one field.
 
+use crate::process::print::text;
 use crate::runner::seed_list::{NightlySpec, first_seed_of_day};
-use crate::support::print::text;
 use groundhog_reports::hex;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};

@@ -1,10 +1,10 @@
 //! Reports the requirements that scenarios state for each of their seeds.
 
 use super::Results;
+use crate::process::external::with_program;
+use crate::process::invocation::quote;
+use crate::process::print::text;
 use crate::runner::campaign::required::{JudgedSeed, JudgedSeeds, Standing};
-use crate::support::external::with_program;
-use crate::support::invocation::quote;
-use crate::support::print::text;
 use groundhog_reports::requirement::RequirementResult;
 use groundhog_reports::{Exit, Failure, Part, count, counted, one_line};
 

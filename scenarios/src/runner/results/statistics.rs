@@ -1,10 +1,10 @@
 //! Prints the statistics that precede the failures, as text or as JSON.
 
 use super::Results;
-use crate::support::print::text;
-use crate::support::simulate::Invariants;
-use crate::support::sizing::steady_state::has_script;
-use crate::support::targets::Target;
+use crate::input::steady_state::has_script;
+use crate::input::targets::Target;
+use crate::process::print::text;
+use crate::runner::simulate::Invariants;
 use groundhog_reports::{
     Exit, Failure, Report, TerminalOptions, hex, not_tested, one_line, summary_with_known, terminal_about,
     terminal_nightly_with_known,

@@ -1,11 +1,11 @@
 //! Surveys an external program after its seeds, and adds the result to the metrics and the summary.
 
 use super::Results;
-use crate::support::Result;
-use crate::support::external::with_program;
-use crate::support::invocation::{command, passed_options};
-use crate::support::print::text;
-use crate::support::sizing::requirement::Requirement;
+use crate::error::Result;
+use crate::process::external::with_program;
+use crate::process::invocation::{command, passed_options};
+use crate::process::print::text;
+use crate::requirements::requirement::Requirement;
 use groundhog_reports::{FigureTotal, count, write_files};
 use groundhog_sim::figures::Shape;
 use groundhog_sim::metrics::{LOWER_BOUNDS, lower_bounds};

@@ -2,7 +2,7 @@
 
 use super::Results;
 use super::report::ReportContents;
-use crate::support::clock::Instant;
+use crate::process::clock::Instant;
 use groundhog_reports::real;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -11,11 +11,11 @@ pub use selection::select;
 pub use shard::{Shard, parse_shard};
 pub use shares::{weighted_by_failures, weighted_by_history};
 
+use crate::input::small_limits;
+use crate::input::targets::{self, Target};
+use crate::process::registration::REGISTERED;
 use crate::runner::backlog::Backlog;
 use crate::runner::campaign::series;
-use crate::support::registration::REGISTERED;
-use crate::support::small_limits;
-use crate::support::targets::{self, Target};
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroU64;
 
@@ -124,7 +124,7 @@ impl NightlySpec {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::support::arguments::parse_setting;
+    use crate::input::arguments::parse_setting;
 
     const ONLY_SHARD: Shard = Shard { number: 1, count: 1 };
 

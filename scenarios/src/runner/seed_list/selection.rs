@@ -1,9 +1,9 @@
 //! Resolves the scenario arguments of a command to a list of scenarios in a fixed order.
 
-use crate::support::catalogue::CATALOGUE;
-use crate::support::error_with_path;
-use crate::support::invocation::command;
-use crate::support::targets::{self, Target};
+use crate::error::error_with_path;
+use crate::input::catalogue::CATALOGUE;
+use crate::input::targets::{self, Target};
+use crate::process::invocation::command;
 use groundhog_reports::input::has_extension;
 use std::path::Path;
 

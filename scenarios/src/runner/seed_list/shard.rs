@@ -138,7 +138,7 @@ mod tests {
             "auto SLURM_ARRAY_TASK_ID=1 SLURM_ARRAY_TASK_MIN=0 SLURM_ARRAY_TASK_COUNT=3",
         ];
         // Each sample is the value of the flag, followed by the variables of the environment.
-        crate::support::fuzz::check_text(&samples, |text| {
+        crate::input::fuzz::check_text(&samples, |text| {
             let (flag, variables) = text.split_once(' ').unwrap_or((text, ""));
             let variable = |name: &str| {
                 variables

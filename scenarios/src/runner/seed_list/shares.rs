@@ -4,7 +4,7 @@
 //! follows from the scenario's *weight*: its seeds per million events, multiplied by `FAILURE_WEIGHT` if it failed
 //! recently. A cheap scenario therefore has a high weight.
 
-use crate::support::targets::Target;
+use crate::input::targets::Target;
 use groundhog_reports::history;
 
 /// The number of recent runs that affect the weights.

@@ -3,11 +3,11 @@
 //! Results are examined in the order of the candidates, so the choice among them does not depend on the
 //! number of cores.
 
+use crate::process::clock::Instant;
 use crate::runner::campaign::check::OlderBuild;
 use crate::runner::campaign::pool;
 use crate::runner::rule::Rule;
-use crate::support::clock::Instant;
-use crate::support::simulate::{RunSettings, run_options, simulate};
+use crate::runner::simulate::{RunSettings, run_options, simulate};
 use groundhog_sim::explore::shrink::{CandidateResult, OutOfTime, Plans, Runner, Size};
 use groundhog_sim::invariants::InvariantSelection;
 use groundhog_sim::outcome::{Cut, Outcome, Violation};

@@ -10,14 +10,14 @@ mod shrunk_plan;
 pub use candidates::{CandidateRunner, Criterion};
 pub use shrunk_plan::{ShrunkPlan, describe_sizes};
 
+use crate::process::clock::Instant;
+use crate::process::print::progress::Progress;
+use crate::process::print::text;
 use crate::runner::campaign::monitor::{OnForcedExit, run_with_watcher};
 use crate::runner::campaign::{check, signals};
 use crate::runner::external_shrinking::{self, Reproduction};
 use crate::runner::recording::Recording;
-use crate::support::clock::Instant;
-use crate::support::print::progress::Progress;
-use crate::support::print::text;
-use crate::support::simulate::RunSettings;
+use crate::runner::simulate::RunSettings;
 use groundhog_reports::Failure;
 use groundhog_sim::explore::shrink::{self as search, ShrinkError, Shrunk, Size};
 use groundhog_sim::plan::Plan;

@@ -1,10 +1,10 @@
 //! The result of shrinking: its summary, its explanation and its files.
 
 use super::folder_of;
+use crate::process::print::text;
 use crate::runner::explanation::{Explanation, TEXT_COLUMNS, describe_violation};
 use crate::runner::external_shrinking::Reproduction;
-use crate::support::print::text;
-use crate::support::simulate::RunSettings;
+use crate::runner::simulate::RunSettings;
 use groundhog_reports::timeline::picture;
 use groundhog_reports::{ReportError, counted, write_files};
 use groundhog_sim::explore::shrink::{Shrunk, Size};

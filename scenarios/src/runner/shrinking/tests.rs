@@ -1,7 +1,7 @@
 //! Tests shrinking on a small plan with the injected bug `early-release`, which violates `commit/release`.
 
 use super::{Budget, CandidateRunner, Criterion, ShrunkPlan, shrink};
-use crate::support::clock::Instant;
+use crate::process::clock::Instant;
 use groundhog_sim::explore::shrink::{OutOfTime, Runner, ShrinkError};
 use groundhog_sim::plan::{Crypto, Plan};
 use groundhog_sim::streams::benchmark_plans;

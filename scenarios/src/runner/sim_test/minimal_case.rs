@@ -2,11 +2,11 @@
 
 use super::error::WIDTH;
 use super::{SimTest, SimTestError};
+use crate::process::clock::Instant;
 use crate::runner::explanation::{Explanation, MINIMAL_CASE, describe_violation};
 use crate::runner::shrinking::{self, CandidateRunner, Criterion};
+use crate::runner::simulate::{RunSettings, simulate};
 use crate::runner::violation_output::take_case;
-use crate::support::clock::Instant;
-use crate::support::simulate::{RunSettings, simulate};
 use groundhog_reports::{Exit, Failure, file_stem, hex, write_files};
 use groundhog_sim::explore::shrink::{ShrinkError, Shrunk, shrink};
 use groundhog_sim::outcome::Violation;

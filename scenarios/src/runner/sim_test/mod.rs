@@ -9,8 +9,8 @@ mod minimal_case;
 
 pub use error::SimTestError;
 
+use crate::input::scenario_file::{self, Setting};
 use crate::runner::results::failures;
-use crate::support::scenario_file::{self, Setting};
 use groundhog_reports::{Totals, adjustment_lines, count, counted, tested};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::{Plan, Scenario, generate, generate_swarm};
@@ -18,7 +18,7 @@ use groundhog_sim::program::{Program, Survey, protected};
 use groundhog_sim::protection::Protected;
 use groundhog_sim::quantity::Unit;
 use groundhog_sim::run::{RunOptions, run};
-use groundhog_sim::tested::{Caller, listing};
+use groundhog_sim::untested::{Caller, listing};
 use std::fmt::Display;
 use std::io::Write;
 use std::ops::RangeInclusive;

@@ -10,7 +10,7 @@ use groundhog_reports::tested;
 use groundhog_scenarios::SimTest;
 use groundhog_sim::program::Abilities;
 use groundhog_sim::program::prelude::*;
-use groundhog_sim::tested::{Caller, sentence};
+use groundhog_sim::untested::{Caller, sentence};
 use serde_json::{Value, json};
 use std::time::Duration;
 

@@ -48,8 +48,8 @@ pub use tally::{Level, SweepFinding, Tally};
 use crate::outcome::{Cut, Outcome, Violation};
 use crate::plan::{DiskProfile, Plan};
 use crate::run::{RunError, RunOptions, run_probed};
-use crate::tested::Tested;
 use crate::units::{NodeId, SimTime};
+use crate::untested::Tested;
 use crate::world::probe::Probed;
 use std::ops::Range;
 

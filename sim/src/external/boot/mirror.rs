@@ -16,7 +16,7 @@ use crate::plan::DiskFault;
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Peer, UnsavedWrite};
 use crate::sorted::{SortedMap, SortedSet};
-use crate::tested::Topic;
+use crate::untested::Topic;
 use crate::world::DATA_DIRECTORY;
 use crate::world::disk::Disk;
 use crate::world::run_state::Part;

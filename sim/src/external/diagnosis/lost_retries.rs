@@ -12,8 +12,8 @@ use crate::outcome::{Cut, Outcome, Violation};
 use crate::plan::{Action, Death, Entry, Fault, FaultKind, Plan, When};
 use crate::program::service::may_forget;
 use crate::program::{Accepted, Act, Burst, Judge, LostRetry};
-use crate::tested::UNJUDGED_LOSSES;
 use crate::units::{ActionId, FaultId, MessageId, REPLAYED};
+use crate::untested::UNJUDGED_LOSSES;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 

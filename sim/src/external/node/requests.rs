@@ -17,8 +17,8 @@ use crate::program::attacks::forgeries::SignatureDefect;
 use crate::program::peer::NUMBERS_USED_UP;
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Message, Packet, Refusing, ServerAccess, Work};
-use crate::tested::Topic;
 use crate::units::{MessageId, NodeId, REPLAYED};
+use crate::untested::Topic;
 use futures_util::FutureExt;
 use std::time::Duration;
 

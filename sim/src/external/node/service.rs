@@ -19,8 +19,8 @@ use crate::program::service::{self, Presumption};
 use crate::program::service_events::{Fact, Finding};
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Message, Packet};
-use crate::tested::Topic;
 use crate::units::{NodeId, REPLAYED, SimTime};
+use crate::untested::Topic;
 use crate::world::World;
 use bytes::Bytes;
 

@@ -11,7 +11,7 @@ use crate::external::gate::replica::{self, Expectation, Replica};
 use crate::external::process::{Process, pace};
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Work, drills};
-use crate::tested::Topic;
+use crate::untested::Topic;
 use futures_util::future::{pending, select};
 use std::pin::pin;
 use std::time::Duration;

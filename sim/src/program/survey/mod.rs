@@ -113,7 +113,7 @@ pub struct Survey {
 impl Survey {
     /// The id of its metric.
     #[doc(hidden)]
-    pub const METRIC: &'static str = crate::tested::SURVEY;
+    pub const METRIC: &'static str = crate::untested::SURVEY;
 
     #[doc(hidden)]
     pub const DEFAULT_BUDGET: u64 = DEFAULT_BUDGET;

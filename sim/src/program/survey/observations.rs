@@ -9,8 +9,8 @@ use crate::ledger::observer::Line;
 use crate::program::service_events::{Fact, Finding, Response};
 use crate::program::{CHALLENGE, NodeEvent};
 use crate::run::{RunError, RunOptions, run};
-use crate::tested::{Tested, Topic};
 use crate::units::{ActionId, MessageId, REPLAYED};
+use crate::untested::{Tested, Topic};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 

@@ -12,8 +12,8 @@ use super::Transport;
 use crate::program::event::NodeEvent;
 use crate::program::tested_topics::TopicReport;
 use crate::program::work::{Packet, Tampering};
-use crate::tested::Topic;
 use crate::units::{FrameNumber, MessageId, NodeId, REPLAYED, SimTime};
+use crate::untested::Topic;
 use crate::world::World;
 use std::ops::RangeInclusive;
 

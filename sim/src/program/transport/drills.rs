@@ -13,8 +13,8 @@ use crate::program::plan_fields::PlanFields;
 use crate::program::tested_topics::TopicReport;
 use crate::program::work::Packet;
 use crate::sorted::{SortedMap, SortedSet};
-use crate::tested::Topic;
 use crate::units::{ActionId, MessageId, NodeId, SimTime};
+use crate::untested::Topic;
 use crate::world::World;
 use serde::{Deserialize, Serialize};
 

@@ -6,10 +6,10 @@
 
 use super::world::timed_run;
 use crate::builtin::real_cost;
+use crate::error::Result;
+use crate::process::invocation::current_command_line;
+use crate::process::print::text;
 use crate::runner::exit::{exit_on_interrupt, print_failures};
-use crate::support::Result;
-use crate::support::invocation::current_command_line;
-use crate::support::print::text;
 use clap::Args;
 use groundhog_engine::streams::slots::SlotLimits;
 use groundhog_reports::{Exit, Failure, count, duration, table};

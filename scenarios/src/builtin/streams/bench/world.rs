@@ -3,10 +3,10 @@
 
 use super::{datagrams, per_second};
 use crate::compat;
+use crate::error::Result;
+use crate::process::invocation::command;
+use crate::process::print::text;
 use crate::runner::exit::{exit_on_interrupt, print_answer, print_failures};
-use crate::support::Result;
-use crate::support::invocation::command;
-use crate::support::print::text;
 use clap::Args;
 use groundhog_reports::{Exit, Failure, count, table};
 use groundhog_sim::outcome::Outcome;

@@ -5,7 +5,7 @@ pub mod custody;
 mod ramp;
 pub mod slot_floor;
 
-use crate::support::Result;
+use crate::error::Result;
 use clap::Subcommand;
 use groundhog_reports::Exit;
 

@@ -2,11 +2,11 @@
 //!
 //! The series of loads is repeated for each value of a second parameter, which gives one curve of the chart.
 
+use crate::error::Result;
+use crate::process::invocation::current_command_line;
+use crate::process::print::progress::Progress;
+use crate::process::print::text;
 use crate::runner::exit::{WriteErrors, claim_folder, exit_on_interrupt, print_failures, with_verdict};
-use crate::support::Result;
-use crate::support::invocation::current_command_line;
-use crate::support::print::progress::Progress;
-use crate::support::print::text;
 use clap::Args;
 use groundhog_reports::{Exit, Failure, RunFolder, Sizing, table, write_files, write_sizing};
 use groundhog_sim::outcome::Outcome;

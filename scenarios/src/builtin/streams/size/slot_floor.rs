@@ -6,8 +6,9 @@
 //! `--slots`.
 
 use super::ramp::{RampOptions, load_failure};
-use crate::support::arguments::parse_setting;
-use crate::support::{Result, targets};
+use crate::error::Result;
+use crate::input::arguments::parse_setting;
+use crate::input::targets;
 use groundhog_engine::streams::slots::{DEFAULT_SUCCESSORS, SlotLimits};
 use groundhog_reports::{Exit, Failure, Sizing, count};
 use groundhog_sim::plan::Plan;

@@ -7,12 +7,12 @@
 //! The child has two modes. By default it writes one result, with the run's fingerprint, its metrics and its
 //! checkpoints. In lockstep it writes every event.
 
+use crate::error::Result;
+use crate::input::arguments::parse_nondeterminism;
+use crate::process::external;
+use crate::process::print::text::id;
 use crate::runner::campaign::monitor::POLL_INTERVAL;
-use crate::support::Result;
-use crate::support::arguments::parse_nondeterminism;
-use crate::support::external;
-use crate::support::print::text::id;
-use crate::support::simulate::{self, Invariants, RunSettings};
+use crate::runner::simulate::{self, Invariants, RunSettings};
 use clap::Args;
 use groundhog_reports::{Exit, hex};
 use groundhog_sim::ledger::compare::RecordedEvent;

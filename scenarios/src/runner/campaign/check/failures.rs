@@ -4,7 +4,7 @@
 //! child's run, which is the `right` side.
 
 use super::MAX_PAIRS;
-use crate::support::external;
+use crate::process::external;
 use groundhog_reports::{Exit, Failure, count};
 use groundhog_sim::figures::Difference;
 use groundhog_sim::ledger::compare::{Divergence, RecordedEvent};

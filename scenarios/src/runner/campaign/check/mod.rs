@@ -13,7 +13,7 @@ pub use child::{Arguments, main};
 pub use failures::{USUAL_CAUSES, divergence_failure, nondeterminism_failure, with_usual_causes};
 pub use older_build::OlderBuild;
 
-use crate::support::simulate::{self, RunSettings};
+use crate::runner::simulate::{self, RunSettings};
 use child::{ChildOutput, ChildResult, child_error, read_records, start_child, wait_for_output};
 use failures::{intermittent_failure, metric_failure, missing_outcome_failure};
 use groundhog_reports::{Failure, hex};

@@ -5,12 +5,12 @@
 
 use super::child::{ChildOutput, ChildResult, child_command, plan_line, read_records};
 use crate::compat::plan_for_version;
+use crate::process::clock::Instant;
+use crate::process::external;
 use crate::runner::campaign::monitor::POLL_INTERVAL;
 use crate::runner::campaign::signals;
 use crate::runner::rule::Rule;
-use crate::support::clock::Instant;
-use crate::support::external;
-use crate::support::simulate::RunSettings;
+use crate::runner::simulate::RunSettings;
 use groundhog_reports::Exit;
 use groundhog_sim::external::spawn_in_own_group;
 use groundhog_sim::plan::Plan;

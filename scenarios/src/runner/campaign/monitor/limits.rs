@@ -1,7 +1,7 @@
 //! The options `--max-memory` and `--watchdog`, and how the memory limit adapts to the system.
 
-use crate::support::durations::parse_real_time;
-use crate::support::print::text;
+use crate::input::durations::parse_real_time;
+use crate::process::print::text;
 use clap::Args;
 use clap::builder::TypedValueParser;
 use rustix::process::{Resource, getrlimit};

@@ -12,7 +12,7 @@ pub(super) use watcher::POLL_INTERVAL;
 pub use watcher::{OnForcedExit, run_with_watcher};
 
 use super::signals;
-use crate::support::clock::{self, Instant};
+use crate::process::clock::{self, Instant};
 use groundhog_reports::count;
 use groundhog_sim::executor::progress;
 use std::collections::BTreeMap;
@@ -248,8 +248,8 @@ mod tests {
 
     #[test]
     fn a_run_shows_its_progress_to_the_thread_that_started_it() {
-        let plan = crate::support::targets::find("handler-rejects", &[]).unwrap()[0].plan(0, &[]);
-        crate::support::simulate::simulate(&plan, &Default::default()).unwrap();
+        let plan = crate::input::targets::find("handler-rejects", &[]).unwrap()[0].plan(0, &[]);
+        crate::runner::simulate::simulate(&plan, &Default::default()).unwrap();
         assert!(progress::of_this_thread().load(Ordering::Relaxed) > 0);
     }
 

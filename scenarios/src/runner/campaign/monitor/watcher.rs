@@ -1,8 +1,8 @@
 //! Runs work beside a watcher thread, which polls for a reason to stop. A thread cannot be killed, so if the
 //! work ignores the stop request, the watcher reports the partial results and exits the process.
 
+use crate::process::clock::Instant;
 use crate::runner::campaign::signals;
-use crate::support::clock::Instant;
 use groundhog_reports::Exit;
 use std::sync::Mutex;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};

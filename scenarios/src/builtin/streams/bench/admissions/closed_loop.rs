@@ -4,7 +4,7 @@
 //! returns.
 
 use super::node::Node;
-use crate::support::Result;
+use crate::error::Result;
 use futures_util::FutureExt;
 use groundhog_engine::streams::Admitting;
 use groundhog_engine::streams::verify::Verified;

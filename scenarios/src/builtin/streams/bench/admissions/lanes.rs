@@ -9,7 +9,7 @@
 
 use super::closed_loop::{Timings, latency_histogram};
 use super::node::{NETWORK, NODE, PEER, open_streams};
-use crate::support::{CallError, Result};
+use crate::error::{CallError, Result};
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;

@@ -2,7 +2,7 @@
 //!
 //! Signatures use a keyed hash unless their verification is measured.
 
-use crate::support::Result;
+use crate::error::Result;
 use groundhog_engine::bugs::Bugs;
 use groundhog_engine::guard::envelope::Envelope;
 use groundhog_engine::host::Host;

@@ -11,7 +11,7 @@ mod plan;
 mod point;
 
 use super::ramp::RampOptions;
-use crate::support::Result;
+use crate::error::Result;
 use groundhog_engine::streams::RELAY_INBOX_MAX_MS;
 use groundhog_engine::streams::record::CUSTODY_MAX_ENTRIES;
 use groundhog_reports::{Exit, Sizing, count};

@@ -5,8 +5,8 @@
 
 use super::checker::{Digest, Line};
 use crate::builtin::streams::bench::admissions::node::{CRYPTO, NODE, Node, sign_payload, signer, verify};
-use crate::support::Result;
-use crate::support::arguments::parse_bug;
+use crate::error::Result;
+use crate::input::arguments::parse_bug;
 use clap::Args;
 use groundhog_engine::bugs::{Bug, Bugs};
 use groundhog_engine::host::observe::CommitEvent;

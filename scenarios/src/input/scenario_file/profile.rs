@@ -1,0 +1,98 @@
+//! Machine profiles: a reusable `[machines]` table, shipped by name or stored in a file.
+
+use super::reader::Reader;
+use super::values::{distribution, integer_in, string};
+use super::{FORMAT, ScenarioError, Setting};
+use crate::words::spelling::nearest;
+use groundhog_reports::input;
+use groundhog_sim::plan::keys::MachineKeys;
+use groundhog_sim::plan::{Draw, Key, Scenario};
+use std::path::Path;
+
+/// The top-level scenario key that selects a profile.
+pub const KEY: &str = "profile";
+
+/// The name and the text of each profile that is compiled in.
+const SHIPPED: [(&str, &str); 2] = [
+    ("nfs", include_str!("../../../profiles/nfs.toml")),
+    ("laptop-ssd", include_str!("../../../profiles/laptop-ssd.toml")),
+];
+
+/// The setting that `--profile NAME` is short for.
+pub fn setting(name: &str) -> Setting {
+    // The value of a setting is TOML, and a JSON string is also a quoted TOML string.
+    Setting { key: KEY.to_owned(), value: serde_json::Value::from(name).to_string() }
+}
+
+/// The names of the shipped profiles, for messages.
+pub fn shipped_names() -> String {
+    SHIPPED.map(|(name, _)| name).join(", ")
+}
+
+/// Applies the selected profile, if any, to the scenario that was read from `file`.
+///
+/// In increasing precedence: the file's profile, the file's keys, a profile in `settings`, the keys in
+/// `settings`.
+pub(super) fn apply(
+    reader: &Reader<'_>,
+    file: &str,
+    settings: &[Setting],
+    scenario: &mut Scenario,
+) -> Result<(), ScenarioError> {
+    let Some(name) = reader.read(KEY, string)? else { return Ok(()) };
+    let is_set = |key: &str| settings.iter().any(|setting| setting.key == key);
+    let from_command_line = is_set(KEY);
+    let text = if from_command_line {
+        load(&name, Path::new(&name))
+            .map_err(|message| ScenarioError { location: "--profile".to_owned(), message })?
+    } else {
+        // A path in a scenario file is relative to that file.
+        let path = Path::new(file).with_file_name(&name);
+        load(&name, &path).map_err(|message| reader.error_at(KEY, message).expect("the key was read"))?
+    };
+    let in_machines = |key: &&Key| key.path.split('.').next() == Some(MachineKeys::SECTION.name);
+    let keys: Vec<&Key> = scenario.protection.vocabulary().keys().filter(in_machines).collect();
+    for (key, draw) in parse(&name, &text, &keys)? {
+        let is_overridden = if from_command_line { is_set(key) } else { scenario.draws.contains_key(key) };
+        if !is_overridden {
+            scenario.draws.insert(key, draw);
+        }
+    }
+    Ok(())
+}
+
+/// The text of the shipped profile `name`, or else of the file at `path`.
+fn load(name: &str, path: &Path) -> Result<String, String> {
+    if let Some((_, text)) = SHIPPED.iter().find(|(shipped, _)| *shipped == name) {
+        return Ok((*text).to_owned());
+    }
+    if path.is_file() {
+        return input::read_text(path).map_err(|error| format!("cannot read {}: {error}", path.display()));
+    }
+    let hint = nearest(name, SHIPPED.iter().map(|(name, _)| *name));
+    let hint = hint.map(|name| format!("; the nearest is `{name}`")).unwrap_or_default();
+    Err(format!(
+        "`{}` is neither a regular file nor a shipped profile ({}){hint}",
+        path.display(),
+        shipped_names()
+    ))
+}
+
+/// Reads the values that a profile gives to `keys`, by key path.
+fn parse(name: &str, text: &str, keys: &[&Key]) -> Result<Vec<(&'static str, Draw)>, ScenarioError> {
+    let known = keys.iter().map(|key| key.path).chain(["format"]);
+    let reader = Reader::new(name, text, known.collect())?;
+    reader.required("format", integer_in(FORMAT..=FORMAT))?;
+    reader.reject_unknown_keys()?;
+    let mut distributions = Vec::new();
+    for key in keys {
+        if let Some(draw) = reader.read(key.path, |value| distribution(value, key))? {
+            distributions.push((key.path, draw));
+        }
+    }
+    if distributions.is_empty() {
+        let message = "a profile must set at least one key in [machines]".to_owned();
+        return Err(ScenarioError { location: name.to_owned(), message });
+    }
+    Ok(distributions)
+}

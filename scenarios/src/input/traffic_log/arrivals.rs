@@ -1,0 +1,465 @@
+//! Collects the rows of a traffic log into a [`Log`], and describes what was read.
+
+use super::Reading;
+use super::columns::{Columns, Field, Layout, NamedRow, is_value};
+use super::period::{self, Period};
+use super::remarks::{MAX_LISTED, MIN_RISING_COUNTS, Remarks, quoted};
+use super::servers::{NGINX_TIMES, Server};
+use super::spreads;
+use super::times::{self, DAY_US, Form, HOUR_US, SECOND_US};
+use crate::input::logs::{keywords, spellings};
+use groundhog_engine::identity::signing::sha256;
+use groundhog_engine::streams::key::Class;
+use groundhog_reports::{count, counted, first_of, measurement, simulated};
+use groundhog_sim::plan::keys::TRAFFIC;
+use groundhog_sim::quantity::Unit;
+use groundhog_sim::traffic::MAX_MESSAGES;
+use groundhog_sim::traffic::log::{Log, MAX_SENDERS, Resolution, Row};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+
+const LEAP_YEAR_US: i64 = 366 * DAY_US;
+
+/// A spreadsheet stores the dates from 2000 to 2050 as these numbers of days.
+const SPREADSHEET_DAYS: Range<i64> = 36_526..54_789;
+
+/// A row whose time is not yet relative to the start of the log.
+pub struct TimedRow {
+    pub us: i64,
+    pub line: usize,
+    pub row: Row,
+}
+
+pub struct Arrivals {
+    pub columns: Columns,
+    pub remarks: Remarks,
+    server: Option<&'static Server>,
+    /// The names of the current row's values, and what they imply.
+    names: Vec<String>,
+    layout: Layout,
+    unit_us: Option<f64>,
+    /// The column that each field was first read from.
+    read_columns: BTreeMap<Field, String>,
+    unread_columns: BTreeSet<String>,
+    form: Option<Form>,
+    /// The smallest unit in which a time is written, if that is a minute or more.
+    coarse_unit_us: Option<i64>,
+    period: Period,
+    /// The times of the period, once the first row has given their form.
+    selected_us: Range<i64>,
+    /// By the hashes of their names, which may be long.
+    senders: BTreeMap<u128, u32>,
+    /// Also those outside the period, which show how long the counts inside it last.
+    rows: Vec<TimedRow>,
+    messages: u64,
+}
+
+impl Arrivals {
+    pub fn new(columns: Columns, period: Period, server: Option<&'static Server>) -> Self {
+        Self {
+            columns,
+            remarks: Remarks::default(),
+            server,
+            names: Vec::new(),
+            layout: Layout::new(),
+            unit_us: None,
+            read_columns: BTreeMap::new(),
+            unread_columns: BTreeSet::new(),
+            form: None,
+            coarse_unit_us: None,
+            period,
+            selected_us: 0..0,
+            senders: BTreeMap::new(),
+            rows: Vec::new(),
+            messages: 0,
+        }
+    }
+
+    /// Chooses the columns from the first rows.
+    pub fn learn_columns(&mut self, rows: &[NamedRow]) {
+        match self.server {
+            Some(server) => self.columns.adopt(server, rows),
+            None => self.remarks.row_counter = self.columns.learn(rows).map(|name| quoted(&name)),
+        }
+    }
+
+    /// Names the values of the following rows.
+    pub fn set_names(&mut self, names: &[String]) -> Result<(), String> {
+        if self.names == names {
+            return Ok(());
+        }
+        self.names = names.to_vec();
+        self.layout = self.columns.layout(names)?;
+        let Some(time_index) = self.layout.get(&Field::Time) else { return Ok(()) };
+        self.unit_us = times::unit_of(&names[*time_index]);
+        for (index, name) in names.iter().enumerate().filter(|(_, name)| !name.is_empty()) {
+            match self.layout.iter().find(|(_, column)| **column == index) {
+                Some((field, _)) => _ = self.read_columns.entry(*field).or_insert_with(|| quoted(name)),
+                None => _ = self.unread_columns.insert(quoted(name)),
+            }
+        }
+        Ok(())
+    }
+
+    pub const fn has_rows(&self) -> bool {
+        !self.rows.is_empty()
+    }
+
+    pub fn skip(&mut self, line: usize) {
+        self.remarks.skipped.push(line);
+    }
+
+    /// Adds a row, or skips it if it has no time.
+    pub fn add(&mut self, line: usize, values: &[String]) -> Result<(), String> {
+        let value = |field| {
+            let text = values.get(*self.layout.get(&field)?)?.as_str();
+            is_value(text).then_some(text)
+        };
+        let [time, date, sender, size, class, amount] = Field::ALL.map(value);
+        let Some(us) = self.read_time(time.unwrap_or_default(), date)? else {
+            self.skip(line);
+            return Ok(());
+        };
+        let messages = match amount {
+            Some(text) => whole_number(text, Field::Count, Unit::Count)?,
+            // A dashboard leaves the count of an idle interval empty.
+            None if self.layout.contains_key(&Field::Count) => {
+                self.remarks.missing_counts += 1;
+                0
+            }
+            None => 1,
+        };
+        let mut row = Row::default();
+        row.count = u32::try_from(messages).unwrap_or(u32::MAX);
+        if !self.selected_us.contains(&us) {
+            self.rows.push(TimedRow { us, line, row });
+            return Ok(());
+        }
+        self.messages = self.messages.saturating_add(messages);
+        if self.messages > MAX_MESSAGES {
+            return Err(format!(
+                "a log may have {} messages; select its busiest part with traffic.period",
+                count(MAX_MESSAGES)
+            ));
+        }
+        if messages > 0 {
+            self.remarks.missing_senders += u64::from(sender.is_none());
+            row.set_sender_number(self.sender_number(sender.unwrap_or_default())?);
+            row.class = class.map(read_class).transpose()?;
+            row.bytes = size.map(|text| self.read_size(text)).transpose()?;
+        }
+        if let (Some(Form::WithoutZone | Form::WithoutYear | Form::TimeOfDay), Some(previous)) =
+            (self.form, self.rows.last())
+        {
+            self.remarks.step(line, us - previous.us);
+        }
+        self.rows.push(TimedRow { us, line, row });
+        Ok(())
+    }
+
+    /// `None` for other text, such as a comment or the label of a total.
+    fn read_time(&mut self, text: &str, date: Option<&str>) -> Result<Option<i64>, String> {
+        let invalid = |text: &str, cause: &str| format!("the time {} is invalid: {cause}", quoted(text));
+        let (mut us, mut form) = match times::parse(text, self.unit_us) {
+            Ok(time) => time,
+            Err(cause) if text.starts_with(|first: char| first.is_ascii_digit()) => {
+                return Err(invalid(text, cause));
+            }
+            Err(_) => return Ok(None),
+        };
+        if let (Some(date), Form::TimeOfDay | Form::Elapsed) = (date, form) {
+            let (day_us, day_form) =
+                times::parse(date, times::unit_of("day")).map_err(|cause| invalid(date, cause))?;
+            us += day_us;
+            form = day_form;
+        }
+        if self.form.is_none() {
+            self.selected_us = self.period.range(form, self.unit_us)?;
+            self.coarse_unit_us = Some(DAY_US);
+        }
+        if self.coarse_unit_us.is_some() {
+            self.coarse_unit_us = self.coarse_unit_us.min(times::coarse_unit_us(text, self.unit_us));
+        }
+        if self.unit_us.is_some_and(|unit_us| unit_us < SECOND_US as f64) {
+            let is_grouped = |(whole, fraction): (&str, &str)| whole != "0" && fraction.len() == 3;
+            self.remarks.has_grouped_time |= text.split_once('.').is_some_and(is_grouped);
+        }
+        let first_form = *self.form.get_or_insert(form);
+        if form != first_form {
+            return Err(invalid(
+                text,
+                &format!("it is {}, but the first is {}", form.describe(), first_form.describe()),
+            ));
+        }
+        if let (Form::WithoutYear, Some(first)) = (form, self.rows.first()) {
+            // Take the year that is nearest to the first row, because a log can span New Year.
+            us += (first.us - us + LEAP_YEAR_US / 2).div_euclid(LEAP_YEAR_US) * LEAP_YEAR_US;
+        }
+        let wraps = self.rows.last().is_some_and(|previous| previous.us - us > 22 * HOUR_US);
+        // A curve of counts describes a day, whichever hour it starts with.
+        if form == Form::TimeOfDay && wraps && !self.layout.contains_key(&Field::Count) {
+            return Err(invalid(text, "it may be on the next day; add the dates"));
+        }
+        Ok(Some(us))
+    }
+
+    fn sender_number(&mut self, name: &str) -> Result<u32, String> {
+        let hash =
+            u128::from_le_bytes(*sha256(&[name.as_bytes()]).first_chunk().expect("a hash has 32 bytes"));
+        let next_number = self.senders.len() as u32;
+        let number = *self.senders.entry(hash).or_insert(next_number);
+        if u64::from(number) == MAX_SENDERS {
+            return Err(format!(
+                "a log may have {} senders; select a part with traffic.period, or ignore its senders with traffic.columns=sender=",
+                count(MAX_SENDERS)
+            ));
+        }
+        Ok(number)
+    }
+
+    fn read_size(&mut self, text: &str) -> Result<u16, String> {
+        let bytes = whole_number(text, Field::Size, Unit::Bytes(1))?;
+        let clamped = bytes.clamp(1, TRAFFIC.bytes.range.end().unsigned_abs());
+        self.remarks.clamped_sizes += u64::from(clamped != bytes);
+        Ok(clamped as u16)
+    }
+
+    pub fn finish(mut self) -> Result<Reading, String> {
+        if let Some((_, name)) =
+            self.columns.named().find(|(field, _)| !self.read_columns.contains_key(field))
+        {
+            let found = Vec::from_iter(self.read_columns.values().chain(&self.unread_columns));
+            return Err(format!(
+                "it has no column {}, only {}",
+                quoted(name),
+                first_of(&found, 4 * MAX_LISTED)
+            ));
+        }
+        let Some(form) = self.form else {
+            return Err(match self.remarks.skipped.last() {
+                Some(line) => format!("line {line}: neither this nor any other row has a time"),
+                None => "it has no messages".to_owned(),
+            });
+        };
+        self.rows.sort_by_key(|row| row.us);
+        let has_counts = self.read_columns.contains_key(&Field::Count);
+        if has_counts {
+            spreads::spread_counts(&mut self.rows, form, &self.selected_us, &mut self.remarks);
+        }
+        self.select_period(form)?;
+        self.check_span(form)?;
+        self.review_columns();
+        let mut log = Log::default();
+        log.resolution = if has_counts {
+            Resolution::Counts
+        } else {
+            // A server does not round its times, and elapsed ones are often generated.
+            let may_be_rounded =
+                self.server.is_none() && !matches!(form, Form::Elapsed | Form::AssumedSeconds);
+            spreads::spread_messages(&mut self.rows, self.coarse_unit_us, may_be_rounded, &mut self.remarks)
+        };
+        let start_us = self.rows[0].us.div_euclid(SECOND_US) * SECOND_US;
+        log.rows.reserve_exact(self.rows.len());
+        for TimedRow { us, row, .. } in &mut self.rows {
+            row.at_us = us.abs_diff(start_us);
+            log.rows.push(*row);
+        }
+        log.messages = self.messages;
+        log.senders = self.read_columns.contains_key(&Field::Sender).then_some(self.senders.len() as u64);
+        log.length_us = length_us(&log.rows);
+        let summary = self.describe(&log, form);
+        let doubts = self.remarks.doubts(log.rows.len());
+        Ok(Reading { log: Arc::new(log), summary, doubts })
+    }
+
+    fn select_period(&mut self, form: Form) -> Result<(), String> {
+        if self.messages == 0 && self.period == Period::default() {
+            return Err("it has no messages".to_owned());
+        }
+        if self.messages == 0 {
+            let covered = period::covering(&self.rows, form);
+            return Err(format!("it has no messages in traffic.period; its times are {covered}"));
+        }
+        let all_rows = self.rows.len();
+        self.rows.retain(|row| self.selected_us.contains(&row.us));
+        self.remarks.rows_outside_period = all_rows - self.rows.len();
+        Ok(())
+    }
+
+    /// Checks what only all rows together show.
+    fn review_columns(&mut self) {
+        // The rows without a sender have the empty name.
+        if self.senders.len() == 1 && self.remarks.missing_senders > 0 {
+            self.remarks.missing_senders = 0;
+            self.unread_columns.extend(self.read_columns.remove(&Field::Sender));
+        }
+        if self.remarks.has_grouped_time && self.rows.iter().all(|row| row.us < SECOND_US) {
+            self.remarks.doubt(
+                "The log lasts less than a second. If the points in its times separate thousands, remove them.",
+            );
+        }
+        // The last count may only mark the end.
+        let rows = &self.rows[..self.rows.len() - 1];
+        let counts = || rows.iter().map(|timed| timed.row.count);
+        if rows.len() >= MIN_RISING_COUNTS && counts().is_sorted() && counts().next() < counts().next_back() {
+            self.remarks.rising_counts = self.read_columns.get(&Field::Count).cloned();
+        }
+    }
+
+    fn check_span(&mut self, form: Form) -> Result<(), String> {
+        let first = &self.rows[0];
+        let last = &self.rows[self.rows.len() - 1];
+        let span_ms = last.us.abs_diff(first.us) / 1_000;
+        let max_ms = TRAFFIC.duration_ms.range.end().unsigned_abs();
+        let strays = period::advice_on_strays(&self.rows, form);
+        let cause = if span_ms > max_ms {
+            format!(
+                "it is {} after line {}, but a log may last {}. {}",
+                simulated(span_ms),
+                first.line,
+                simulated(max_ms),
+                strays.as_deref().unwrap_or("Select a part with traffic.period=FROM..TO")
+            )
+        } else if last.row.spread_us == 0 && self.read_columns.contains_key(&Field::Count) {
+            "a count lasts until the next time, but there is none; add a last row with a count of 0"
+                .to_owned()
+        } else if let Some(unit) = self.unit_unless_spreadsheet_days(form) {
+            format!(
+                "the times could be {unit}, or the days of a spreadsheet; name the column time_{unit} or time_days"
+            )
+        } else {
+            if let Some(advice) = strays {
+                self.remarks.doubt(&format!("{advice}."));
+            }
+            return Ok(());
+        };
+        Err(format!("line {}: {cause}", last.line))
+    }
+
+    /// The unit that the times were read in, if they could also be the dates of a spreadsheet.
+    fn unit_unless_spreadsheet_days(&self, form: Form) -> Option<&'static str> {
+        let column = self.read_columns[&Field::Time].trim_matches('`');
+        let unit = match form {
+            Form::AssumedSeconds => "seconds",
+            // Such a column often holds dates, and whole numbers otherwise.
+            Form::Elapsed if self.coarse_unit_us.is_none() && keywords::is_same(column, "minute") => {
+                "minutes"
+            }
+            Form::Elapsed if self.coarse_unit_us.is_none() && keywords::is_same(column, "hour") => "hours",
+            _ => return None,
+        };
+        let unit_us = times::unit_of(unit)? as i64;
+        self.rows.iter().all(|row| SPREADSHEET_DAYS.contains(&(row.us / unit_us))).then_some(unit)
+    }
+
+    fn describe(&self, log: &Log, form: Form) -> String {
+        let mut text = counted(log.rows.len() as u64, "row");
+        let skipped = &self.remarks.skipped;
+        text += &format!(", {} skipped", count(skipped.len() as u64));
+        if !skipped.is_empty() {
+            let missing = if self.server.is_some() { "request" } else { "time" };
+            text += &format!(" (no {missing} in line {})", first_of(skipped, MAX_LISTED));
+        }
+        text += &format!(
+            ". {} from {} in {}, at a mean of {}/s and a peak of {}/s.",
+            counted(log.messages, "message"),
+            log.senders
+                .map_or_else(|| "the scenario's senders".to_owned(), |senders| counted(senders, "sender")),
+            simulated(log.length_us / 1_000),
+            measurement(per_s(log.messages, log.length_us)),
+            measurement(peak_per_s(log)),
+        );
+        if let Some(server) = self.server {
+            text += &format!(" It is a log of {}.", server.name);
+        }
+        let read = self.read_columns.iter().map(|(field, name)| format!("the {} from {name}", field.name()));
+        text += &format!(" Took {}", Vec::from_iter(read).join(", "));
+        if !self.unread_columns.is_empty() {
+            text += &format!(", and ignored {}", first_of(&Vec::from_iter(&self.unread_columns), MAX_LISTED));
+        }
+        text += ".";
+        if self.period != Period::default() {
+            let outside = counted(self.remarks.rows_outside_period as u64, "row");
+            let [first, last] =
+                [0, self.rows.len() - 1].map(|index| times::format(self.rows[index].us, form));
+            text += &format!(
+                " Left out {outside} outside traffic.period, and kept those from {first} to {last}."
+            );
+        }
+        text += match form {
+            Form::AssumedSeconds => " The times have no unit, and are taken as seconds.",
+            Form::TimeOfDay => " The times have no date, and are taken as those of one day.",
+            Form::WithoutYear => " The dates have no year, and are taken as those of a leap year.",
+            _ => "",
+        };
+        let step = spreads::duration(log.rows[0].spread_us.cast_signed());
+        let rounded =
+            format!(" The times are in steps of {step}, so each is spread over its step at random.");
+        text += match log.resolution {
+            Resolution::Exact => "",
+            Resolution::WholeSeconds => {
+                " The times are whole seconds, so each is spread over its second at random."
+            }
+            Resolution::Counts if !self.read_columns.contains_key(&Field::Count) => &rounded,
+            Resolution::Counts if self.remarks.omits_intervals => {
+                " Each count is spread at random over its interval."
+            }
+            Resolution::Counts => " Each count is spread at random until the next row.",
+        };
+        let has_nginx_time = NGINX_TIMES.iter().any(|name| quoted(name) == self.read_columns[&Field::Time]);
+        if let Some(writer) = self.server.map_or(has_nginx_time.then_some("nginx"), |server| server.logs_end)
+        {
+            text += &format!(" {writer} logs the end of a request, which flattens a burst that was queued.");
+        }
+        text + &self.remarks.describe()
+    }
+}
+
+/// The end of the last row, in whole seconds.
+fn length_us(rows: &[Row]) -> u64 {
+    // A last count of 0 only marks the end.
+    let end_us = |row: &Row| row.at_us + if row.count > 0 { row.spread_us.max(1) } else { 0 };
+    rows.iter().map(end_us).max().unwrap_or(0).next_multiple_of(SECOND_US.unsigned_abs())
+}
+
+/// The rate in the busiest second, or of the busiest count.
+fn peak_per_s(log: &Log) -> f64 {
+    let second_us = SECOND_US.unsigned_abs();
+    let seconds = log.rows.chunk_by(|one, next| one.at_us / second_us == next.at_us / second_us);
+    let rate =
+        |rows: &[Row]| rows.iter().map(|row| per_s(row.count.into(), row.spread_us.max(second_us))).sum();
+    seconds.map(rate).fold(0.0, f64::max)
+}
+
+fn per_s(messages: u64, us: u64) -> f64 {
+    messages as f64 * SECOND_US as f64 / us as f64
+}
+
+fn whole_number(text: &str, field: Field, unit: Unit) -> Result<u64, String> {
+    if let Ok(number) = text.parse() {
+        return Ok(number);
+    }
+    let plain = spellings::plain_number(text);
+    // `1.000` may be one or a thousand.
+    let is_ambiguous =
+        plain.split_once('.').is_some_and(|(whole, fraction)| whole.len() <= 3 && fraction == "000");
+    match unit.parse(&plain).map(u64::try_from) {
+        Ok(Ok(number)) if !is_ambiguous => Ok(number),
+        _ => Err(format!(
+            "the {} {} is invalid: expected a whole number without separators",
+            field.name(),
+            quoted(text)
+        )),
+    }
+}
+
+fn read_class(text: &str) -> Result<Class, String> {
+    Class::ALL.into_iter().find(|class| keywords::is_same(text, class.id())).ok_or_else(|| {
+        let classes = Class::ALL.map(|class| class.id()).join(", ");
+        format!(
+            "the class {} is not one of {classes}; to ignore classes, set traffic.columns=class=",
+            quoted(text)
+        )
+    })
+}

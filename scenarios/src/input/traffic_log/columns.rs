@@ -1,0 +1,222 @@
+//! Finds the columns of a traffic log by the names in `traffic.columns`, the layout of its server, or their usual
+//! names.
+
+use super::remarks::MIN_RISING_COUNTS;
+use super::servers::Server;
+use super::times;
+use crate::input::logs::mapping::{self, Pairs};
+use crate::input::logs::{keywords, spellings};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What a column can hold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Field {
+    Time,
+    /// The day, if the column of the time lacks it.
+    Date,
+    Sender,
+    Size,
+    Class,
+    Count,
+}
+
+impl Field {
+    pub const ALL: [Self; 6] = [Self::Time, Self::Date, Self::Sender, Self::Size, Self::Class, Self::Count];
+
+    /// The first is its own name.
+    fn usual_names(self) -> impl Iterator<Item = &'static str> {
+        let names = match self {
+            Self::Time => {
+                "time timestamp ts t at when datetime epoch unix unix_time time_local time_iso8601 time_utc \
+                 timestamp_utc event_time start_time arrival arrival_time received received_at created_at sent_at \
+                 offset msec second seconds minute hour"
+            }
+            Self::Date => "date day",
+            Self::Sender => {
+                "sender sender_id from origin source src src_ip source_ip client client_id client_ip ip remote_addr \
+                 remote_ip peer peer_id user user_id account account_id tenant device device_id"
+            }
+            Self::Size => {
+                "size bytes size_bytes length len payload_bytes request_length request_size content_length"
+            }
+            Self::Class => "class lane",
+            Self::Count => "count requests messages events arrivals hits request_count doc_count",
+        };
+        names.split(' ')
+    }
+
+    pub fn name(self) -> &'static str {
+        self.usual_names().next().expect("each field has a name")
+    }
+}
+
+/// A dashboard uses these for counts, for rates, or for either.
+const RATE_NAMES: [&str; 5] = ["value", "rate", "rate_per_s", "rps", "qps"];
+
+/// The index of the column of each field that a row has.
+pub type Layout = BTreeMap<Field, usize>;
+
+/// The names of a row's values, and those values.
+pub type NamedRow = (Vec<String>, Vec<String>);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Columns {
+    /// The columns that the user or a server's layout has named. A field with an empty name is not read.
+    named: BTreeMap<Field, String>,
+    /// The columns that have a value in most rows. They are preferred to others for the same field.
+    filled: BTreeSet<String>,
+    /// Whether the user has set the number of senders, which outweighs an address that is only guessed to be one.
+    pub has_given_senders: bool,
+}
+
+pub fn is_value(text: &str) -> bool {
+    !text.is_empty() && !spellings::is_null(text)
+}
+
+impl Columns {
+    /// Parses `FIELD=COLUMN,...`.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let mut named = BTreeMap::new();
+        for item in text.split_terminator(',') {
+            let parsed = item.split_once('=').and_then(|(name, column)| {
+                Some((Field::ALL.into_iter().find(|field| keywords::is_same(name, field.name()))?, column))
+            });
+            let Some((field, column)) = parsed else {
+                let fields = Field::ALL.map(Field::name).join(", ");
+                return Err(format!("expected FIELD=COLUMN with one of the fields {fields}, found `{item}`"));
+            };
+            if named.insert(field, column.trim().to_owned()).is_some() {
+                return Err(format!("`{}` is named twice", field.name()));
+            }
+        }
+        Ok(Self { named, ..Self::default() })
+    }
+
+    pub fn ignore_classes(&mut self) {
+        self.name(Field::Class, "");
+    }
+
+    pub(super) fn name(&mut self, field: Field, column: &str) {
+        self.named.insert(field, column.to_owned());
+    }
+
+    pub(super) fn is_named(&self, field: Field) -> bool {
+        self.named.contains_key(&field)
+    }
+
+    /// Whether a record has a value for `field`, at its path or under one of its usual names.
+    pub(super) fn finds(&self, field: Field, record: &Pairs) -> bool {
+        self.named().any(|(named, path)| named == field && mapping::exists(path, record))
+            || record.iter().any(|(name, value)| !value.is_object() && self.field_of(name) == Some(field))
+    }
+
+    /// Names the remaining fields as `server` does, with the best columns that the first `rows` have.
+    pub(super) fn adopt(&mut self, server: &Server, rows: &[NamedRow]) {
+        let exists = |column: &&str| rows.iter().any(|(names, _)| names.iter().any(|name| name == column));
+        for field in Field::ALL {
+            let column = server.columns_of(field).iter().copied().find(exists).unwrap_or_default();
+            self.named.entry(field).or_insert_with(|| column.to_owned());
+        }
+    }
+
+    /// Corrects the guesses from names by the first `rows`. Returns the column that is no count because it
+    /// numbers the rows, if there is one.
+    pub(super) fn learn(&mut self, rows: &[NamedRow]) -> Option<String> {
+        let mut values_by_name = BTreeMap::<&str, Vec<&str>>::new();
+        for (name, value) in rows.iter().flat_map(|(names, values)| names.iter().zip(values)) {
+            values_by_name.entry(name).or_default().push(value);
+        }
+        for (name, values) in &values_by_name {
+            if 2 * values.iter().filter(|value| is_value(value)).count() > rows.len() {
+                self.filled.insert((*name).to_owned());
+            }
+        }
+        if self.named.contains_key(&Field::Count) {
+            return None;
+        }
+        // A rare field of that name belongs to another kind of line. It would turn all rows into counts.
+        let count = values_by_name.iter().find(|(name, values)| {
+            let may_count =
+                self.field_of(name) == Some(Field::Count) || keywords::find(name, &RATE_NAMES).is_some();
+            may_count && 20 * values.len() >= rows.len()
+        });
+        // With only a time and a count, 1, 2, 3 is a ramp.
+        let has_details = values_by_name.len() > 2;
+        let row_counter = count.filter(|(_, values)| has_details && numbers_rows(values));
+        if count.is_none() || row_counter.is_some() {
+            self.named.insert(Field::Count, String::new());
+        }
+        row_counter.map(|(name, _)| (*name).to_owned())
+    }
+
+    pub(super) fn named(&self) -> impl Iterator<Item = (Field, &str)> {
+        self.named.iter().map(|(field, name)| (*field, name.as_str())).filter(|(_, name)| !name.is_empty())
+    }
+
+    pub(super) fn field_of(&self, column: &str) -> Option<Field> {
+        let column = column.trim_start_matches(['#', '@', '$', ' ']);
+        let is_named =
+            |(_, name): &(Field, &str)| keywords::is_same(name.trim_start_matches(['@', '$']), column);
+        if let Some((field, _)) = self.named().find(is_named) {
+            return Some(field);
+        }
+        let (without_remark, _) = column.split_once(['(', '[']).unwrap_or((column, ""));
+        Field::ALL.into_iter().filter(|field| !self.named.contains_key(field)).find(|field| {
+            field.usual_names().any(|usual| match field {
+                Field::Time => {
+                    keywords::is_same(without_remark, usual) || times::is_name_with_unit(column, usual)
+                }
+                _ => keywords::is_same(column, usual),
+            })
+        })
+    }
+
+    pub(super) fn is_time(&self, column: &str) -> bool {
+        matches!(self.field_of(column), Some(Field::Time | Field::Date))
+    }
+
+    pub(super) fn layout(&self, names: &[String]) -> Result<Layout, String> {
+        let fields = Vec::from_iter(names.iter().map(|name| self.field_of(name)));
+        let mut layout = Layout::new();
+        for field in Field::ALL {
+            let mut candidates =
+                Vec::from_iter((0..names.len()).filter(|index| fields[*index] == Some(field)));
+            let is_filled = |index: &usize| self.filled.contains(&names[*index]);
+            if candidates.iter().any(is_filled) {
+                candidates.retain(is_filled);
+            }
+            let Some(&first) = candidates.first() else { continue };
+            if let Some(&second) = candidates.get(1) {
+                let [first, second] = [first, second].map(|index| names[index].escape_debug());
+                let field = field.name();
+                return Err(format!(
+                    "both `{first}` and `{second}` could be the {field}; choose one, as in traffic.columns={field}={first}"
+                ));
+            }
+            layout.insert(field, first);
+        }
+        if !layout.contains_key(&Field::Time)
+            && let Some(date) = layout.remove(&Field::Date)
+        {
+            layout.insert(Field::Time, date);
+        }
+        let knows_count = layout.contains_key(&Field::Count) || self.named.contains_key(&Field::Count);
+        let mut unread = names.iter().zip(&fields).filter(|(_, field)| field.is_none());
+        if !knows_count && let Some(name) = unread.find_map(|(name, _)| keywords::find(name, &RATE_NAMES)) {
+            return Err(format!(
+                "`{name}` could be a count or a rate; set traffic.columns=count={name} if it counts the messages until \
+                 the next row, or traffic.columns=count= if each row is one message"
+            ));
+        }
+        Ok(layout)
+    }
+}
+
+/// Whether the values are different and nearly consecutive numbers. Concurrent requests end out of order.
+fn numbers_rows(values: &[&str]) -> bool {
+    let numbers = BTreeSet::<u64>::from_iter(values.iter().filter_map(|value| value.parse().ok()));
+    let span = numbers.last().zip(numbers.first()).map_or(0, |(last, first)| last - first);
+    numbers.len() == values.len()
+        && values.len() >= MIN_RISING_COUNTS
+        && span <= values.len() as u64 * 11 / 10
+}

@@ -1,0 +1,80 @@
+//! Reads the file of `traffic.log`.
+//!
+//! [`reader`] splits it into rows of named values, [`columns`] finds the values that matter, and [`arrivals`]
+//! turns them into a [`Log`].
+
+mod arrivals;
+mod columns;
+mod formats;
+mod free_text;
+mod json_fields;
+mod lines;
+mod period;
+mod reader;
+mod remarks;
+mod servers;
+mod spreads;
+mod table;
+#[cfg(test)]
+mod tests;
+mod times;
+
+pub use columns::Columns;
+pub use period::Period;
+
+use crate::process::print::text;
+use groundhog_reports::{input, one_line};
+use groundhog_sim::plan::Scenario;
+use groundhog_sim::traffic::log::Log;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// A log, and sentences about it.
+#[derive(Debug)]
+struct Reading {
+    log: Arc<Log>,
+    summary: String,
+    doubts: String,
+}
+
+type Source = (PathBuf, Columns, Period);
+
+/// Each trial of `size` loads its scenario again, so a file is read only once. All trials then have the same
+/// load, even if a server is still appending to it.
+static LOADED: Mutex<Vec<(Source, Reading)>> = Mutex::new(Vec::new());
+
+/// Reads a log and prints what it holds.
+pub fn load(path: &Path, columns: &Columns, period: &Period) -> Result<Arc<Log>, String> {
+    let mut loaded = LOADED.lock().unwrap_or_else(PoisonError::into_inner);
+    let source = (path.to_owned(), columns.clone(), period.clone());
+    if let Some((_, reading)) = loaded.iter().find(|(known, _)| *known == source) {
+        return Ok(Arc::clone(&reading.log));
+    }
+    let name = one_line(&path.to_string_lossy());
+    let (input, _) = input::open_stream(path)
+        .and_then(input::decode)
+        .map_err(|error| format!("cannot read {name}: {error}"))?;
+    let reading = parse(input, columns, period).map_err(|cause| format!("{name}: {cause}"))?;
+    let mut paragraphs = vec![format!("Read {name}: {}", reading.summary)];
+    if !reading.doubts.is_empty() {
+        paragraphs.push(format!("warning:{}", reading.doubts));
+    }
+    for paragraph in paragraphs {
+        text::err(text::wrapped(&paragraph, text::width(), 0) + "\n");
+    }
+    let log = Arc::clone(&reading.log);
+    loaded.push((source, reading));
+    Ok(log)
+}
+
+/// Why the scenario's log may differ from the real load, in sentences to append to an answer. Each follows a space.
+pub fn doubts(scenario: &Scenario) -> String {
+    let Some(log) = Log::of(scenario) else { return String::new() };
+    let loaded = LOADED.lock().unwrap_or_else(PoisonError::into_inner);
+    let found = loaded.iter().find(|(_, reading)| Arc::ptr_eq(&reading.log, &log));
+    found.map(|(_, reading)| reading.doubts.clone()).unwrap_or_default()
+}
+
+fn parse(input: impl std::io::Read, columns: &Columns, period: &Period) -> Result<Reading, String> {
+    reader::read(input, columns, period)?.finish()
+}

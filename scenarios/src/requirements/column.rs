@@ -1,0 +1,398 @@
+//! A metric in a chosen unit: what a requirement of `groundhog size` compares, and its table of trials shows.
+//!
+//! The user's text, such as `refused%`, is parsed into a [`Selector`]. Which metrics exist is known only
+//! after a run, so the selector is then resolved against measured [`Metrics`]. The resulting [`Column`] reads
+//! the value from any trial.
+
+use super::metrics::{Metric, Metrics, metric_name};
+use super::scope::{Quantity, ScopedMetric};
+use crate::process::registration::{REGISTERED, documented_protections};
+use crate::words::glossary;
+use crate::words::spelling::nearest;
+use groundhog_reports::{duration, measurement, simulated};
+use groundhog_sim::metrics::{EFFECT_PREFIX, LOCKOUT, MAIL_CLASS};
+use groundhog_sim::plan::script;
+use serde::Serialize;
+use std::collections::BTreeSet;
+
+/// Durations from an hour up are shown in hours or days.
+const HOUR_NS: f64 = 3.6e12;
+
+const NS_PER_MS: f64 = 1e6;
+
+/// The figures that a run has only if its plan has a certain attack, fault or kind of traffic.
+const OPTIONAL_FIGURES: [&str; 3] = ["attackers", "custody-stalls", "redeliveries"];
+
+/// The counts that a run omits if they stay at zero.
+const OPTIONAL_COUNTS: [&str; 9] = [
+    "drained",
+    "drained.backlog",
+    "exits",
+    "exits.after-disk-error",
+    "exits.at-malformed-signature",
+    "mail",
+    "redeliveries",
+    "timeouts",
+    "timeouts.requests",
+];
+
+/// The unit of a measured value or a threshold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Unit {
+    Number,
+    Percent,
+    PerSecond,
+    Nanoseconds,
+}
+
+impl Unit {
+    /// Formats a value of this unit for people.
+    pub fn format(self, value: Option<f64>) -> String {
+        let Some(value) = value else { return "-".to_owned() };
+        match self {
+            _ if value.is_infinite() => "infinite".to_owned(),
+            Self::Number => measurement(value),
+            Self::Percent => format!("{}%", measurement(value)),
+            Self::PerSecond => format!("{}/s", measurement(value)),
+            Self::Nanoseconds if value >= HOUR_NS => simulated((value / NS_PER_MS) as u64),
+            Self::Nanoseconds => duration(value as u64),
+        }
+    }
+}
+
+/// A metric as the user names it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Selector {
+    pub name: String,
+    /// `None` selects the metric's own unit.
+    pub unit: Option<Unit>,
+    pub scoped: Option<ScopedMetric>,
+}
+
+impl Selector {
+    pub fn new(name: &str, unit: Option<Unit>) -> Result<Self, String> {
+        // Reports call the rate of deliveries the throughput.
+        let name = if name.eq_ignore_ascii_case("throughput") { "goodput" } else { name };
+        let mut scoped = ScopedMetric::parse(name)?;
+        // A third-party protection may have a figure of its own with such a name.
+        if scoped.is_none() && REGISTERED.get().is_none() {
+            scoped = ScopedMetric::of_all_messages(name);
+        }
+        if unit == Some(Unit::PerSecond) && scoped.as_ref().is_some_and(|metric| !metric.scope.has_end()) {
+            return Err("a rate needs a period in its scope, such as at=16s..19s".to_owned());
+        }
+        let name = scoped.as_ref().map_or_else(|| name.to_owned(), ScopedMetric::name);
+        Ok(Self { name, unit, scoped })
+    }
+
+    /// Parses `NAME`, `NAME%` or `NAME/s`.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let with_unit = |(suffix, unit)| Some((text.strip_suffix(suffix)?, Some(unit)));
+        let suffixes = [("%", Unit::Percent), ("/s", Unit::PerSecond), ("/S", Unit::PerSecond)];
+        let (name, unit) = suffixes.into_iter().find_map(with_unit).unwrap_or((text, None));
+        Self::new(name, unit)
+    }
+
+    /// Parses a list that was split at every comma, including those within a scope.
+    pub fn parse_list(parts: &[String]) -> Result<Vec<Self>, String> {
+        let mut names: Vec<String> = Vec::new();
+        for part in parts {
+            match names.last_mut() {
+                Some(open) if open.contains('{') && !open.contains('}') => *open += &format!(",{part}"),
+                _ => names.push(part.clone()),
+            }
+        }
+        names.iter().map(|name| Self::parse(name).map_err(|why| format!("'{name}': {why}"))).collect()
+    }
+
+    /// Whether it is a time that only probes can be relied on to measure.
+    pub fn is_recovery(&self) -> bool {
+        let name = self.name.to_ascii_lowercase();
+        let Some((id, column)) = name.split_once('.') else { return false };
+        id == LOCKOUT || (id.starts_with(EFFECT_PREFIX) && column.starts_with("recovery"))
+    }
+
+    /// Whether another seed could measure this metric, although these runs lack it. That is so if it belongs to a
+    /// figure that only some plans produce.
+    pub fn may_appear_later(&self, runs: &[&Metrics]) -> bool {
+        let id = &*self.figure_id();
+        let is_known = |kind: &str| {
+            let mut entries =
+                documented_protections().iter().flat_map(|protection| script::kinds(*protection));
+            glossary::categories().any(|(_, words)| words.contains_key(kind))
+                || entries.any(|entry| entry.name == kind)
+        };
+        let is_optional =
+            OPTIONAL_FIGURES.contains(&id) || id.strip_prefix(EFFECT_PREFIX).is_some_and(is_known);
+        let is_absent = runs.iter().all(|metrics| metrics.title(id).is_none());
+        // A third-party protection does not declare its figures.
+        is_absent && (is_optional || REGISTERED.get().is_some())
+    }
+
+    /// In lower case, like the ids of all built-in figures.
+    pub fn figure_id(&self) -> String {
+        self.name.split('.').next().unwrap_or_default().to_ascii_lowercase()
+    }
+
+    /// Checks the name and the unit against what some runs measured.
+    pub fn resolve(&self, runs: &[&Metrics]) -> Result<Column, String> {
+        let name = &measured_spelling(&self.name, runs);
+        if let Some(scoped) = &self.scoped {
+            check_names_in_scope(scoped, runs)?;
+        }
+        let metric = match runs.iter().find_map(|metrics| metrics.get(name)) {
+            Some(metric) => metric,
+            None => zero_counter_or_error(name, runs)?,
+        };
+        // The units that the metric supports, its own unit first, and their description for an error.
+        let (units, expected): (&[Unit], _) = match metric {
+            Metric::Count { .. } => (&[Unit::Number, Unit::Percent, Unit::PerSecond], "a number, % or /s"),
+            Metric::Gauge(_) => (&[Unit::Number, Unit::Percent], "a number or %"),
+            Metric::Level(_) => (&[Unit::Number], "a number"),
+            Metric::Rate(_) => (&[Unit::PerSecond], "a rate, such as 100/s"),
+            Metric::Time { .. } => (&[Unit::Nanoseconds], "a time, such as 100ms"),
+        };
+        let own_unit = units[0];
+        let unit = self.unit.unwrap_or(own_unit);
+        if !units.contains(&unit) {
+            return Err(format!("wrong unit for `{name}`: expected {expected}"));
+        }
+        let suffix = match unit {
+            Unit::Percent => "%",
+            Unit::PerSecond if unit != own_unit => "/s",
+            _ => "",
+        };
+        let is_total = unit == Unit::Number && matches!(metric, Metric::Count { .. });
+        let aggregate = Aggregate::for_metric(name, metric, runs);
+        let percent_above = runs.iter().find_map(|metrics| metrics.percent_above(name));
+        Ok(Column {
+            label: format!("{name}{suffix}"),
+            name: name.clone(),
+            unit,
+            is_total,
+            aggregate,
+            percent_above,
+            scoped: self.scoped.clone(),
+        })
+    }
+}
+
+/// The letter case in which the runs have a metric. Only a third party can count one that they lack in upper case.
+fn measured_spelling(name: &str, runs: &[&Metrics]) -> String {
+    let mut measured = runs.iter().flat_map(|metrics| metrics.iter()).map(|(name, _)| name);
+    if runs.iter().any(|metrics| metrics.get(name).is_some()) {
+        name.to_owned()
+    } else if let Some(spelling) = measured.find(|other| other.eq_ignore_ascii_case(name)) {
+        spelling.to_owned()
+    } else if REGISTERED.get().is_some() {
+        name.to_owned()
+    } else {
+        name.to_ascii_lowercase()
+    }
+}
+
+/// Rejects a reason, a cause or a class that the protection does not have, which would count nothing.
+fn check_names_in_scope(metric: &ScopedMetric, runs: &[&Metrics]) -> Result<(), String> {
+    let has_detail = matches!(metric.quantity, Quantity::Refused(Some(_)) | Quantity::Losses(_));
+    let base = measured_spelling(&metric.base, runs);
+    let is_counted = |metrics: &&Metrics| metrics.get(&base).is_some() || metrics.share(&metric.name()) > 0.0;
+    if has_detail && !runs.iter().any(is_counted) {
+        zero_counter_or_error(&base, runs)?;
+    }
+    let Some(class) = &metric.scope.class else { return Ok(()) };
+    let names = runs.iter().flat_map(|metrics| metrics.iter()).map(|(name, _)| name);
+    let mut classes =
+        BTreeSet::from_iter(names.filter_map(|name| name.strip_prefix("latency.")?.strip_suffix(".max")));
+    let is_empty = runs.iter().all(|metrics| metrics.empty_scopes.contains(&metric.name()));
+    let is_known = class == MAIL_CLASS || classes.iter().any(|known| known.eq_ignore_ascii_case(class));
+    if is_empty && !classes.is_empty() && !is_known {
+        classes.insert(MAIL_CLASS);
+        return Err(format!("unknown class `{class}`: expected {}", Vec::from_iter(classes).join(", ")));
+    }
+    Ok(())
+}
+
+/// Resolves a name that no run measured: a count that stayed at zero, or else an error with a suggestion.
+fn zero_counter_or_error(name: &str, runs: &[&Metrics]) -> Result<Metric, String> {
+    let counters: BTreeSet<&str> =
+        runs.iter().flat_map(|metrics| metrics.counters()).chain(["mail"]).collect();
+    let possible_names = possible_count_names(&counters);
+    // A third-party protection does not declare what it counts, so its counters can have any name.
+    let is_third_party = REGISTERED.get().is_some();
+    let is_undeclared = is_third_party && name.split_once('.').is_some_and(|(id, _)| counters.contains(id));
+    if is_undeclared || possible_names.iter().any(|known| known == name) {
+        return Ok(Metric::Count { count: 0.0, messages: 0.0, seconds: 0.0 });
+    }
+    let measured = runs.iter().flat_map(|metrics| metrics.iter()).map(|(name, _)| name);
+    let mut known: Vec<&str> = measured.chain(possible_names.iter().map(String::as_str)).collect();
+    // A scoped metric is measured whatever its name.
+    known.retain(|name| !name.contains('{'));
+    // The first of equally near names wins: prefer `p99` to `latency.control.p99`.
+    known.sort_by_key(|name| name.len());
+    // The costs of both kinds of crash are counted together.
+    let meant = name.replace("of-power-failure", "of-crash").replace("of-process-crash", "of-crash");
+    let hint = nearest(&meant, known.into_iter()).map(|near| format!("the nearest is `{near}`; "));
+    let hint = hint.unwrap_or_default();
+    Err(format!("unknown metric `{name}`; {hint}`size SCENARIO --metrics` lists them"))
+}
+
+/// Every `COUNTER.NAME` that these counters can have. Runs omit the names that they never counted, so the
+/// names come from the glossary of `groundhog explain`.
+fn possible_count_names(counters: &BTreeSet<&str>) -> Vec<String> {
+    let mut possible_names = Vec::from(OPTIONAL_COUNTS.map(str::to_owned));
+    for counter in counters {
+        let categories =
+            glossary::categories().filter(|(category, _)| glossary_categories(counter).contains(category));
+        let mut names = Vec::from_iter(categories.flat_map(|(_, words)| words.keys().map(String::as_str)));
+        if *counter == "deviations" {
+            let documented =
+                documented_protections().iter().flat_map(|protection| &protection.vocabulary().deviations);
+            names.extend(
+                groundhog_sim::protection::deviations()
+                    .iter()
+                    .chain(documented)
+                    .map(|deviation| deviation.id),
+            );
+        }
+        possible_names.extend(names.iter().map(|name| metric_name(&format!("{counter}.{name}"))));
+    }
+    possible_names
+}
+
+/// The glossary categories that list the names which a built-in counter can have.
+fn glossary_categories(counter: &str) -> &'static [&'static str] {
+    match counter {
+        "refusals" | "refused" | "refused-messages" => {
+            &["refusal", "reason of a guard", "answer of judge", "verdict", "cause of loss"]
+        }
+        "losses" => &["cause of loss"],
+        "verdicts" => &["verdict"],
+        "mail" => &["mail"],
+        "deaths" => &["crash"],
+        "faults" => &["fault", "crash"],
+        _ => &[],
+    }
+}
+
+/// How the values of several seeds are combined.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Aggregate {
+    Mean,
+    /// The percentile of all their samples.
+    Percentile,
+    /// The highest value of any seed.
+    Peak,
+}
+
+impl Aggregate {
+    fn for_metric(name: &str, metric: Metric, runs: &[&Metrics]) -> Self {
+        match metric {
+            Metric::Count { .. } | Metric::Rate(_) => Self::Mean,
+            // These levels are averaged over the seeds. Any other level keeps its highest value.
+            Metric::Level(_) if name == "backlog" || name.ends_with(".mean") => Self::Mean,
+            Metric::Time { .. } if runs.iter().any(|metrics| metrics.percent_above(name).is_some()) => {
+                Self::Percentile
+            }
+            _ => Self::Peak,
+        }
+    }
+}
+
+/// A metric that exists, in a unit that it supports.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Column {
+    pub name: String,
+    /// The name, followed by `%` or `/s` if that is not the metric's own unit.
+    pub label: String,
+    pub unit: Unit,
+    /// Whether the value accumulates, and so depends on the length of the run.
+    pub is_total: bool,
+    pub aggregate: Aggregate,
+    /// For a percentile, the percentage of the samples that are above it.
+    pub percent_above: Option<f64>,
+    pub scoped: Option<ScopedMetric>,
+}
+
+impl Column {
+    /// Whether it covers only the messages of a period that ends at a fixed time.
+    pub fn has_fixed_period(&self) -> bool {
+        self.scoped.as_ref().is_some_and(|metric| metric.scope.has_end())
+    }
+
+    pub fn has_empty_scope(&self, metrics: &Metrics) -> bool {
+        metrics.empty_scopes.contains(&self.name)
+    }
+
+    /// Whether the metric is a share, rate or percentile over the whole run. Time without faults makes such a
+    /// value look better.
+    pub fn is_whole_run_ratio(&self) -> bool {
+        // These cover only the measured time, as do the latencies `p50`, `p99` and so on.
+        const MEASURED_TIME_METRICS: [&str; 7] =
+            ["offered", "goodput", "delivered", "undelivered", "refused", "refused-messages", "backlog"];
+        let base_name = self.name.split('.').next().unwrap_or_default();
+        // The overall latency percentiles are named `p` and a number.
+        let is_overall_latency = base_name.trim_end_matches(|c: char| c.is_ascii_digit()) == "p";
+        match self.aggregate {
+            _ if self.has_fixed_period() => false,
+            Aggregate::Mean => self.unit != Unit::Number && !MEASURED_TIME_METRICS.contains(&base_name),
+            Aggregate::Percentile => !is_overall_latency,
+            Aggregate::Peak => false,
+        }
+    }
+
+    /// The measured value, or `None` if there was nothing to measure.
+    pub fn value(&self, metrics: &Metrics) -> Option<f64> {
+        if self.has_empty_scope(metrics) {
+            return None;
+        }
+        let Some(metric) = metrics.get(&self.name) else {
+            // An absent count is zero, but an absent time has no samples.
+            return if self.unit == Unit::Nanoseconds { None } else { Some(0.0) };
+        };
+        let ratio = |dividend: f64, divisor: f64| (divisor > 0.0).then(|| dividend / divisor);
+        match (metric, self.unit) {
+            // A count is a percentage of the messages that were offered.
+            (Metric::Count { count, messages, .. }, Unit::Percent) => ratio(100.0 * count, messages),
+            (Metric::Count { count, seconds, .. }, Unit::PerSecond) => ratio(count, seconds),
+            (Metric::Gauge(used), Unit::Percent) => ratio(100.0 * used.most as f64, used.limit as f64),
+            (Metric::Gauge(used), _) => Some(used.most as f64),
+            (Metric::Count { count: value, .. } | Metric::Level(value) | Metric::Rate(value), _) => {
+                Some(value)
+            }
+            (Metric::Time { ns, .. }, _) => ns,
+        }
+    }
+
+    /// The measured value, formatted for people.
+    pub fn format(&self, metrics: &Metrics) -> String {
+        let value = self.unit.format(self.value(metrics));
+        if self.is_lower_bound(metrics) { format!("over {value}") } else { value }
+    }
+
+    /// The bottom and the top of the range in which the true value is. Most values are exact.
+    pub fn range(&self, metrics: &Metrics) -> Option<[f64; 2]> {
+        let value = self.value(metrics)?;
+        if let Some(share) = self.simulated_share(metrics) {
+            // The rate over the whole period, and over the part of it that was simulated.
+            return Some([value * share, value]);
+        }
+        let range = metrics.ranges.get(self.name.trim_end_matches("[0]"));
+        Some(range.map_or([value; 2], |range| range.map(|ns| ns as f64)))
+    }
+
+    /// If it is a rate in a period that outlasts a run: the share of the period that was simulated.
+    pub fn simulated_share(&self, metrics: &Metrics) -> Option<f64> {
+        let share = metrics.simulated_shares.get(&self.name)?;
+        (self.unit == Unit::PerSecond).then_some(*share)
+    }
+
+    pub fn is_lower_bound(&self, metrics: &Metrics) -> bool {
+        metrics.lower_bounds.iter().any(|name| name == self.name.trim_end_matches("[0]"))
+    }
+
+    /// Whether this is a percentile with too few samples above it to be reliable.
+    pub fn is_sparse(&self, metrics: &Metrics) -> bool {
+        matches!(metrics.get(&self.name), Some(Metric::Time { ns: Some(_), is_sparse: true }))
+    }
+}

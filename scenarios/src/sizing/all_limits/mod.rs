@@ -1,0 +1,31 @@
+//! `size` without `--vary`: sizes every limit of a scenario at once.
+//!
+//! [`study`] measures the peak of each limit in runs that lift them all. [`advice`] derives the recommended values, and
+//! the [ending](super::ending) judges them, the present ones and any [`alternatives`]. [`report`] presents the result.
+
+mod advice;
+mod alternatives;
+mod headline;
+mod page;
+mod refill;
+mod remarks;
+mod report;
+mod row;
+mod study;
+mod ungauged;
+mod variant;
+
+use super::{Arguments, run_and_present};
+use crate::error::Result;
+use crate::input::scenario_file::question::Question;
+use groundhog_reports::Exit;
+use report::Report;
+use study::Study;
+
+pub fn main(name: &str, arguments: &Arguments, question: &Question) -> Result<Exit> {
+    let study = Study::new(name, arguments, question)?;
+    if !question.by.is_empty() || !question.show.is_empty() || question.precision.is_some() {
+        return Err("--by, --show and --precision apply to a search: add --vary KEY=LO..HI".into());
+    }
+    run_and_present(name, arguments, |runner| study.run(runner).map(Report::new))
+}

@@ -1,0 +1,187 @@
+//! What a reader must know to act on the table of all limits.
+
+use super::advice::{RECOMMENDED, fillable_bytes, sum_of_shares};
+use super::study::{Runs, Study};
+use crate::input::steady_state::{cycle_after_script, has_script};
+use crate::sizing::bottleneck::most_frequent;
+use crate::sizing::limit::{DISK, FLOOR, HEADROOM_PERCENT, Limit, STREAMS, Usage, find, with_headroom};
+use crate::sizing::objections::fault_name;
+use crate::sizing::rise::elapsed;
+use groundhog_reports::{adjustment_lines, count, counted};
+use groundhog_sim::plan::keys::TRAFFIC;
+use groundhog_sim::plan::keys::streams::RELAYS;
+
+impl Study<'_> {
+    /// The limits that are in the table with a number.
+    fn sized(&self) -> impl Iterator<Item = &Limit> {
+        self.limits.iter().filter(|limit| limit.peak() > 0 && limit.missing_key.is_none())
+    }
+
+    pub fn describe_headroom(&self) -> String {
+        let mut text = format!(
+            "A needed value is the peak plus {HEADROOM_PERCENT}%, rounded up. No limit is ever lowered."
+        );
+        if self.sized().any(|limit| limit.needed() > with_headroom(limit.peak())) {
+            text += " A table with few entries gets more headroom, because its peak varies more.";
+        }
+        if find(&self.limits, DISK).is_some_and(|disk| disk.present.is_none() && disk.recommended.is_some()) {
+            text += " The disk gets the space that full tables take at the recommended limits.";
+        }
+        text
+    }
+
+    pub fn describe_confirmation(&self) -> Option<String> {
+        let Runs { seeds, metrics, .. } =
+            self.at_recommended.as_ref().filter(|_| self.failures.is_empty())?;
+        let faults = if self.has_faults { ", both with and without the faults" } else { "" };
+        let mut text = format!(
+            "The peaks are from {} with the limits lifted{faults}. At the recommended values, no limit lost a message \
+             in {} of {}.",
+            counted(self.measured_seeds, "seed"),
+            counted(*seeds, if self.question.confirm_seeds == Some(0) { "seed" } else { "other seed" }),
+            counted(metrics.messages as u64, "message")
+        );
+        for check in &self.checks {
+            text += &format!(" {} is met: {}.", check.requirement.text, check.describe_observed(metrics));
+        }
+        Some(text)
+    }
+
+    pub fn notes(&self) -> Vec<String> {
+        let mut notes = Vec::new();
+        let lacks_senders = |limit: &Limit| limit.missing_key == Some(TRAFFIC.senders.path);
+        if self.limits.iter().any(|limit| limit.measured > 0 && lacks_senders(limit)) {
+            notes.push(
+                "The log names no senders, so the use of some limits is unknown. Name their column with \
+                 traffic.columns=sender=NAME, or set traffic.senders if they all send about equally."
+                    .to_owned(),
+            );
+        }
+        if self.limits.iter().any(|limit| limit.missing_key == Some(RELAYS.relays.path)) {
+            notes.push(
+                "The receiver has too few slots for all senders, so the use of slots, floors and the pool is unknown. \
+                 Set traffic.relays or config.slots to describe your network."
+                    .to_owned(),
+            );
+        }
+        if let Some(rise) = self.sized().find_map(|limit| limit.rise) {
+            notes.push(format!(
+                "~ marks an estimate. The use was still rising at the end of the log, so that rise was continued for \
+                 the lifetime of an entry, until {} after the log's start. A longer log gives a better figure.",
+                elapsed(rise.until_s)
+            ));
+        }
+        if self.has_flood {
+            notes.push("A flood takes any room, so the peaks of the limits that confine it are those of honest senders.".to_owned());
+        }
+        if self.sized().any(|limit| limit.path == FLOOR && Some(limit.measured) > limit.recommended) {
+            notes.push(
+                "Streams above config.slot_floor come from the pool, and are refused once that is taken."
+                    .to_owned(),
+            );
+        }
+        if self.sized().any(|limit| matches!(limit.usage, Usage::Refill(_))) {
+            notes.push("For a rate limit, the peak is the highest mean rate, rounded up. Its burst is sized at the recommended rate.".to_owned());
+        }
+        for limit in self.sized() {
+            let note = match limit.usage {
+                Usage::AtMost(_) => "refuses messages. It has no gauge, so its peak is an upper bound.",
+                Usage::Searched if limit.is_raised() => {
+                    "has no gauge, so its peak is the lowest tested value that lost nothing. If wrong clocks or \
+                     delays cause the losses, it is better to fix those."
+                }
+                _ if limit.path == STREAMS
+                    && limit.is_raised()
+                    && limit.recommended > Some(limit.needed()) =>
+                {
+                    "must also hold all floors and shares at once, or a flood could lock out honest senders."
+                }
+                Usage::Argument(_) => {
+                    "is an argument, not a key. Its recommended value also holds a full burst and the deferred queue."
+                }
+                Usage::Derived => "must exceed guard.max_age_ms + guard.max_skew_ms.",
+                Usage::Evicts => {
+                    "is full, and evicts old entries instead of refusing messages. Size it with --vary."
+                }
+                _ => continue,
+            };
+            notes.push(format!("{} {note}", limit.path));
+        }
+        notes
+    }
+
+    pub fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        let Some(Runs { metrics, adjustments, .. }) = &self.at_recommended else { return warnings };
+        let is_mostly_refused = 2.0 * metrics.share("refused") > metrics.share("undelivered");
+        let cause = most_frequent(metrics, if is_mostly_refused { "refused-messages." } else { "losses." });
+        if let Some(cause) = cause.filter(|_| metrics.share("undelivered") > 0.0) {
+            warnings.push(format!("Messages are still undelivered. The most frequent cause is {cause}."));
+        }
+        warnings.extend(self.held_back_limits());
+        warnings.extend(self.overbooked_table());
+        warnings.extend(self.small_disk());
+        let mut adjustments = adjustments.clone();
+        adjustments.retain(|adjusted| {
+            !adjusted.harmless && self.limits.iter().all(|limit| limit.path != adjusted.key)
+        });
+        if !adjustments.is_empty() {
+            warnings.push(format!(
+                "Settings were not applied as requested: {}.",
+                adjustment_lines(&adjustments).join("; ")
+            ));
+        }
+        // A script can play in the warm-up of a long run, during which the gauges are read too.
+        if !has_script(&self.scenario) {
+            for (kind, _) in metrics.met_traffic.iter().filter(|(_, touched)| !**touched) {
+                warnings.push(format!("No {} touched the measured traffic.", fault_name(kind)));
+            }
+        }
+        if let Some((cycle, warmup_ms)) = cycle_after_script(&self.scenario, &self.gauge_checks()) {
+            warnings.push(format!(
+                "The script plays before {cycle} has settled, and may need more later. To test that, move it after {warmup_ms} ms."
+            ));
+        }
+        warnings
+    }
+
+    /// Explains each recommended value that is below the needed one.
+    fn held_back_limits(&self) -> Vec<String> {
+        let held_back = self.sized().filter(|limit| limit.is_held_back() && !limit.is_lower_bound());
+        let (at_highest, shares): (Vec<_>, Vec<_>) =
+            held_back.partition(|limit| limit.recommended >= Some(limit.highest));
+        let mut warnings = Vec::from_iter(at_highest.iter().map(|limit| {
+            format!("{} cannot exceed {}, which is less than is needed.", limit.path, count(limit.highest))
+        }));
+        if !shares.is_empty() {
+            warnings.push(format!(
+                "The needed {} would not fit into the largest {STREAMS} beside the other floors and shares, so a flood \
+                 could lock out honest senders. Spread the senders over more relays or receivers, or lower config.slots.",
+                Vec::from_iter(shares.iter().map(|limit| limit.path)).join(" and ")
+            ));
+        }
+        warnings
+    }
+
+    /// The present floors and shares may already be too many for the largest table.
+    fn overbooked_table(&self) -> Option<String> {
+        let shares = sum_of_shares(&self.limits)?;
+        (shares > find(&self.limits, STREAMS)?.recommended?).then(|| {
+            format!(
+                "The present floors and shares add up to {} streams, so a flood through many slots can fill {STREAMS}. \
+                 Lower config.slots or {FLOOR}.",
+                count(shares)
+            )
+        })
+    }
+
+    fn small_disk(&self) -> Option<String> {
+        let fillable = fillable_bytes(&self.limits, RECOMMENDED, &self.scenario)?;
+        (fillable > find(&self.limits, DISK)?.recommended?).then(|| {
+            format!(
+                "Full tables take up to {} bytes, so a flood or new senders can fill the disk.",
+                count(fillable)
+            )
+        })
+    }
+}

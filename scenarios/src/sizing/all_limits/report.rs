@@ -1,0 +1,205 @@
+//! Presents all limits on the terminal, and as JSON, CSV and HTML.
+
+use super::alternatives::Alternative;
+use super::row::{self, Row};
+use super::study::{SUBJECT, Study};
+use super::{headline, page};
+use crate::process::invocation::current_command_line;
+use crate::process::print::text;
+use crate::requirements::metrics::Metrics;
+use crate::requirements::requirement::can_bind;
+use crate::runner::exit::with_verdict;
+use crate::sizing::assumptions;
+use crate::sizing::experiment::assignment;
+use crate::sizing::limit::{HEADROOM_PERCENT, Limit, PEERS, STREAMS, find};
+use crate::sizing::output::{LABEL_WIDTH, Presentation};
+use groundhog_reports::sizing::TableReport;
+use groundhog_reports::{Failure, ReportError, count, csv, labelled, table, write_files};
+use groundhog_sim::metrics::UTILISATION;
+use serde::Serialize;
+use serde_json::{Value, json};
+use std::path::Path;
+
+const WARNING: &str = "warning";
+
+/// Other limits bound these gauges, or they refuse nothing when they are full.
+const IMPLIED_GAUGES: [&str; 6] =
+    ["busiest-lane", "fullest-store", "sender-table", "references-sent", "references-received", "tombstones"];
+
+/// The fields are those of docs/summary.schema.json.
+#[derive(Default, Serialize)]
+pub struct Report {
+    question: String,
+    answer: String,
+    headroom_percent: u64,
+    limits: Vec<Row>,
+    /// `None` after a failure.
+    settings: Option<Vec<String>>,
+    alternatives: Vec<Alternative>,
+    #[serde(flatten)]
+    service: headline::Service,
+    memory_bytes: Option<u64>,
+    disk_busy_percent: Option<u64>,
+    cpu_busy_percent: Option<u64>,
+    assumes: Option<String>,
+    confirmed: Option<String>,
+    notes: Vec<String>,
+    warnings: Vec<String>,
+    repeat: String,
+    #[serde(skip)]
+    headroom: Option<String>,
+    /// The parts of the HTML report that the terminal lacks.
+    #[serde(skip)]
+    page: TableReport,
+    #[serde(skip)]
+    failures: Vec<Failure>,
+}
+
+impl Report {
+    pub fn new(study: Study<'_>) -> Self {
+        let mut report = Self {
+            question: study.name.to_owned(),
+            answer: "The peaks could not be measured.".to_owned(),
+            headroom_percent: HEADROOM_PERCENT,
+            repeat: current_command_line(),
+            ..Self::default()
+        };
+        if let Some(measured) = &study.measured {
+            report.limits = row::all(&study.limits);
+            report.answer = headline::describe_limits(&report.limits, &study.scenario);
+            if let Some(runs) = &study.at_recommended {
+                let (service, text) = headline::service(study.at_present.as_ref(), runs);
+                report.service = service;
+                report.answer += &text;
+                let is_invented =
+                    |path| find(&study.limits, path).is_some_and(|table| table.missing_key.is_some());
+                if !is_invented(PEERS) && !is_invented(STREAMS) {
+                    report.memory_bytes = runs.metrics.peak("footprint.memory").filter(|bytes| *bytes > 0);
+                }
+                [report.disk_busy_percent, report.cpu_busy_percent, _] =
+                    UTILISATION.map(|gauge| runs.metrics.peak(gauge));
+            }
+            if let Some(Failure { what, saw, .. }) = study.failures.first() {
+                let cause = if what == SUBJECT { format!(": {saw}") } else { String::new() };
+                report.answer = format!("The recommended values are not confirmed{cause}. {}", report.answer);
+            } else {
+                report.settings = Some(study.changes().iter().map(assignment).collect());
+            }
+            report.answer += &crate::input::traffic_log::doubts(&measured.scenario);
+            report.page = page::new(&report.limits, &study.limits, measured);
+            report.headroom = Some(study.describe_headroom());
+            report.assumes = assumptions::describe(&measured.scenario, &measured.metrics);
+            report.confirmed = study.describe_confirmation();
+            report.notes = study.notes();
+            report.notes.extend(describe_unknown_gauges(&study.limits, &measured.metrics));
+            report.warnings = study.warnings();
+        }
+        Self { failures: study.failures, alternatives: study.alternatives, ..report }
+    }
+
+    /// The labels and texts below the table.
+    fn details(&self) -> Vec<(&'static str, String)> {
+        let memory = self
+            .memory_bytes
+            .map(|bytes| format!("The tables take at most {} bytes at their peak.", count(bytes)));
+        let busy = self.disk_busy_percent.zip(self.cpu_busy_percent);
+        let busy =
+            busy.map(|(disk, cpu)| format!("On average, the disk is {disk}% busy and the processor {cpu}%."));
+        let optional = [
+            ("memory", memory),
+            ("utilisation", busy),
+            ("headroom", self.headroom.clone()),
+            ("assumes", self.assumes.clone()),
+            ("confirmed", self.confirmed.clone()),
+        ];
+        let mut details =
+            Vec::from_iter(optional.into_iter().filter_map(|(label, text)| Some((label, text?))));
+        details.extend(self.notes.iter().map(|note| ("note", note.clone())));
+        details.extend(self.warnings.iter().map(|warning| (WARNING, warning.clone())));
+        details.extend(self.alternatives.iter().map(|alternative| ("trade", alternative.trade.clone())));
+        details
+    }
+
+    /// The labels and texts that can be pasted, and so are never wrapped.
+    fn commands(&self) -> Vec<(&'static str, String)> {
+        let options = |settings: &[String]| match settings {
+            [] => "Keep the present values.".to_owned(),
+            _ => format!("--set {}", settings.join(" --set ")),
+        };
+        let mut commands =
+            Vec::from_iter(self.settings.iter().map(|settings| ("settings", options(settings))));
+        commands.extend(self.alternatives.iter().map(|other| ("alternative", options(&other.settings))));
+        commands.push(("repeat", self.repeat.clone()));
+        commands
+    }
+}
+
+impl Presentation for Report {
+    fn failures(&mut self) -> &mut Vec<Failure> {
+        &mut self.failures
+    }
+
+    fn details_text(&self) -> String {
+        let mut out = String::new();
+        for (label, text) in self.details() {
+            out += &labelled(label, &text, LABEL_WIDTH, text::width());
+        }
+        for (label, text) in self.commands() {
+            out += &format!("{:LABEL_WIDTH$}{text}\n", format!("  {label}"));
+        }
+        out
+    }
+
+    fn terminal_text(&self) -> String {
+        let mut out = text::wrapped(&self.answer, text::width(), 0) + "\n\n";
+        if !self.limits.is_empty() {
+            // One table of that width would wrap its keys.
+            let mut rows = Vec::from_iter(self.limits.iter().map(Row::cells));
+            let fields = Vec::from_iter(rows.iter_mut().map(|cells| vec![cells[0].clone(), cells.remove(5)]));
+            let [headings @ .., field_heading] = row::HEADINGS;
+            out += &(table(&headings, &rows, text::width()) + "\n");
+            out += &(table(&[headings[0], field_heading], &fields, text::width()) + "\n");
+        }
+        out + &self.details_text()
+    }
+
+    fn csv(&self) -> String {
+        csv(&row::CSV_HEADINGS, &Vec::from_iter(self.limits.iter().map(Row::csv_cells)))
+    }
+
+    fn to_json(&self) -> Value {
+        with_verdict("size-limits", json!(self), &self.failures)
+    }
+
+    fn write(&self, folder: &Path) -> Result<(), ReportError> {
+        let summary = text::as_json(&self.to_json());
+        write_files(folder, &[("summary.json".to_owned(), summary), ("limits.csv".to_owned(), self.csv())])?;
+        let mut page = self.page.clone();
+        page.title = format!("Limits of {}", self.question);
+        page.answer.clone_from(&self.answer);
+        let describe =
+            |failure: &Failure| (failure.exit.verdict(), format!("{}: {}", failure.what, failure.saw));
+        (page.warnings, page.details) = self.details().into_iter().partition(|(label, _)| *label == WARNING);
+        page.warnings.extend(self.failures.iter().map(describe));
+        page.commands = self.commands();
+        page.write(folder).map(drop)
+    }
+}
+
+/// The gauges of a third-party protection have no key that `size` knows.
+fn describe_unknown_gauges(limits: &[Limit], metrics: &Metrics) -> Vec<String> {
+    let is_known = |gauge: &str| {
+        // A name with a dot is a cell of a table, not a limit.
+        gauge.contains('.')
+            || IMPLIED_GAUGES.contains(&gauge)
+            || limits.iter().any(|limit| limit.gauge() == Some(gauge))
+    };
+    let mut notes = Vec::new();
+    for (gauge, used) in metrics.gauges() {
+        if used.most > 0 && can_bind(gauge, &[]) && !is_known(gauge) {
+            let [peak, limit] = [used.most, used.limit].map(count);
+            notes.push(format!("{gauge} reached {peak} of {limit}; size its key with --vary."));
+        }
+    }
+    notes
+}

@@ -1,0 +1,218 @@
+//! Writes the `assumes` line of `size`: the arrivals, retries, faults and bursts under which an answer holds.
+
+use super::confirmation::{has_flat_traffic, has_traffic};
+use super::experiment::{exact_time, key_of, keyword_value, max_value};
+use crate::input::steady_state::has_script;
+use crate::requirements::metrics::Metrics;
+use groundhog_sim::external::has_retrying_senders;
+use groundhog_sim::metrics::FaultSize;
+use groundhog_sim::plan::keys::streams::{ADVERSARIES, HANDLERS, LOAD, MAIL};
+use groundhog_sim::plan::keys::{CLOCKS, TRAFFIC};
+use groundhog_sim::plan::script::Script;
+use groundhog_sim::plan::series::Series;
+use groundhog_sim::plan::{Draw, Scenario};
+use groundhog_sim::traffic::log::{Log, Resolution};
+
+const NS_PER_MS: u128 = 1_000_000;
+
+/// Latency ends when the handler starts, so a stall delays only the messages behind the one that enters it.
+/// The user must know this, because it makes the answer optimistic for an application with one handler.
+const STALLED_HANDLERS: &str =
+    "Each connection has its own handler, and the message that enters a stalled one counts as on time.";
+
+/// A flood cannot take the streams that are open, so it leaves a lower floor enough than later senders need.
+const OPEN_STREAMS: &str = "The senders' streams are open before the flood; for later senders, start from the question honest-floor.";
+
+const NO_TRAFFIC: &str =
+    "No steady traffic: bursts and faults strike random nodes at random times, and may miss each other.";
+
+const EVEN_LOSSES: &str =
+    "Mails are lost at even intervals, which is the best case; size for the rate of your worst week.";
+
+const SCRIPT: &str =
+    "The script runs once, at its own times, so a share depends on the length of the traffic.";
+
+const FLAT_RATE: &str =
+    "The rate is flat, and bursts need more: set traffic.log to size for recorded traffic.";
+
+const EVEN_BURSTS: &str = "The messages of a burst or a scripted send are evenly spaced, which is the best case; for a \
+    random peak, give its counts in traffic.log.";
+
+const ABSENCES: &str = "Each absence gets mail.origins times mail.mails mails, however long it is, and the first is sent at once.";
+
+const STALL_TIMING: &str = "Each custody stall loses 64 mails, and sends its mail from 1/8 to 5/8 of an absence, so it does not test their lifetime.";
+
+/// The keys that make a sender repeat a message, and the messages that each applies to.
+const RETRY_KEYS: [(&str, &str); 4] = [
+    ("registry.tries", "each message"),
+    ("receipts.attempts", "each message"),
+    ("guard.copies", "each message"),
+    ("load.copies", "each message of a burst"),
+];
+
+/// Sentences about the scenario of a trial. `None` if it has no traffic, retries or faults.
+pub fn describe(scenario: &Scenario, metrics: &Metrics) -> Option<String> {
+    let mut sentences = Vec::new();
+    if has_traffic(scenario) {
+        sentences = describe_traffic(scenario, metrics);
+    } else if !Series::all(scenario).is_empty() {
+        sentences.push(NO_TRAFFIC.to_owned());
+    }
+    if has_traffic(scenario) && has_bursts(scenario) {
+        sentences.push(EVEN_BURSTS.to_owned());
+    }
+    sentences.extend(describe_retries(scenario));
+    if has_script(scenario) {
+        sentences.push(SCRIPT.to_owned());
+    }
+    if max_value(scenario, MAIL.lost_per_day.path) > 0 {
+        sentences.push(EVEN_LOSSES.to_owned());
+    }
+    if max_value(scenario, MAIL.absences.path) > 0 {
+        sentences.push(ABSENCES.to_owned());
+    }
+    if max_value(scenario, MAIL.stalls.path) > 0 || max_value(scenario, MAIL.resets.path) > 0 {
+        sentences.push(STALL_TIMING.to_owned());
+    }
+    if has_flat_traffic(scenario) && max_value(scenario, TRAFFIC.in_flight.path) == 0 {
+        sentences.push(FLAT_RATE.to_owned());
+    }
+    (!sentences.is_empty()).then(|| sentences.join(" "))
+}
+
+/// A retry can overcome a refusal, and adds load. So a limit may be too low for senders that behave otherwise.
+fn describe_retries(scenario: &Scenario) -> Option<String> {
+    if has_retrying_senders() {
+        return Some("A sender retries each event until it is acknowledged.".to_owned());
+    }
+    let (key, messages) = RETRY_KEYS.into_iter().find(|(key, _)| max_value(scenario, key) > 1)?;
+    let times = max_value(scenario, key);
+    Some(format!("A sender tries {messages} up to {times} times; for senders without retries, set {key}=1."))
+}
+
+fn describe_traffic(scenario: &Scenario, metrics: &Metrics) -> Vec<String> {
+    let measured_ms = (metrics.measured_s * 1e3).round() as u128;
+    let measured_time = exact_time(measured_ms * NS_PER_MS);
+    let mut sentences = match Log::of(scenario) {
+        Some(log) => describe_log(scenario, &log),
+        None => vec![describe_arrivals(scenario).to_owned()],
+    };
+    for series in Series::all(scenario) {
+        sentences.push(describe_series(scenario, &series, &measured_time));
+        if series.key().path == HANDLERS.stalls.path {
+            sentences.push(STALLED_HANDLERS.to_owned());
+        }
+        // Only a scenario that delays its traffic has a flood before it.
+        if series.key().path == ADVERSARIES.flood_waves.path
+            && !scenario.draws.contains_key(TRAFFIC.start_ms.path)
+        {
+            sentences.push(OPEN_STREAMS.to_owned());
+        }
+    }
+    sentences.extend(describe_clock_skew(scenario));
+    let sizes: Vec<String> = metrics.fault_sizes.iter().map(FaultSize::describe).collect();
+    if !sizes.is_empty() {
+        sentences.push(format!("Largest measured: {}.", sizes.join(", ")));
+    }
+    sentences
+}
+
+/// One sentence with the count, spacing and target of a kind of fault or burst.
+fn describe_series(scenario: &Scenario, series: &Series<'_>, measured_time: &str) -> String {
+    let count = match scenario.distribution(series.key()) {
+        Draw::Fixed(count) => count.to_string(),
+        range => {
+            let (low, high) = range.bounds();
+            format!("{low} to {high}")
+        }
+    };
+    let period = match series.period_ms() {
+        Some(ms) => format!("per {}", exact_time(u128::from(ms) * NS_PER_MS)),
+        None if series.is_placed() => format!("in {measured_time}"),
+        None => "per run".to_owned(),
+    };
+    let occurs_once = count == "1" && series.period_ms().is_none();
+    let spacing = if !series.is_placed() || occurs_once {
+        ""
+    } else if series.is_poisson() {
+        " independent,"
+    } else {
+        " evenly spaced,"
+    };
+    format!("{}: {count} {period},{spacing} {}.", series.key().path, series.describe_target())
+}
+
+fn has_bursts(scenario: &Scenario) -> bool {
+    Script::of(scenario).has_kind("send") || max_value(scenario, LOAD.bursts.path) > 0
+}
+
+fn describe_log(scenario: &Scenario, log: &Log) -> Vec<String> {
+    let mut sentences = vec![
+        match log.resolution {
+            Resolution::Exact => "The log's arrivals, and no higher peak.",
+            Resolution::WholeSeconds => {
+                "The log's arrivals, at random within their seconds, and no higher peak."
+            }
+            Resolution::Counts => "The log's counts, as random arrivals without shorter bursts.",
+        }
+        .to_owned(),
+    ];
+    let played_ms =
+        max_value(scenario, TRAFFIC.warmup_ms.path) + max_value(scenario, TRAFFIC.duration_ms.path);
+    let plays = played_ms.unsigned_abs() * 1_000 / log.length_us;
+    if plays > 1 {
+        sentences.push(format!(
+            "The traffic goes on like this: the log is played {plays} times, so that the tables settle."
+        ));
+    }
+    let remembers_senders =
+        ["guard.max_peers", "config.stream_capacity"].iter().any(|key| key_of(scenario, key).is_some());
+    if log.senders.is_none() {
+        let senders = max_value(scenario, TRAFFIC.senders.path);
+        sentences
+            .push(format!("The log names no senders, so {senders} share it at random (traffic.senders). A heavy sender needs higher limits: name the column with traffic.columns=sender=NAME."));
+    } else if remembers_senders {
+        sentences.push("If new senders still come at the end of the log, they keep coming.".to_owned());
+    }
+    sentences
+}
+
+fn describe_arrivals(scenario: &Scenario) -> &'static str {
+    if max_value(scenario, TRAFFIC.in_flight.path) > 0 {
+        // The key fixes the number of messages in progress, instead of their rate.
+        "A closed loop, whose senders slow down with the receiver."
+    } else if max_value(scenario, TRAFFIC.arrivals.path) > 0 {
+        // The key holds the index of its keyword: 0 for `constant`, and 1 for `poisson`.
+        if has_bursts(scenario) {
+            "Only the steady traffic is a Poisson process."
+        } else {
+            "Poisson arrivals."
+        }
+    } else if max_value(scenario, TRAFFIC.jitter_us.path) > 0 {
+        "Evenly spaced messages with jitter."
+    } else {
+        "Evenly spaced messages from perfectly staggered senders, which is the best case; for independent senders, set \
+         traffic.arrivals=poisson."
+    }
+}
+
+fn describe_clock_skew(scenario: &Scenario) -> Option<String> {
+    let per_mille = max_value(scenario, CLOCKS.skewed_per_mille.path);
+    if per_mille <= 0 {
+        return None;
+    }
+    let percent = per_mille as f64 / 10.0;
+    let clocks = match keyword_value(scenario, "clocks.target")?.as_str() {
+        "receiver" => "the receiver".to_owned(),
+        "all-senders" => "every sender".to_owned(),
+        "any" => format!("about {percent}% of all nodes"),
+        // The remaining targets are `senders` and `auto`.
+        _ => format!("{percent}% of the senders"),
+    };
+    let (low_ms, high_ms) = scenario.distribution(key_of(scenario, CLOCKS.offset_ms.path)?).bounds();
+    if low_ms == 0 && high_ms == 0 {
+        return Some(format!("Clock drift at {clocks}."));
+    }
+    let offset = if low_ms == high_ms { low_ms.to_string() } else { format!("{low_ms} to {high_ms}") };
+    Some(format!("Clock skew of {offset} ms at {clocks}."))
+}

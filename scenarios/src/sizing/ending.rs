@@ -1,0 +1,109 @@
+//! The step in which the table and every trial of a search end: it judges the runs of exactly their settings.
+//!
+//! A log can end before its tables have filled. So each gauge is first raised to the level at which it will settle, and
+//! only then are the requirements, the loss and the memory read.
+
+use super::limit::Limit;
+use super::rise::{self, elapsed};
+use crate::requirements::metrics::{Metric, Metrics};
+use crate::requirements::requirement::Check;
+use crate::sizing::levels::Series;
+use groundhog_sim::figures::LimitUse;
+use groundhog_sim::plan::Scenario;
+use groundhog_sim::plan::keys::TRAFFIC;
+
+/// The gauges that count the records of a footprint.
+const RECORD_GAUGES: [&str; 4] = ["peers", "fullest-table", "fullest-store", "held-ids"];
+
+/// What fails some settings whatever their requirements are.
+#[derive(Clone, Default)]
+pub struct Ending {
+    /// The first limit that will be exceeded after the end of a log.
+    pub overflow: Option<Overflow>,
+    pub is_overloaded: bool,
+    /// Runs without a delivery meet many requirements.
+    pub delivers_nothing: bool,
+    limits: Vec<Limit>,
+}
+
+#[derive(Clone, Copy)]
+pub struct Overflow {
+    pub key: &'static str,
+    at_s: f64,
+    /// The share of the entries that will find no room.
+    pub lost_share: f64,
+}
+
+impl Ending {
+    /// Raises the `metrics` of some runs of `scenario` to their settled levels. Each run has one of the `series`.
+    pub fn settle(scenario: &Scenario, metrics: &mut Metrics, series: &[Series]) -> Self {
+        let mut limits = Limit::all(scenario);
+        limits.iter_mut().for_each(|limit| limit.observe(metrics, series));
+        rise::estimate(&mut limits, scenario);
+        let overflows = limits.iter().filter_map(|limit| {
+            let rise = limit.rise?;
+            let capacity = raise_gauge(metrics, limit, limit.peak())?;
+            let full_at_s = limit.history.as_ref().and_then(|use_of| use_of.first_above(capacity.max(1) - 1));
+            let at_s = full_at_s.unwrap_or(rise.time_of(capacity));
+            Some(Overflow { key: limit.path, at_s, lost_share: 1.0 - capacity as f64 / limit.peak() as f64 })
+        });
+        let overflow = overflows.min_by(|left, right| left.at_s.total_cmp(&right.at_s));
+        settle_footprint(metrics);
+        let is_overloaded = metrics.is_overloaded;
+        Self { overflow, is_overloaded, delivers_nothing: metrics.delivers_nothing(), limits }
+    }
+
+    /// One clause for each reason to fail.
+    pub fn symptoms(&self) -> Vec<String> {
+        let mut symptoms = Vec::new();
+        if self.delivers_nothing {
+            symptoms.push("nothing is delivered".to_owned());
+        }
+        if self.is_overloaded {
+            symptoms.push("the backlog keeps growing".to_owned());
+        }
+        if let Some(Overflow { key, at_s, .. }) = self.overflow {
+            symptoms.push(format!("{key} will be exceeded after about {} of such traffic", elapsed(at_s)));
+        }
+        symptoms
+    }
+
+    /// Why a search of the key `varied` cannot vouch for later traffic, as a clause. Its answer needs the same headroom
+    /// as the table's, because a log shows only one sample of each peak.
+    pub fn missing_headroom(&self, varied: &str, checks: &[Check], metrics: &Metrics) -> Option<String> {
+        // A flood takes any room.
+        let needs_room = checks.iter().any(|check| check.limits_losses() && check.is_worst_case())
+            && !metrics.iter().any(|(name, _)| name.starts_with("attackers."));
+        let mut later = metrics.clone();
+        for limit in self.limits.iter().filter(|limit| limit.is_lifted) {
+            let is_exceeded = raise_gauge(&mut later, limit, limit.needed()).is_some();
+            if is_exceeded && needs_room && [limit.path, TRAFFIC.scale.path].contains(&varied) {
+                return Some(format!("{} has no headroom for a higher peak than the log's", limit.path));
+            }
+        }
+        settle_footprint(&mut later);
+        let tight = checks.iter().find(|check| check.holds(metrics) && !check.holds(&later))?;
+        Some(format!("{} has no headroom for a higher peak than the log's", tight.requirement.text))
+    }
+}
+
+/// Returns the gauge's capacity if `level` exceeds it.
+fn raise_gauge(metrics: &mut Metrics, limit: &Limit, level: u64) -> Option<u64> {
+    let gauge = limit.gauge()?;
+    let Metric::Gauge(used) = metrics.get(gauge)? else { return None };
+    metrics.add(gauge, Metric::Gauge(LimitUse { most: level, ..used }));
+    (level > used.limit).then_some(used.limit)
+}
+
+/// The footprint of a store is that at the end of a run, when senders may be forgotten or still to come.
+fn settle_footprint(metrics: &mut Metrics) -> Option<()> {
+    let tables = metrics.gauges().filter(|(gauge, _)| RECORD_GAUGES.contains(gauge));
+    let most_records = tables.map(|(_, used)| used.most.min(used.limit)).max()?;
+    let records = metrics.peak("footprint.records").filter(|records| (1..most_records).contains(records))?;
+    let names = metrics.iter().map(|(name, _)| name.to_owned());
+    for name in Vec::from_iter(names.filter(|name| name.starts_with("footprint."))) {
+        let level = metrics.peak(&name)? * most_records / records;
+        metrics.add(&name, Metric::Level(level as f64));
+    }
+    Some(())
+}

@@ -1,0 +1,86 @@
+//! Converts the results of `size` into the data of its HTML report.
+
+use super::answer::Answer;
+use super::experiment::{Experiment, assignments};
+use super::output::Results;
+use super::trials::{SearchTrials, Verdict};
+use crate::process::invocation::current_command_line;
+use crate::requirements::column::{Column, Unit};
+use crate::sizing::search::Phase;
+use groundhog_reports::Failure;
+use groundhog_reports::sizing::{self as report, SearchReport};
+
+impl Results<'_> {
+    /// The HTML report, which plots each metric against the varied key.
+    pub(super) fn html_report(&self) -> SearchReport {
+        let Experiment { name, varied, .. } = self.experiment;
+        let mut search_report = SearchReport::new(
+            &format!("Sizing {name}"),
+            &self.answer(),
+            varied.path(),
+            &current_command_line(),
+        );
+        search_report.profile = Some(self.experiment.machine());
+        search_report.by = self.by_keys();
+        search_report.metrics = self.columns.iter().map(|column| self.chart_metric(column)).collect();
+        for Failure { exit, what: subject, saw: message, .. } in &self.failures {
+            search_report.notes.push(format!("{} {subject}: {message}", exit.verdict()));
+        }
+        for (search, answer) in &self.searches {
+            let by_suffix = if search.by_settings.is_empty() {
+                String::new()
+            } else {
+                format!(" ({})", assignments(&search.by_settings))
+            };
+            search_report
+                .notes
+                .extend(answer.details().iter().map(|(label, text)| format!("{label}{by_suffix}: {text}")));
+            search_report.searches.push(self.chart(search, answer));
+        }
+        search_report
+    }
+
+    /// The points and the boundary of one search.
+    fn chart(&self, search: &SearchTrials, answer: &Answer) -> report::Search {
+        let varied = self.experiment.varied;
+        // A scenario stores each value as an integer. The chart shows the number that `--set` accepts.
+        let x_coordinate = |value| varied.number(value).as_f64().unwrap_or_default();
+        let mut chart = report::Search::new(&search.by_values().unwrap_or_default());
+        chart.last_good = answer.boundary.map(|boundary| x_coordinate(boundary.good));
+        chart.first_bad = answer.boundary.map(|boundary| x_coordinate(boundary.bad));
+        for trial in &search.trials {
+            let measured = |column: &Column| Some((column.label.clone(), trial.reported(column)?));
+            let mut point = report::Trial::new(x_coordinate(trial.value), trial.passed());
+            point.label = varied.readable(trial.value);
+            if trial.phase == Phase::Long {
+                point.label += " (long run)";
+            }
+            if trial.metrics.has_ended_early {
+                point.label += " (ended early)";
+            }
+            point.is_unsure = trial.verdict() == Verdict::Unsure;
+            point.seeds = trial.seeds;
+            point.is_confirmation = trial.phase == Phase::Confirm;
+            point.measured = self.columns.iter().filter_map(measured).collect();
+            let sparse_columns = self.columns.iter().filter(|column| column.is_sparse(&trial.metrics));
+            point.sparse = sparse_columns.map(|column| column.label.clone()).collect();
+            chart.trials.push(point);
+        }
+        chart
+    }
+
+    /// A metric of the HTML report, with a line for each requirement on it.
+    fn chart_metric(&self, column: &Column) -> report::Metric {
+        let unit = match column.unit {
+            Unit::Number => report::Unit::Count,
+            Unit::Percent => report::Unit::Percent,
+            Unit::PerSecond => report::Unit::PerSecond,
+            Unit::Nanoseconds => report::Unit::Nanoseconds,
+        };
+        let checks = self.checks.iter().filter(|check| check.column == *column);
+        let mut metric = report::Metric::new(&column.label, unit);
+        metric.bounds =
+            checks.map(|check| (check.requirement.text.clone(), check.requirement.threshold)).collect();
+        metric
+    }
+}
