@@ -14,7 +14,7 @@ use crate::runner::exit::{claim_folder, is_within};
 use crate::runner::results::history::{self, HistoryTarget};
 use crate::runner::results::run_identity::ShardSet;
 use crate::runner::results::saved::{self, Saved};
-use crate::runner::results::{Results, SummaryOptions};
+use crate::runner::results::{Results, SummaryOptions, merge, reruns};
 use crate::runner::simulate::RunSettings;
 use clap::Args;
 use groundhog_reports::Exit;
@@ -83,19 +83,17 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let shard_count = shard_set.shard_count;
     let missing_shards: Vec<u32> =
         (1..=shard_count).filter(|number| !shard_set.shards.contains(number)).collect();
-    let results = Results {
-        repeat_all_command: shard_set.whole_command.clone(),
-        out: Some(out),
-        summary_options: arguments.summary_options,
-        shard_set: Some(shard_set),
-        // Merging the same shards twice adds only one entry.
-        history: arguments.history.clone().map(|file| HistoryTarget { file, skips_duplicate: true }),
-        ..Results::new(&targets, &bugs, &repeat_command, /* is_single_run */ false)
-    };
+    let mut results =
+        Results::new(&targets, &bugs, &repeat_command, Some(out), /* is_single_run */ false);
+    results.repeat_all_command = shard_set.whole_command.clone();
+    results.summary_options = arguments.summary_options;
+    results.shard_set = Some(shard_set);
+    // Merging the same shards twice adds only one entry.
+    results.history = arguments.history.clone().map(|file| HistoryTarget { file, skips_duplicate: true });
     let on_forced_exit = || results.finish_early(&monitor);
     monitor.enforce_limits(&on_forced_exit, || {
         for (saved, folder) in shards {
-            results.add_saved(saved, folder);
+            merge::add_saved(&results, saved, folder);
         }
         for (folder, error) in read_errors {
             // A shard that never started leaves an empty folder or none. It is reported below as missing, so
@@ -104,14 +102,14 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             // If no shard is missing, a path that is not a folder must be a wrong argument.
             let is_wrong_path = is_absent && missing_shards.is_empty() && !folder.is_dir();
             if !is_absent || is_wrong_path {
-                results.add_unreadable(error.to_string());
+                merge::add_unreadable(&results, error.to_string());
             }
         }
         let missing = missing_shards
             .into_iter()
             .map(|number| (number, folder_of_shard(number, first_number, first_folder)));
-        results.add_unfinished(missing, shard_count, "is missing");
-        results.write_failure_reports(&RunSettings::stopped_by(&monitor.stop), &monitor);
+        merge::add_unfinished(&results, missing, shard_count, "is missing");
+        reruns::write_failure_reports(&results, &RunSettings::stopped_by(&monitor.stop), &monitor);
     });
     Ok(results.finish(monitor.reason().as_ref()))
 }

@@ -24,7 +24,7 @@ use crate::runner::corpus::{self, Corpus};
 use crate::runner::exit::claim_folder;
 use crate::runner::options::Folders;
 use crate::runner::options::{Jobs, PlanOptions, Polls, check_seed_range};
-use crate::runner::results::{Results, SummaryOptions, causes, failures};
+use crate::runner::results::{Results, SummaryOptions, causes, failures, requirements, reruns, survey};
 use crate::runner::self_test::detection_hints;
 use crate::runner::shrinking::Budget;
 use crate::runner::simulate::{Invariants, RunSettings};
@@ -229,11 +229,8 @@ pub fn main_with_survey(arguments: &Arguments, survey_budget: Option<u64>) -> Re
         is_checked: arguments.check,
         ..arguments.summary_options
     };
-    let results = Results {
-        out,
-        summary_options,
-        ..Results::new(&campaign.targets, &campaign.bugs, &repeat, is_single_run)
-    };
+    let mut results = Results::new(&campaign.targets, &campaign.bugs, &repeat, out, is_single_run);
+    results.summary_options = summary_options;
     results.tally().requirements.clone_from(&arguments.require);
     // Write an interim summary now. It is updated as runs finish.
     results.write_so_far();
@@ -259,14 +256,14 @@ pub fn main_with_survey(arguments: &Arguments, survey_budget: Option<u64>) -> Re
                 || {},
             ));
         }
-        campaign.make_first_contact(seeds.first, &results.tally, &monitor);
+        campaign.make_first_contact(seeds.first, &results.seeds.tally, &monitor);
         // A mistyped requirement should not cost a whole campaign. `check_requirements` reports it.
         let has_unknown_metric = OnceLock::new();
         let runs = seeds.runs(campaign.shares()).take_while(|_| has_unknown_metric.get() != Some(&true));
-        let cut_short = campaign.run(runs, &results.tally, &monitor, || {
+        let cut_short = campaign.run(runs, &results.seeds.tally, &monitor, || {
             if !arguments.require.is_empty()
                 && has_unknown_metric.get().is_none()
-                && let Some(answer) = results.has_unknown_metric(&arguments.require)
+                && let Some(answer) = requirements::has_unknown_metric(&results.tally(), &arguments.require)
             {
                 has_unknown_metric.get_or_init(|| answer);
             }
@@ -290,23 +287,24 @@ pub fn main_with_survey(arguments: &Arguments, survey_budget: Option<u64>) -> Re
         let end = Instant::now() + arguments.limits.watchdog().time().min(YEAR);
         survey_monitor.enforce_limits(&on_forced_exit, || {
             survey_monitor.run_until(end, &stop, &on_forced_exit, || {
-                results.survey(seeds.first, budget, &arguments.require, &stop)
+                survey::run(&results, seeds.first, budget, &arguments.require, &stop)
             });
         });
         stop_reason = survey_monitor.reason().filter(|reason| *reason == Reason::Interrupted);
     }
 
-    let mut met_requirements = results.check_requirements(&arguments.require, &campaign.targets);
-    met_requirements.extend(results.describe_met_scenario_requirements());
+    let mut met_requirements = requirements::check(&results, &arguments.require);
+    met_requirements.extend(results.scenario_requirements().describe_met());
     if stop_reason.is_none() && arguments.should_shrink(&campaign.targets) {
         // The shrinker handles interrupts itself.
         let budget = Budget { max_polls: arguments.polls.max_polls, ..arguments.jobs.budget() };
-        results.shrink_causes(/* deadline */ None, &budget, &on_forced_exit);
+        results.shrinker().shrink_causes(/* deadline */ None, &budget, &on_forced_exit);
     }
     // Rerun failing seeds to write their reports. The campaign's flag is already set if `--for` has expired,
     // so these reruns use the monitor's flag instead.
     let run_settings = RunSettings { stop: Arc::clone(&monitor.stop), ..campaign.run_settings.clone() };
-    monitor.enforce_limits(&on_forced_exit, || results.write_failure_reports(&run_settings, &monitor));
+    monitor
+        .enforce_limits(&on_forced_exit, || reruns::write_failure_reports(&results, &run_settings, &monitor));
     let exit = results.finish(stop_reason.as_ref());
     if !summary_options.json && matches!(exit, Exit::Passed | Exit::Slow) {
         for requirement in met_requirements {

@@ -73,7 +73,7 @@ struct TurnResult {
 impl Worker<'_> {
     /// Sweeps from `first_turn` on, until `deadline` or until every crash point has been tried.
     pub(super) fn sweep_cases(&self, cases: &[SweptCase], first_turn: u64, deadline: Instant) {
-        if cases.is_empty() || self.results.has_part(CASE_SWEEPS) {
+        if cases.is_empty() || self.results.phases().has_finished(CASE_SWEEPS) {
             return;
         }
         let stop: Arc<AtomicBool> = Arc::default();
@@ -121,7 +121,7 @@ impl Worker<'_> {
             );
         });
         progress.finish();
-        self.results.set_next_sweep_turn(next_turn);
+        self.results.phases().next_sweep_turn = Some(next_turn);
         if part.of > 0 || !failures.is_empty() {
             let swept = counted(cases.len() as u64, "case");
             text::err(format_args!(
@@ -210,7 +210,7 @@ struct TurnRunner<'a> {
 
 impl Runner for TurnRunner<'_> {
     fn run(&mut self, jobs: Vec<Job>) -> Option<Vec<Result<JobResult, RunError>>> {
-        let triage = self.worker.results.triage(Phase::CaseSweeps);
+        let triage = self.worker.results.violations.triage(Phase::CaseSweeps);
         let mut results = Vec::new();
         for Job { plan, probe } in jobs {
             // Only the runs that list crash points name an incarnation.

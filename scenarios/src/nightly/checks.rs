@@ -46,7 +46,7 @@ pub fn record_skipped(
     let whole_run_command = &worker.results.repeat_all_command;
     let failure = Failure::new(Exit::Incomplete, phase, message).repeat(whole_run_command);
     let is_complete = skipped.is_empty();
-    worker.results.set_skipped(phase, skipped);
+    worker.results.phases().backlog.set(phase, skipped);
     if is_complete { None } else { Some(failure) }
 }
 
@@ -60,7 +60,7 @@ pub struct RegressionCases {
 
 impl RegressionCases {
     pub fn new(worker: &Worker<'_>, corpus: Corpus) -> Self {
-        if worker.results.has_part(corpus::PART) {
+        if worker.results.phases().has_finished(corpus::PART) {
             return Self::default();
         }
         Self { waiting: corpus, ..Self::default() }
@@ -78,7 +78,7 @@ impl RegressionCases {
         // The self-test phase may leave the bug of a stale case to another shard or run, so test it here.
         let on_forced_exit = || worker.results.finish_early(worker.monitor);
         let stop = Arc::clone(&run_settings.stop);
-        let triage = Some(worker.results.triage(Phase::RegressionCases));
+        let triage = Some(worker.results.violations.triage(Phase::RegressionCases));
         let config = SelfTestConfig { stop, triage, ..self_test_config(worker, &on_forced_exit) };
         let controls = Controls::default();
         let is_detected = |id: &str| {
@@ -120,10 +120,10 @@ pub struct BaselineChecks {
 
 impl BaselineChecks {
     pub fn new(worker: &Worker<'_>) -> Self {
-        if worker.results.has_part(slowdowns::PART) {
+        if worker.results.phases().has_finished(slowdowns::PART) {
             return Self::default();
         }
-        let targets = worker.results.targets;
+        let targets = worker.results.seeds.targets;
         let shard_targets = worker.arguments.shard.select(&Vec::from_iter(0..targets.len()));
         let (seeds_by_target, missing) =
             slowdowns::baseline_seeds(targets, &shard_targets, &worker.baselines);
@@ -156,9 +156,9 @@ impl BaselineChecks {
         if seeds.is_empty() {
             return;
         }
-        let targets = worker.results.targets;
+        let targets = worker.results.seeds.targets;
         let run_settings = RunSettings::default();
-        let triage = Some(worker.results.triage(Phase::Baselines));
+        let triage = Some(worker.results.violations.triage(Phase::Baselines));
         let measure =
             || slowdowns::measure(targets, &seeds, worker.jobs(), &run_settings, worker.monitor, triage);
         let Measurements { finished, trends, violating, failures } =
@@ -176,7 +176,7 @@ impl BaselineChecks {
         if items.is_empty() && missing.is_none() {
             return estimate;
         }
-        let targets = worker.results.targets;
+        let targets = worker.results.seeds.targets;
         // A violation distorts the metrics, and is reported by itself.
         let mut comparable = measurements.finished.clone();
         comparable.retain(|measured| !measurements.violating.contains(&measured.scenario));
@@ -191,7 +191,7 @@ impl BaselineChecks {
         let is_skipped = |name: &String| measurements.finished.iter().all(|result| result.scenario != *name);
         let skipped = items.iter().map(|item| item.name.clone()).filter(is_skipped).collect();
         failures.extend(record_skipped(worker, slowdowns::PART, "baselines", skipped, items.len()));
-        worker.results.add_trend_metrics(measurements.trends);
+        worker.results.phases().trend_metrics.extend(measurements.trends);
         let part = Part { what: slowdowns::PART, passed, of: total as u64, verdict: exit(&failures) };
         worker.results.add_triaged_part(Phase::Baselines, part, failures);
         estimate
@@ -208,7 +208,7 @@ fn self_test_config<'a>(worker: &Worker<'a>, on_forced_exit: OnForcedExit<'a>) -
         out: None,
         jobs: worker.jobs(),
         stop: Arc::default(),
-        triage: Some(worker.results.triage(Phase::SelfTest)),
+        triage: Some(worker.results.violations.triage(Phase::SelfTest)),
         on_forced_exit,
     }
 }
@@ -226,7 +226,7 @@ pub struct SelfTest {
 
 impl SelfTest {
     pub fn new(worker: &Worker<'_>, bugs: Vec<Bug>) -> Self {
-        if worker.results.has_part(SELF_TEST_PART) {
+        if worker.results.phases().has_finished(SELF_TEST_PART) {
             return Self::default();
         }
         Self { waiting: bugs.clone(), bugs, ..Self::default() }
@@ -267,7 +267,7 @@ impl SelfTest {
         });
         for result in &results {
             if let Some(seeds_needed) = result.outcome.seeds.iter().copied().flatten().max() {
-                worker.results.add_detection(result.bug, seeds_needed);
+                worker.results.phases().detected_after.insert(result.bug.to_owned(), seeds_needed);
             }
         }
         let passed = results.iter().filter(|result| result.is_passed()).count() as u64;

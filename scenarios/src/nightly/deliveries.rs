@@ -8,8 +8,10 @@ use crate::nightly::random_runs::NightlyPhase;
 use crate::process::clock::Instant;
 use crate::process::external;
 use crate::process::print::progress::Progress;
+use crate::runner::campaign::signals;
 use crate::runner::deliveries::Comparer;
 use crate::runner::random_settings::allows_scripts;
+use crate::runner::shrinking::Budget;
 use std::time::Duration;
 
 /// With `--seeds` there is no time to divide. One more run for every four then takes a fifth of the total.
@@ -18,7 +20,7 @@ const COMPARED_ONE_IN: u64 = 4;
 impl Worker<'_> {
     /// `None` without an older build, and for an external program, which is the same in both builds.
     fn comparer(&self, one_in: u64) -> Option<Comparer<'_>> {
-        let older = self.results.older.as_ref()?;
+        let older = self.results.violations.older.as_ref()?;
         let comparer =
             Comparer { older, tally: &self.results.deliveries, first_seed: self.spec.first_seed, one_in };
         (!external::is_active()).then_some(comparer)
@@ -65,14 +67,21 @@ impl Worker<'_> {
         self.run_jobs(queue, deadline, &Progress::new(/* total */ None, "compared seeds"), comparer);
     }
 
+    /// Shrinks each new finding in at most half of the time until `deadline`.
     pub fn shrink_plans_that_deliver_less(&self, deadline: Instant) {
-        if !self.monitor.is_stopped() {
-            let on_forced_exit = || self.results.finish_early(self.monitor);
-            self.results.shrink_plans_that_deliver_less(
-                deadline,
-                &self.arguments.jobs.budget(),
-                &on_forced_exit,
-            );
+        let Some(older) = &self.results.violations.older else { return };
+        let budget = self.arguments.jobs.budget();
+        let on_forced_exit = || self.results.finish_early(self.monitor);
+        let tally = self.results.delivery_tally().clone();
+        for (file, finding) in tally.findings().filter(|(_, finding)| !finding.is_final) {
+            if signals::is_interrupted() || self.monitor.is_stopped() {
+                return;
+            }
+            let available_time = deadline.saturating_duration_since(Instant::now()) / 2;
+            let budget = Budget { time: budget.time.min(available_time), ..budget };
+            let shrunk = finding.clone().shrunk(older, &budget, &on_forced_exit);
+            self.results.delivery_tally().add_worse(file.clone(), /* plans */ 0, shrunk);
+            self.results.save_progress();
         }
     }
 }

@@ -71,7 +71,7 @@ impl<'a> Queue<'a> {
 
     /// Adds as many seeds after the first as there is time for.
     pub fn with_later_seeds(mut self, worker: &'a Worker<'_>) -> Self {
-        for target in 0..worker.results.targets.len() {
+        for target in 0..worker.results.seeds.targets.len() {
             let seeds = worker.spec.later_seeds(target, worker.arguments.shard);
             self.seeds[target] = Box::new(seeds.filter(move |seed| worker.is_pending(&(*seed, target))));
         }
@@ -94,7 +94,7 @@ impl<'a> Queue<'a> {
         {
             return None;
         }
-        if self.may_shrink && worker.results.has_unshrunk_failure() {
+        if self.may_shrink && worker.results.shrinker().has_unshrunk_failure() {
             // A second job would shrink the same failure.
             self.may_shrink = false;
             return Some(Job::Shrinking);
@@ -103,7 +103,7 @@ impl<'a> Queue<'a> {
         self.schedule.start(index);
         // Later seeds may finish first, so a resumed run must know that this one has not.
         if index == self.schedule.random_settings() {
-            worker.results.with_random(|tally| tally.unfinished += 1);
+            worker.results.random().unfinished += 1;
             Some(Job::Random { seed })
         } else {
             worker.results.tally().by_target[index].postpone(seed);
@@ -141,15 +141,19 @@ impl Worker<'_> {
     ) {
         let results = self.results;
         let campaign = Campaign {
-            targets: results.targets.to_vec(),
-            bugs: results.bugs.to_vec(),
+            targets: results.seeds.targets.to_vec(),
+            bugs: results.seeds.bugs.to_vec(),
             jobs: self.jobs(),
             run_settings: RunSettings::default(),
             check_every: Some(CHECKED_EVERY),
         };
-        let triage = Triage { comparer, ..results.triage(Phase::NewSeeds) };
-        let execution =
-            Execution::new(&campaign, &results.tally, self.monitor, Some((triage, results.repeat)));
+        let triage = Triage { comparer, ..results.violations.triage(Phase::NewSeeds) };
+        let execution = Execution::new(
+            &campaign,
+            &results.seeds.tally,
+            self.monitor,
+            Some((triage, results.seeds.repeat)),
+        );
         let queue = Mutex::new(queue);
         let queue = || queue.lock().expect("scheduling does not panic");
         let next_job = || queue().next(self, deadline);
@@ -166,7 +170,7 @@ impl Worker<'_> {
             }
         };
         let show_progress = || {
-            let long_job = results.oldest_job().filter(|(_, time)| *time >= LONG_JOB);
+            let long_job = results.timing.oldest_job().filter(|(_, time)| *time >= LONG_JOB);
             let describe =
                 |(name, time): (String, Duration)| format!("{name} has taken {} s", time.as_secs());
             progress.name_long_step(long_job.map(describe), failed_runs);
@@ -181,7 +185,7 @@ impl Worker<'_> {
         });
         progress.finish();
         let busy = busy.into_inner().expect("adding does not panic");
-        results.add_time_of_workers(busy, began.elapsed() * self.jobs() as u32);
+        results.timing.add_time_of_workers(busy, began.elapsed() * self.jobs() as u32);
     }
 
     /// Returns the time that the job took.
@@ -189,21 +193,25 @@ impl Worker<'_> {
         let results = self.results;
         match job {
             Job::Seed { seed, target } => {
-                let name = format!("seed {seed} of {}", results.targets[target].scenario_name());
+                let name = format!("seed {seed} of {}", results.seeds.targets[target].scenario_name());
                 let run = (seed, target);
-                results.time_job(worker, name, || execution.record(run, execution.execute(worker, run)))
+                results
+                    .timing
+                    .time_job(worker, name, || execution.record(run, execution.execute(worker, run)))
             }
             Job::Random { seed } => {
                 let phase = NightlyPhase { jobs: 1, ..self.random_phase(deadline) };
-                let on_result = || results.with_random(|tally| tally.unfinished -= 1);
+                let on_result = || results.random().unfinished -= 1;
                 let run = || phase.run_seeds(std::iter::once(seed), results, self.monitor, &on_result);
-                let time = results.time_job(worker, format!("seed {seed} of the {PHASE}"), run);
-                results.add_time_of_part(PHASE, time);
+                let time = results.timing.time_job(worker, format!("seed {seed} of the {PHASE}"), run);
+                results.timing.add_time_of_part(PHASE, time);
                 time
             }
             Job::Shrinking => {
                 let budget = Budget { jobs: 1, shows_progress: false, ..self.arguments.jobs.budget() };
-                results.time_job(worker, "shrinking".to_owned(), || self.shrink_failures(deadline, &budget))
+                results
+                    .timing
+                    .time_job(worker, "shrinking".to_owned(), || self.shrink_failures(deadline, &budget))
             }
         }
     }

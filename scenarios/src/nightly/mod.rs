@@ -43,7 +43,7 @@ use crate::runner::options::Jobs;
 use crate::runner::results::history::{self, HistoryTarget};
 use crate::runner::results::run_identity::ShardSet;
 use crate::runner::results::saved::{self, Saved};
-use crate::runner::results::{Results, SummaryOptions};
+use crate::runner::results::{Results, SummaryOptions, merge};
 use crate::runner::seed_list::{self, SEEDS_PER_DAY, Shard};
 use crate::runner::self_test::detection_hints;
 use case_sweeps::SweptCase;
@@ -178,23 +178,20 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 
     let monitor = Monitor::listen(arguments.limits)?;
     let repeat = |target: usize, seed: u64| repeat_command(&targets[target], seed, &bugs);
-    let results = Results {
-        repeat_all_command: shard_set.whole_command.clone(),
-        resume_command: Some(current_command_line()),
-        out: Some(out),
-        older,
-        summary_options: arguments.summary_options,
-        shard_set: Some(shard_set),
-        history: arguments.history.clone().map(|file| HistoryTarget { file, skips_duplicate: false }),
-        ..Results::new(&targets, &bugs, &repeat, /* is_single_run */ false)
-    };
-    results.delivery_tally().builds.extend(results.older.as_ref().map(OlderBuild::name));
+    let mut results = Results::new(&targets, &bugs, &repeat, Some(out), /* is_single_run */ false);
+    results.repeat_all_command = shard_set.whole_command.clone();
+    results.resume_command = Some(current_command_line());
+    results.violations.older = older;
+    results.summary_options = arguments.summary_options;
+    results.shard_set = Some(shard_set);
+    results.history = arguments.history.clone().map(|file| HistoryTarget { file, skips_duplicate: false });
+    results.delivery_tally().builds.extend(results.violations.older.as_ref().map(OlderBuild::name));
     // An interrupted seed that found nothing is not counted, because a resumed run repeats it.
     results.tally().is_resumable = true;
     let time_left = time.saturating_sub(run_to_resume.as_ref().map_or(Duration::ZERO, |saved| saved.ran));
     if let Some(saved) = run_to_resume {
         text::err("note: resuming an interrupted nightly run\n");
-        results.resume(saved, &arguments.out);
+        merge::resume(&results, saved, &arguments.out);
     } else if !backlog.is_empty() {
         text::err("note: continuing the previous run; the work that it skipped comes first\n");
     }
@@ -213,7 +210,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let on_forced_exit = || results.finish_early(&monitor);
     monitor.enforce_limits(&on_forced_exit, || worker.run(work));
     let exit = results.finish(monitor.reason().as_ref());
-    if !arguments.summary_options.json && exit == Exit::Passed && !results.has_known_failure() {
+    if !arguments.summary_options.json && exit == Exit::Passed && !results.violations.has_known_failure() {
         text::out(&detection_hints(&targets, &bugs));
     }
     Ok(exit)

@@ -48,7 +48,7 @@ pub struct NamedChecks {
 
 impl NamedChecks {
     pub fn new(worker: &Worker<'_>, phase: NamedPhase, names: Vec<&'static str>) -> Self {
-        let waiting = if worker.results.has_part(phase.name) { Vec::new() } else { names };
+        let waiting = if worker.results.phases().has_finished(phase.name) { Vec::new() } else { names };
         let total = waiting.len();
         Self {
             phase,

@@ -22,7 +22,7 @@ use crate::runner::backlog::Backlog;
 use crate::runner::baselines::Baselines;
 use crate::runner::campaign::monitor::{Monitor, run_with_watcher};
 use crate::runner::corpus;
-use crate::runner::results::Results;
+use crate::runner::results::{Results, reruns};
 use crate::runner::seed_list::NightlySpec;
 use crate::runner::simulate::RunSettings;
 use crate::runner::slowdowns;
@@ -105,7 +105,7 @@ impl Worker<'_> {
         let end = self.deadline(RUN_END);
         let are_checks_over = AtomicBool::new(false);
         let on_overrun = || {
-            if let Some((name, time)) = self.results.oldest_job() {
+            if let Some((name, time)) = self.results.timing.oldest_job() {
                 let name = one_line(&name);
                 text::err(format_args!(
                     "warning: {name} ran for {}, and did not stop at the time limit\n",
@@ -190,7 +190,7 @@ impl Worker<'_> {
         let shared_time =
             [self_test_time, isolation_time, sweeps_time, real_costs.report(self)].into_iter().sum();
         if let Some(estimate) = self.full_run_time(corpus_time, baselines_time, shared_time) {
-            self.results.set_full_run_time(estimate);
+            self.results.phases().full_run_time = Some(estimate);
         }
         // Without a time limit, there is no share to take.
         if self.spec.seeds.is_none() {
@@ -213,10 +213,10 @@ impl Worker<'_> {
         if self.spec.seeds.is_some() {
             self.shrink_plans_that_deliver_less(end);
         }
-        self.results.keep_backlog_order_of(&self.backlog);
+        self.results.phases().backlog.keep_order_of(&self.backlog);
         let run_settings = RunSettings::default();
         self.run_until(end, &run_settings.stop, || {
-            self.results.write_failure_reports(&run_settings, self.monitor)
+            reruns::write_failure_reports(self.results, &run_settings, self.monitor)
         });
     }
 
@@ -292,7 +292,7 @@ impl Worker<'_> {
     ) -> T {
         let began = Instant::now();
         let result = self.run_until(deadline, stop, work);
-        self.results.add_time_of_part(part, began.elapsed());
+        self.results.timing.add_time_of_part(part, began.elapsed());
         result
     }
 }

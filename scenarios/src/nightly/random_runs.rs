@@ -33,8 +33,8 @@ impl NightlyPhase<'_> {
     /// The seeds of this shard, except those that `results` already has from an earlier phase or attempt.
     pub fn seeds(&self, results: &Results<'_>) -> impl Iterator<Item = u64> + Clone + Send + use<> {
         let Self { requested, first_seed, shard, adds_scripts, .. } = *self;
-        let used_seeds = results.with_random(|tally| tally.started());
-        let added_runs = results.with_random(|tally| tally.added_scripts) * u64::from(shard.count);
+        let used_seeds = results.random().started();
+        let added_runs = results.random().added_scripts * u64::from(shard.count);
         let default_runs = if adds_scripts { SEEDS_PER_DAY } else { DEFAULT_NIGHTLY_RUNS + added_runs };
         let indices =
             (0..requested.unwrap_or(default_runs)).filter(move |index| shard.contains_index(*index as usize));
@@ -47,17 +47,17 @@ impl NightlyPhase<'_> {
         let seeds = self.seeds(results);
         // Only a requested number of runs can be left incomplete.
         let remaining = self.requested.map(|_| seeds.clone().count() as u64);
-        results.with_random(|tally| tally.not_run = remaining.unwrap_or(0));
+        results.random().not_run = remaining.unwrap_or(0);
         let progress = Progress::new(remaining, "runs with random settings");
         let seeds =
             seeds.take_while(|_| !(self.ends_at_finding && results.delivery_tally().has_unshrunk_finding()));
         self.run_seeds(seeds, results, monitor, &|| {
-            progress.step(|| results.with_random(|tally| tally.failed_runs()));
+            progress.step(|| results.random().failed_runs());
             results.announce_new_failures(&progress);
             results.write_so_far();
         });
         progress.finish();
-        results.add_time_of_part(PHASE, began.elapsed());
+        results.timing.add_time_of_part(PHASE, began.elapsed());
     }
 
     /// Calls `on_result` for each run that it has added to `results`.
@@ -69,9 +69,9 @@ impl NightlyPhase<'_> {
         on_result: &(dyn Fn() + Sync),
     ) {
         let runs = RandomRuns {
-            targets: results.targets,
-            bugs: results.bugs,
-            older: results.older.as_ref(),
+            targets: results.seeds.targets,
+            bugs: results.seeds.bugs,
+            older: results.violations.older.as_ref(),
             comparer: self.comparer,
             only_scripts: self.adds_scripts,
             jobs: self.jobs,
@@ -82,13 +82,17 @@ impl NightlyPhase<'_> {
         };
         runs.run(seeds, |seed, _repeat_command, verdict, reach| {
             if let Verdict::Violated(run) = &verdict {
-                results.triage(Phase::RandomSettings).record(&run.judgement, &run.plan, run.failure.clone());
+                results.violations.triage(Phase::RandomSettings).record(
+                    &run.judgement,
+                    &run.plan,
+                    run.failure.clone(),
+                );
             }
-            results.with_random(|tally| {
-                tally.record(seed, verdict);
-                tally.reach.merge(reach);
-                tally.added_scripts += u64::from(self.adds_scripts);
-            });
+            let mut tally = results.random();
+            tally.record(seed, verdict);
+            tally.reach.merge(reach);
+            tally.added_scripts += u64::from(self.adds_scripts);
+            drop(tally);
             on_result();
         });
     }

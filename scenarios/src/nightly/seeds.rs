@@ -32,7 +32,7 @@ impl Worker<'_> {
             events: self.baselines.events_per_seed(scenario),
             runs: 1,
         };
-        self.results.targets.iter().enumerate().map(item).collect()
+        self.results.seeds.targets.iter().enumerate().map(item).collect()
     }
 
     /// The scenarios whose first seed belongs to this shard, in the order in which they should run.
@@ -89,7 +89,7 @@ impl Worker<'_> {
     pub fn record_scenarios_without_seed(&self) {
         let mut items = self.first_seed_items();
         items.retain(|item| self.results.tally().by_target[item.target].totals.seeds == 0);
-        self.results.set_skipped(FIRST_SEEDS, items.into_iter().map(|item| item.name).collect());
+        self.results.phases().backlog.set(FIRST_SEEDS, items.into_iter().map(|item| item.name).collect());
     }
 
     /// False for a seed that an earlier phase, or the attempt that this run resumes, has completed.
@@ -166,8 +166,8 @@ impl Worker<'_> {
         if !self.monitor.is_stopped() {
             // Write the results so far if the process must exit in the middle of shrinking.
             let on_forced_exit = || self.results.finish_early(self.monitor);
-            self.results.shrink_causes(Some(deadline), budget, &on_forced_exit);
-            self.results.shrink_findings(deadline, budget, &on_forced_exit);
+            self.results.shrinker().shrink_causes(Some(deadline), budget, &on_forced_exit);
+            self.results.shrinker().shrink_findings(deadline, budget, &on_forced_exit);
         }
     }
 }

@@ -29,7 +29,7 @@ const RECEIVER: NodeId = NodeId(1);
 pub const PHASE: NamedPhase = NamedPhase { name: SWEEPS, plural_noun: "plans", check };
 
 fn check(name: &str, worker: &Worker<'_>, stop: &Arc<AtomicBool>) -> Result<Checked, Stopped> {
-    let triage = worker.results.triage(Phase::Sweeps);
+    let triage = worker.results.violations.triage(Phase::Sweeps);
     let repeat = command(["sweep", name, "--errors", "1", "--node", &RECEIVER.0.to_string(), "--first"]);
     let plan = read_plan(name).expect("a built-in plan is valid");
     let settings = Settings { depth: 1, ..Settings::default() };

@@ -5,8 +5,7 @@
 
 use super::causes::Cause;
 use super::failures::{ShrinkResult, add_other_violations, keep_command, replay_command};
-use super::{OtherResults, Results, overlap};
-use crate::runner::campaign::tally::Tally;
+use super::overlap;
 use crate::runner::explanation::mechanism::MECHANISM_ONLY;
 use crate::runner::explanation::{SAME_CAUSE, severity};
 use crate::runner::rule::Rule;
@@ -67,13 +66,13 @@ impl<'r> Finding<'r> {
         of_causes.chain(self.buckets.iter().flat_map(|bucket| bucket.rules.iter().cloned())).collect()
     }
 
-    fn invariants(&self) -> BTreeSet<&'static str> {
+    pub fn invariants(&self) -> BTreeSet<&'static str> {
         let of_causes = self.causes.iter().flat_map(|cause| cause.invariants());
         of_causes.chain(self.buckets.iter().flat_map(|bucket| bucket.violated.keys().copied())).collect()
     }
 
     /// The violated invariants other than `reported`, the most severe first.
-    fn other_invariants(&self, reported: &str) -> Vec<&'static str> {
+    pub fn other_invariants(&self, reported: &str) -> Vec<&'static str> {
         let mut others = Vec::from_iter(self.invariants().into_iter().filter(|id| *id != reported));
         others.sort_by_cached_key(|id| severity(id));
         others
@@ -85,12 +84,12 @@ impl<'r> Finding<'r> {
     }
 
     /// Such as `4 new seeds, 2 regression cases`.
-    fn describe_runs(&self) -> String {
+    pub fn describe_runs(&self) -> String {
         Vec::from_iter(self.runs.iter().map(|(phase, runs)| counted(*runs, phase.noun()))).join(", ")
     }
 
     /// Describes the finding by the example of `bucket`, or by its minimal case.
-    fn failure_of(&self, bucket: &Bucket, offers_keep: bool) -> Failure {
+    pub fn failure_of(&self, bucket: &Bucket, offers_keep: bool) -> Failure {
         let Example { failure: original, minimal, plan_path, .. } = &bucket.example;
         let mut failure = original.clone();
         if let Some(path) = plan_path {
@@ -117,68 +116,6 @@ impl<'r> Finding<'r> {
         add_other_violations(failure, &self.other_invariants(bucket.invariant), explanation)
             .detail(SAME_CAUSE, self.describe_runs())
     }
-}
-
-impl Results<'_> {
-    /// One failure for each new finding. It shows a minimal case if there is one, and preferably that of a new seed.
-    pub(super) fn new_failures(
-        &self,
-        causes: &[Cause],
-        tally: &Tally,
-        other_results: &OtherResults,
-    ) -> Vec<Failure> {
-        let failing_runs = self.failing_runs();
-        let is_shrunk =
-            |cause: &Cause| matches!(other_results.minimal(cause), Some(ShrinkResult::Case { .. }));
-        let describe = |finding: Finding<'_>| {
-            let cause = finding.causes.iter().copied().min_by_key(|cause| !is_shrunk(cause));
-            let failure = match (cause, finding.best_bucket()) {
-                (Some(cause), None) => self.failure(cause, tally, other_results, &failing_runs),
-                (Some(cause), Some(bucket)) if is_shrunk(cause) || !bucket.example.has_minimal_case() => {
-                    let cause = Cause {
-                        other_invariants: finding.other_invariants(cause.invariant),
-                        ..cause.clone()
-                    };
-                    self.failure(&cause, tally, other_results, &failing_runs)
-                        .detail(SAME_CAUSE, finding.describe_runs())
-                }
-                (_, Some(bucket)) => finding.failure_of(bucket, /* offers_keep */ self.bugs.is_empty()),
-                (None, None) => unreachable!("a finding has a run"),
-            };
-            add_comparison(failure, &failing_runs)
-        };
-        Finding::new_ones(causes, &failing_runs).into_iter().map(describe).collect()
-    }
-
-    /// Whether shrinking must keep the rule, because another rule of `invariant` is another finding.
-    pub(super) fn has_several_findings(&self, invariant: &str) -> bool {
-        let causes = self.causes();
-        let failing_runs = self.failing_runs();
-        let findings = Finding::new_ones(&causes, &failing_runs);
-        findings.iter().filter(|finding| finding.invariants().contains(invariant)).count() > 1
-    }
-
-    pub fn has_known_failure(&self) -> bool {
-        self.failing_runs().buckets.iter().any(|bucket| bucket.is_known)
-    }
-
-    /// One failure for each known finding. They are no part of the verdict.
-    pub(super) fn known_failures(&self) -> Vec<Failure> {
-        let describe =
-            |finding: Finding<'_>| Some(finding.failure_of(finding.best_bucket()?, /* offers_keep */ true));
-        Finding::known_ones(&self.failing_runs()).into_iter().filter_map(describe).collect()
-    }
-}
-
-/// Adds why `failure` counts as new, if there was an older build.
-fn add_comparison(failure: Failure, failing_runs: &FailingRuns) -> Failure {
-    let invariant = failure.what.as_str();
-    let mut reasons = Vec::new();
-    if failing_runs.new_invariants.contains(invariant) {
-        reasons.push("the older build does not violate this rule on the same plan");
-    }
-    reasons.extend(failing_runs.unanswered.get(invariant).map(String::as_str));
-    if reasons.is_empty() { failure } else { failure.detail("new because", reasons.join("\n")) }
 }
 
 #[cfg(test)]

@@ -9,103 +9,100 @@ use crate::requirements::column::{Aggregate, Unit};
 use crate::requirements::judgement::Judgement;
 use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::{Check, Requirement, Side};
-use crate::runner::campaign::tally::TargetResults;
+use crate::runner::campaign::tally::{Tally, TargetResults};
 use groundhog_reports::requirement::{Charted, RequirementResult};
 use groundhog_reports::{Exit, Failure, LADDER, Part, exit, one_line};
 use groundhog_sim::program::DirectVerdict;
 
-impl Results<'_> {
-    /// Whether a requirement does not fit the metrics so far, and no later seed can change that. Returns `None`
-    /// until each scenario has completed a seed.
-    pub fn has_unknown_metric(&self, requirements: &[Requirement]) -> Option<bool> {
-        let tally = self.tally();
-        let mut all_totals = tally.by_target.iter().map(|results| &results.totals);
-        if all_totals.any(|totals| totals.seeds == 0 || !totals.cuts.is_empty()) {
-            return None;
-        }
-        let metrics = Vec::from_iter(tally.by_target.iter().map(TargetResults::metrics));
-        let runs = Vec::from_iter(&metrics);
-        Some(requirements.iter().any(|requirement| requirement.cannot_resolve(&runs)))
+/// Whether a requirement does not fit the metrics so far, and no later seed can change that. Returns `None`
+/// until each scenario has completed a seed.
+pub fn has_unknown_metric(tally: &Tally, requirements: &[Requirement]) -> Option<bool> {
+    let mut all_totals = tally.by_target.iter().map(|results| &results.totals);
+    if all_totals.any(|totals| totals.seeds == 0 || !totals.cuts.is_empty()) {
+        return None;
     }
+    let metrics = Vec::from_iter(tally.by_target.iter().map(TargetResults::metrics));
+    let runs = Vec::from_iter(&metrics);
+    Some(requirements.iter().any(|requirement| requirement.cannot_resolve(&runs)))
+}
 
-    /// Adds a failure for each requirement that a scenario misses, and returns a description of each one that
-    /// is met. Warns if the runs were too short to show that it stays met.
-    pub fn check_requirements(&self, requirements: &[Requirement], targets: &[Target]) -> Vec<String> {
-        if requirements.is_empty() {
-            return Vec::new();
-        }
-        // A scenario whose runs were stopped early has its own failure, and no metrics to judge.
-        let mut measured: Vec<(TargetResults, Metrics, &Target)> = Vec::new();
-        for (target_results, target) in self.tally().by_target.iter().zip(targets) {
-            let totals = &target_results.totals;
-            if totals.seeds > 0 && totals.cuts.is_empty() {
-                measured.push((target_results.clone(), target_results.metrics(), target));
-            }
-        }
-        if measured.is_empty() {
-            return Vec::new();
-        }
-        let samples: Vec<&Metrics> = measured.iter().map(|(_, metrics, _)| metrics).collect();
-        let mut met = Vec::new();
-        let mut failures = Vec::new();
-        for (index, requirement) in requirements.iter().enumerate() {
-            let check = match requirement.resolve(&samples) {
-                Ok(check) => check,
-                Err(why) => {
-                    failures.push(Failure::new(Exit::Wrong, "--require", why));
-                    continue;
-                }
-            };
-            for (results, metrics, target) in &measured {
-                let scenario = &results.totals.scenario;
-                let seeds = results.totals.seeds;
-                let judgement = Judgement::of(&check, metrics, seeds);
-                let mut holds = judgement.is_met;
-                let mut observed = judgement.to_string();
-                if let Some(test) = self.other_results().direct_tests.get(&requirement.text) {
-                    observed = format!(
-                        "{} by the search; in a direct test, {}",
-                        judgement.observed, test.description
-                    );
-                    holds = match test.verdict {
-                        DirectVerdict::Held => holds || requirement.side() == Some(Side::Lower),
-                        DirectVerdict::HeldWithReplays => holds,
-                        DirectVerdict::Missed => false,
-                    };
-                }
-                if seeds > 1 && !requirement.needs_survey() {
-                    observed += &worst_seed_clause(&check, &judgement, results.worst_seeds.get(index));
-                }
-                if let Some(doubt) = check.untraced_doubt(metrics) {
-                    let warning = format!(
-                        "warning: {} may not hold in {}: {doubt}",
-                        requirement.text,
-                        one_line(scenario)
-                    );
-                    text::err(text::wrapped(&warning, text::width(), 0) + "\n");
-                }
-                let mut result = RequirementResult::new(scenario, &requirement.text, &observed, holds);
-                result.line = charted_quantity(&check).map(|quantity| (quantity, requirement.threshold));
-                self.other_results().requirements.push(result);
-                if targets.len() > 1 {
-                    observed = format!("in {}, {observed}", one_line(scenario));
-                }
-                if holds {
-                    met.push(format!("{}: {observed}", requirement.text));
-                    warn_if_unsteady(target, &check, metrics);
-                } else {
-                    let failure = Failure::new(Exit::Slow, &requirement.text, observed);
-                    failures.push(failure.repeat(&self.repeat_all_command));
-                }
-            }
-        }
-        let total = (requirements.len() * measured.len()) as u64;
-        self.add_part(
-            Part { what: "requirements", passed: met.len() as u64, of: total, verdict: exit(&failures) },
-            failures,
-        );
-        met
+/// Adds a failure for each requirement that a scenario misses, and returns a description of each one that
+/// is met. Warns if the runs were too short to show that it stays met.
+pub fn check(results: &Results<'_>, requirements: &[Requirement]) -> Vec<String> {
+    let targets = results.seeds.targets;
+    if requirements.is_empty() {
+        return Vec::new();
     }
+    // A scenario whose runs were stopped early has its own failure, and no metrics to judge.
+    let mut measured: Vec<(TargetResults, Metrics, &Target)> = Vec::new();
+    for (target_results, target) in results.tally().by_target.iter().zip(targets) {
+        let totals = &target_results.totals;
+        if totals.seeds > 0 && totals.cuts.is_empty() {
+            measured.push((target_results.clone(), target_results.metrics(), target));
+        }
+    }
+    if measured.is_empty() {
+        return Vec::new();
+    }
+    let samples: Vec<&Metrics> = measured.iter().map(|(_, metrics, _)| metrics).collect();
+    let mut rows = Vec::new();
+    let mut met = Vec::new();
+    let mut failures = Vec::new();
+    for (index, requirement) in requirements.iter().enumerate() {
+        let check = match requirement.resolve(&samples) {
+            Ok(check) => check,
+            Err(why) => {
+                failures.push(Failure::new(Exit::Wrong, "--require", why));
+                continue;
+            }
+        };
+        for (target_results, metrics, target) in &measured {
+            let scenario = &target_results.totals.scenario;
+            let seeds = target_results.totals.seeds;
+            let judgement = Judgement::of(&check, metrics, seeds);
+            let mut holds = judgement.is_met;
+            let mut observed = judgement.to_string();
+            if let Some(test) =
+                results.survey.get().and_then(|survey| survey.direct_tests.get(&requirement.text))
+            {
+                observed =
+                    format!("{} by the search; in a direct test, {}", judgement.observed, test.description);
+                holds = match test.verdict {
+                    DirectVerdict::Held => holds || requirement.side() == Some(Side::Lower),
+                    DirectVerdict::HeldWithReplays => holds,
+                    DirectVerdict::Missed => false,
+                };
+            }
+            if seeds > 1 && !requirement.needs_survey() {
+                observed += &worst_seed_clause(&check, &judgement, target_results.worst_seeds.get(index));
+            }
+            if let Some(doubt) = check.untraced_doubt(metrics) {
+                let warning =
+                    format!("warning: {} may not hold in {}: {doubt}", requirement.text, one_line(scenario));
+                text::err(text::wrapped(&warning, text::width(), 0) + "\n");
+            }
+            let mut result = RequirementResult::new(scenario, &requirement.text, &observed, holds);
+            result.line = charted_quantity(&check).map(|quantity| (quantity, requirement.threshold));
+            rows.push(result);
+            if targets.len() > 1 {
+                observed = format!("in {}, {observed}", one_line(scenario));
+            }
+            if holds {
+                met.push(format!("{}: {observed}", requirement.text));
+                warn_if_unsteady(target, &check, metrics);
+            } else {
+                let failure = Failure::new(Exit::Slow, &requirement.text, observed);
+                failures.push(failure.repeat(&results.repeat_all_command));
+            }
+        }
+    }
+    results.required.get_or_init(|| rows);
+    let total = (requirements.len() * measured.len()) as u64;
+    results.add_part(
+        Part { what: "requirements", passed: met.len() as u64, of: total, verdict: exit(&failures) },
+        failures,
+    );
+    met
 }
 
 /// The clause that names the worst seed. It is empty if the mean shows that all seeds are alike.

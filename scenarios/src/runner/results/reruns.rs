@@ -5,6 +5,7 @@
 //! limit applies to them. An external program is not rerun if its run was [recorded](crate::runner::recording).
 
 use super::causes::Cause;
+use super::description::Describer;
 use super::failures::ShrinkResult;
 use super::report::ReportContents;
 use super::{Results, causes};
@@ -33,193 +34,194 @@ const MAX_RUN_REPORTS: usize = 20;
 /// Reruns are serial, so the monitor tracks them all under one worker index.
 const WORKER: usize = 0;
 
-impl Results<'_> {
-    /// Reruns the first failing seed of each cause with tracing, and writes its report.
-    pub fn write_failure_reports(&self, run_settings: &RunSettings, monitor: &Monitor) {
-        self.save_aborted_plans();
-        self.save_unshrunk_plans();
-        // Causes are sorted with the most severe last.
-        for cause in self.causes().iter().rev().take_while(|_| !monitor.is_stopped()) {
-            self.explain_unshrunk(cause, run_settings, monitor);
-            self.diagnose(cause);
-        }
-        let single_run =
-            self.tally().single_run.as_ref().map(|(plan, outcome)| (plan.clone(), outcome.events));
-        if let Some((plan, events)) = single_run {
-            // The report of a single run is written when the command finishes. Only its trace is needed here.
-            self.trace_single_run(&plan, events, run_settings, monitor);
-        } else {
-            self.write_report_per_cause(run_settings, monitor);
-        }
+/// Reruns the first failing seed of each cause with tracing, and writes its report.
+pub fn write_failure_reports(results: &Results<'_>, run_settings: &RunSettings, monitor: &Monitor) {
+    save_aborted_plans(results);
+    results.shrinker().save_unshrunk_plans();
+    // Causes are sorted with the most severe last.
+    for cause in results.seeds.causes().iter().rev().take_while(|_| !monitor.is_stopped()) {
+        explain_unshrunk(results, cause, run_settings, monitor);
+        diagnose(results, cause);
     }
-
-    /// Saves the plans in which an external program hung or could not be simulated.
-    fn save_aborted_plans(&self) {
-        if !self.tally().has_aborted_program() || !self.writes_failures() {
-            return;
-        }
-        for (index, target) in self.targets.iter().enumerate() {
-            let Some((seed, failure)) = self.tally().by_target[index].failed.clone() else { continue };
-            if failure.exit != Exit::Incomplete || target.as_scenario().is_none() {
-                continue;
-            }
-            let plan = target.plan(seed, self.bugs);
-            let written = self.folder(&plan).and_then(|folder| {
-                write_files(&folder, &[(PLAN.to_owned(), plan.to_json())])?;
-                Ok(folder.join(PLAN).display().to_string())
-            });
-            let Some(path) = self.other_results().write_errors.record(written) else { continue };
-            self.tally().by_target[index].failed = Some((seed, failure.detail("saved plan", path)));
-        }
+    let single_run =
+        results.tally().single_run.as_ref().map(|(plan, outcome)| (plan.clone(), outcome.events));
+    if let Some((plan, events)) = single_run {
+        // The report of a single run is written when the command finishes. Only its trace is needed here.
+        trace_single_run(results, &plan, events, run_settings, monitor);
+    } else {
+        write_report_per_cause(results, run_settings, monitor);
     }
+}
 
-    /// Reruns and reports the most severe causes, up to `MAX_RUN_REPORTS`.
-    fn write_report_per_cause(&self, run_settings: &RunSettings, monitor: &Monitor) {
-        // Order the causes by severity alone. `self.causes()` would prefer the invariant that a replayed
-        // minimal case was shrunk for.
-        let causes = causes::group_by_cause(&self.tally().by_target, None);
-        for cause in causes.iter().rev().take(MAX_RUN_REPORTS) {
-            let plan = self.plan(cause);
-            let recording = match self.recording(cause) {
-                Some(recording) => Ok(recording),
-                None => monitor.track_run(WORKER, cause.target, cause.seed, || {
-                    Recording::of(&plan, run_settings).map(Arc::new)
-                }),
-            };
-            // An interrupted rerun differs from the original run.
-            if monitor.is_stopped() || run_settings.stop.load(Ordering::Relaxed) {
-                break;
-            }
-            let written = recording.map_err(Into::into).and_then(|recording| {
-                let failures =
-                    vec![self.failure(cause, &self.tally(), &self.other_results(), &self.failing_runs())];
-                self.write_run_report((&plan, &recording.outcome), cause.target, failures, Some(&recording))
-            });
-            self.other_results().write_errors.record(written);
-        }
+/// Saves the plans in which an external program hung or could not be simulated.
+fn save_aborted_plans(results: &Results<'_>) {
+    if !results.tally().has_aborted_program() || !results.writes_failures() {
+        return;
     }
-
-    /// Stores the trace of the command's only run, which had `events` events, if its report will be written.
-    fn trace_single_run(&self, plan: &Plan, events: u64, run_settings: &RunSettings, monitor: &Monitor) {
-        let will_write_report =
-            self.out.is_some() || (self.writes_failures() && self.tally().failed_runs() > 0);
-        if !will_write_report {
-            return;
+    for (index, target) in results.seeds.targets.iter().enumerate() {
+        let Some((seed, failure)) = results.tally().by_target[index].failed.clone() else { continue };
+        if failure.exit != Exit::Incomplete || target.as_scenario().is_none() {
+            continue;
         }
-        if events > Trace::MOST_EVENTS {
-            text::err(format_args!("note: trace.json is not written: {}\n", Trace::why_omitted(events)));
-        } else if !plan.protection.is_external() && !monitor.is_stopped() {
-            let rerun = monitor.track_run(WORKER, 0, plan.seed, || Recording::of(plan, run_settings));
-            if let Ok(recording) = rerun
-                && !monitor.is_stopped()
-            {
-                self.tally().single_recording = Some(Arc::new(recording));
-            }
-        }
-    }
-
-    /// Explains the original run of a cause that has no minimal case.
-    fn explain_unshrunk(&self, cause: &Cause, run_settings: &RunSettings, monitor: &Monitor) {
-        let has_too_many_events =
-            self.tally().single_run.as_ref().is_some_and(|(_, outcome)| outcome.events > Trace::MOST_EVENTS);
-        let recording = self.recording(cause);
-        if (has_too_many_events && recording.is_none())
-            || matches!(self.other_results().minimal(cause), Some(ShrinkResult::Case { .. }))
-        {
-            return;
-        }
-        let explanation = monitor.track_run(WORKER, cause.target, cause.seed, || {
-            let mut explanation = match recording {
-                Some(recording) => recording.explanations.get(cause.invariant).cloned(),
-                None => Explanation::best_effort(&self.plan(cause), cause.invariant, run_settings),
-            }?;
-            explanation.test_cause(cause.invariant, run_settings);
-            explanation.test_forgetting(&self.plan(cause), run_settings);
-            Some(explanation)
+        let plan = target.plan(seed, results.seeds.bugs);
+        let written = results.folders.folder(&plan).and_then(|folder| {
+            write_files(&folder, &[(PLAN.to_owned(), plan.to_json())])?;
+            Ok(folder.join(PLAN).display().to_string())
         });
-        if let Some(explanation) = explanation {
-            self.other_results()
-                .explanations
-                .insert((cause.target, cause.seed, cause.invariant), explanation);
-        }
+        let Some(path) = results.folders.record(written) else { continue };
+        results.tally().by_target[index].failed = Some((seed, failure.detail("saved plan", path)));
     }
+}
 
-    /// Works out what an external program lost in the crashes before a violation, from the minimal case if
-    /// there is one. Does nothing for other protections.
-    fn diagnose(&self, cause: &Cause) {
-        if !self.targets[cause.target].protection().is_external() {
-            return;
-        }
-        let plan = self.plan(cause);
-        let folder = if self.writes_failures() { self.folder(&plan).ok() } else { None };
-        let minimal_plan = match self.other_results().minimal(cause) {
-            Some(ShrinkResult::Case { path: Some(path), .. }) => {
-                targets::read_plan(&path.to_string_lossy()).ok()
-            }
-            _ => None,
+/// Reruns and reports the most severe causes, up to `MAX_RUN_REPORTS`.
+fn write_report_per_cause(results: &Results<'_>, run_settings: &RunSettings, monitor: &Monitor) {
+    // Order the causes by severity alone. `results.seeds.causes()` would prefer the invariant that a replayed
+    // minimal case was shrunk for.
+    let causes = causes::group_by_cause(&results.tally().by_target, None);
+    for cause in causes.iter().rev().take(MAX_RUN_REPORTS) {
+        let plan = results.seeds.plan(cause);
+        let recording = match results.seeds.recording(cause) {
+            Some(recording) => Ok(recording),
+            None => monitor.track_run(WORKER, cause.target, cause.seed, || {
+                Recording::of(&plan, run_settings).map(Arc::new)
+            }),
         };
-        // An explanation may already hold the diagnosis.
-        let key = (cause.target, cause.seed, cause.invariant);
-        let other_results = self.other_results();
-        let explanation = other_results
-            .minimal(cause)
-            .and_then(ShrinkResult::explanation)
-            .or(other_results.explanations.get(&key));
-        let known_diagnosis = explanation.and_then(Explanation::diagnosis);
-        // Release the lock, which is taken again below.
-        drop(other_results);
-        let details = diagnosis::details(
-            &minimal_plan.unwrap_or(plan),
-            cause.invariant,
-            known_diagnosis,
-            folder.as_deref(),
-        );
-        self.other_results().diagnoses.insert(key, details);
+        // An interrupted rerun differs from the original run.
+        if monitor.is_stopped() || run_settings.stop.load(Ordering::Relaxed) {
+            break;
+        }
+        let written = recording.map_err(Into::into).and_then(|recording| {
+            let failures = vec![Describer::new(results).failure(cause)];
+            write_run_report(results, (&plan, &recording.outcome), cause.target, failures, Some(&recording))
+        });
+        results.folders.record(written);
     }
+}
 
-    /// Writes the report of one run.
-    pub(super) fn write_run_report(
-        &self,
-        run: Run<'_>,
-        target: usize,
-        failures: Vec<Failure>,
-        recording: Option<&Recording>,
-    ) -> Result<()> {
-        let (plan, outcome) = run;
-        let is_nondeterministic =
-            self.tally().by_target[target].differs.as_ref().is_some_and(|(seed, _)| *seed == plan.seed);
-        let may_rise_percent = self.targets[target].may_rise_percent();
-        let totals = Totals { may_rise_percent, ..Totals::of_run(plan, outcome, is_nondeterministic) };
-        // A single seed has no coverage targets, so it needs no reason for not judging them.
-        let scenario = ScenarioFacts { totals, coverage: BTreeMap::new(), not_judged: None };
-        let contents =
-            ReportContents { scenarios: vec![scenario], parts: Vec::new(), failures, known: Vec::new() };
-        let repeat = (self.repeat)(target, plan.seed);
-        // The command of one seed leaves out the requirements.
-        let has_requirements = self.is_single_run && !self.other_results().requirements.is_empty();
-        let command = if has_requirements { &self.repeat_all_command } else { &repeat };
-        let trace = recording.and_then(|recording| recording.trace.as_deref());
-        let report = Report { command, run: Some(run), trace, ..self.report(&contents) };
-        let timelines = self.other_results().timelines();
-        // Requirements are judged over all seeds.
-        let requirements = if self.is_single_run { self.requirement_results() } else { Vec::new() };
-        let shrunk_invariants = self.shrunk_invariants();
-        let folder = self.folder(plan)?;
-        let follow = |message: MessageId| {
-            let path = folder.join(PLAN);
-            let words = ["replay", &path.to_string_lossy(), "--message", &message.to_string()];
-            with_program(invocation::command(words) + &passed_options(&["max-polls"]))
-        };
-        let mut additions = Additions::default();
-        if let Some(recording) = recording {
-            additions.messages = Some((&recording.messages, &follow));
-        }
-        additions.shrunk_invariants = &shrunk_invariants;
-        additions.timelines = &timelines;
-        additions.requirements = &requirements;
-        // An interim report would omit the chart and histogram files.
-        let report_path = write_with(&folder, &report, &additions, false)?;
-        self.other_results().report_paths.insert((target, plan.seed), report_path);
-        Ok(())
+/// Stores the trace of the command's only run, which had `events` events, if its report will be written.
+fn trace_single_run(
+    results: &Results<'_>,
+    plan: &Plan,
+    events: u64,
+    run_settings: &RunSettings,
+    monitor: &Monitor,
+) {
+    let will_write_report =
+        results.folders.out.is_some() || (results.writes_failures() && results.tally().failed_runs() > 0);
+    if !will_write_report {
+        return;
     }
+    if events > Trace::MOST_EVENTS {
+        text::err(format_args!("note: trace.json is not written: {}\n", Trace::why_omitted(events)));
+    } else if !plan.protection.is_external() && !monitor.is_stopped() {
+        let rerun = monitor.track_run(WORKER, 0, plan.seed, || Recording::of(plan, run_settings));
+        if let Ok(recording) = rerun
+            && !monitor.is_stopped()
+        {
+            results.tally().single_recording = Some(Arc::new(recording));
+        }
+    }
+}
+
+/// Explains the original run of a cause that has no minimal case.
+fn explain_unshrunk(results: &Results<'_>, cause: &Cause, run_settings: &RunSettings, monitor: &Monitor) {
+    let has_too_many_events =
+        results.tally().single_run.as_ref().is_some_and(|(_, outcome)| outcome.events > Trace::MOST_EVENTS);
+    let recording = results.seeds.recording(cause);
+    if (has_too_many_events && recording.is_none())
+        || matches!(results.violations.examined().minimal(cause), Some(ShrinkResult::Case { .. }))
+    {
+        return;
+    }
+    let explanation = monitor.track_run(WORKER, cause.target, cause.seed, || {
+        let mut explanation = match recording {
+            Some(recording) => recording.explanations.get(cause.invariant).cloned(),
+            None => Explanation::best_effort(&results.seeds.plan(cause), cause.invariant, run_settings),
+        }?;
+        explanation.test_cause(cause.invariant, run_settings);
+        explanation.test_forgetting(&results.seeds.plan(cause), run_settings);
+        Some(explanation)
+    });
+    if let Some(explanation) = explanation {
+        results
+            .violations
+            .examined()
+            .explanations
+            .insert((cause.target, cause.seed, cause.invariant), explanation);
+    }
+}
+
+/// Works out what an external program lost in the crashes before a violation, from the minimal case if
+/// there is one. Does nothing for other protections.
+fn diagnose(results: &Results<'_>, cause: &Cause) {
+    if !results.seeds.targets[cause.target].protection().is_external() {
+        return;
+    }
+    let plan = results.seeds.plan(cause);
+    let folder = if results.writes_failures() { results.folders.folder(&plan).ok() } else { None };
+    let minimal_plan = match results.violations.examined().minimal(cause) {
+        Some(ShrinkResult::Case { path: Some(path), .. }) => targets::read_plan(&path.to_string_lossy()).ok(),
+        _ => None,
+    };
+    // An explanation may already hold the diagnosis.
+    let key = (cause.target, cause.seed, cause.invariant);
+    let examined = results.violations.examined();
+    let explanation =
+        examined.minimal(cause).and_then(ShrinkResult::explanation).or(examined.explanations.get(&key));
+    let known_diagnosis = explanation.and_then(Explanation::diagnosis);
+    // Release the lock, which is taken again below.
+    drop(examined);
+    let details = diagnosis::details(
+        &minimal_plan.unwrap_or(plan),
+        cause.invariant,
+        known_diagnosis,
+        folder.as_deref(),
+    );
+    results.violations.examined().diagnoses.insert(key, details);
+}
+
+/// Writes the report of one run.
+pub(super) fn write_run_report(
+    results: &Results<'_>,
+    run: Run<'_>,
+    target: usize,
+    failures: Vec<Failure>,
+    recording: Option<&Recording>,
+) -> Result<()> {
+    let (plan, outcome) = run;
+    let is_nondeterministic =
+        results.tally().by_target[target].differs.as_ref().is_some_and(|(seed, _)| *seed == plan.seed);
+    let may_rise_percent = results.seeds.targets[target].may_rise_percent();
+    let totals = Totals { may_rise_percent, ..Totals::of_run(plan, outcome, is_nondeterministic) };
+    // A single seed has no coverage targets, so it needs no reason for not judging them.
+    let scenario = ScenarioFacts { totals, coverage: BTreeMap::new(), not_judged: None };
+    let contents =
+        ReportContents { scenarios: vec![scenario], parts: Vec::new(), failures, known: Vec::new() };
+    let repeat = (results.seeds.repeat)(target, plan.seed);
+    // The command of one seed leaves out the requirements.
+    let has_requirements = results.folders.is_single_run && results.required.get().is_some();
+    let command = if has_requirements { &results.repeat_all_command } else { &repeat };
+    let trace = recording.and_then(|recording| recording.trace.as_deref());
+    let report = Report { command, run: Some(run), trace, ..results.report(&contents) };
+    let timelines = results.violations.timelines();
+    // Requirements are judged over all seeds.
+    let requirements = if results.folders.is_single_run { results.requirement_results() } else { Vec::new() };
+    let shrunk_invariants = results.violations.shrunk_invariants();
+    let folder = results.folders.folder(plan)?;
+    let follow = |message: MessageId| {
+        let path = folder.join(PLAN);
+        let words = ["replay", &path.to_string_lossy(), "--message", &message.to_string()];
+        with_program(invocation::command(words) + &passed_options(&["max-polls"]))
+    };
+    let mut additions = Additions::default();
+    if let Some(recording) = recording {
+        additions.messages = Some((&recording.messages, &follow));
+    }
+    additions.shrunk_invariants = &shrunk_invariants;
+    additions.timelines = &timelines;
+    additions.requirements = &requirements;
+    // An interim report would omit the chart and histogram files.
+    let report_path = write_with(&folder, &report, &additions, false)?;
+    results.folders.set_report_path(target, plan.seed, report_path);
+    Ok(())
 }

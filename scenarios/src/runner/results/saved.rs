@@ -4,6 +4,7 @@
 //! read it. The `merge` module adds such a state to the current results.
 
 use super::failures::ShrinkResult;
+use super::phases::Phases;
 use super::run_identity::{SAME_RUN_WINDOW, ShardSet};
 use super::times::Times;
 use super::{Results, State};
@@ -128,40 +129,44 @@ impl Saved {
     }
 }
 
-impl Results<'_> {
-    /// Saves the state in `folder`, if this is a nightly run.
-    pub(super) fn save(&self, folder: &Path, state: State<'_>) -> Result<()> {
-        let Some(shard_set) = self.shard_set.clone() else { return Ok(()) };
-        let tally = self.tally();
-        let other_results = self.other_results();
-        // A signal says nothing about the code under test, so the run can resume. An exceeded limit is a
-        // finding.
-        let is_over = !matches!(state, State::Running | State::Stopped(Reason::Interrupted));
-        let stopped = match state {
-            State::Stopped(reason) if is_over => Some(self.stopped_failure(reason, &tally)),
-            _ => None,
-        };
-        let deliveries = self.delivery_tally().clone();
-        let saved = Saved {
-            shard_set,
-            ran: other_results.run_time(),
-            by_target: tally.by_target.clone(),
-            parts: other_results.parts.clone(),
-            failures: other_results.failures.iter().cloned().chain(stopped).collect(),
-            is_over,
-            minimal: other_results.minimal.clone(),
-            detected_after: other_results.detected_after.clone(),
-            trend_metrics: other_results.trend_metrics.clone(),
-            random: other_results.random.clone(),
-            failing_runs: Some(self.failing_runs().clone()),
-            deliveries,
-            times: other_results.times.clone(),
-            backlog: other_results.backlog.clone(),
-            next_sweep_turn: other_results.next_sweep_turn,
-        };
-        drop((tally, other_results));
-        let bytes = rmp_serde::to_vec_named(&saved).expect("the state serialises to MessagePack");
-        write_files(folder, &[(FILE.to_owned(), bytes)])?;
-        Ok(())
-    }
+/// Saves the state in `folder`, if this is a nightly run.
+pub(super) fn save(results: &Results<'_>, folder: &Path, state: State<'_>) -> Result<()> {
+    let Some(shard_set) = results.shard_set.clone() else { return Ok(()) };
+    let tally = results.tally();
+    // A signal says nothing about the code under test, so the run can resume. An exceeded limit is a
+    // finding.
+    let is_over = !matches!(state, State::Running | State::Stopped(Reason::Interrupted));
+    let stopped = match state {
+        State::Stopped(reason) if is_over => Some(results.stopped_failure(reason, &tally)),
+        _ => None,
+    };
+    let Phases { parts, mut failures, detected_after, trend_metrics, backlog, next_sweep_turn, .. } =
+        results.phases().clone();
+    failures.extend(stopped);
+    let times = results.timing.times().clone();
+    let minimal = results.violations.examined().minimal.clone();
+    let failing_runs = Some(results.violations.failing_runs().clone());
+    let random = results.random().clone();
+    let deliveries = results.delivery_tally().clone();
+    let saved = Saved {
+        shard_set,
+        ran: times.run_time(),
+        by_target: tally.by_target.clone(),
+        parts,
+        failures,
+        is_over,
+        minimal,
+        detected_after,
+        trend_metrics,
+        random,
+        failing_runs,
+        deliveries,
+        times,
+        backlog,
+        next_sweep_turn,
+    };
+    drop(tally);
+    let bytes = rmp_serde::to_vec_named(&saved).expect("the state serialises to MessagePack");
+    write_files(folder, &[(FILE.to_owned(), bytes)])?;
+    Ok(())
 }

@@ -1,6 +1,6 @@
 //! Reports the requirements that scenarios state for each of their seeds.
 
-use super::Results;
+use super::seeds::SeedResults;
 use crate::process::external::with_program;
 use crate::process::invocation::quote;
 use crate::process::print::text;
@@ -38,11 +38,17 @@ impl Row {
     }
 }
 
-impl Results<'_> {
-    /// Those of the targets that have run a seed.
-    fn requirement_rows(&self) -> Vec<Row> {
+/// The requirements of the targets that have run a seed.
+pub struct ScenarioRequirements<'r> {
+    seeds: &'r SeedResults<'r>,
+    is_nightly: bool,
+    rows: Vec<Row>,
+}
+
+impl<'r> ScenarioRequirements<'r> {
+    pub(super) fn new(seeds: &'r SeedResults<'r>, is_nightly: bool) -> Self {
         let mut rows = Vec::new();
-        for (index, (target, results)) in self.targets.iter().zip(&self.tally().by_target).enumerate() {
+        for (index, (target, results)) in seeds.targets.iter().zip(&seeds.tally().by_target).enumerate() {
             if target.checks_requirements && results.totals.seeds > 0 {
                 for requirement in &target.requirements.of_each_seed {
                     let seeds = results.required.0.get(&requirement.text).cloned();
@@ -50,26 +56,26 @@ impl Results<'_> {
                 }
             }
         }
-        rows
+        Self { seeds, is_nightly, rows }
     }
 
     /// Names the scenario too, if there are several.
     fn describe_row(&self, row: &Row) -> String {
-        match self.targets {
+        match self.seeds.targets {
             [_] => row.describe(),
             targets => format!("in {}, {}", one_line(targets[row.target].scenario_name()), row.describe()),
         }
     }
 
     /// A failure for each requirement whose worst seed has this standing.
-    pub(super) fn requirement_failures(&self, standing: Standing) -> Vec<Failure> {
+    pub(super) fn failures(&self, standing: Standing) -> Vec<Failure> {
         let mut failures = Vec::new();
-        for row in self.requirement_rows().iter().filter(|row| row.standing() == Some(standing)) {
+        for row in self.rows.iter().filter(|row| row.standing() == Some(standing)) {
             let seed = row.seeds.as_ref().expect("the row has a standing").worst.seed;
             let exit = if standing == Standing::Invalid { Exit::Wrong } else { Exit::Slow };
-            let mut repeat = (self.repeat)(row.target, seed);
+            let mut repeat = (self.seeds.repeat)(row.target, seed);
             // A built-in scenario has no requirements under the settings of a nightly run's seed.
-            if self.targets[row.target].pristine && self.is_nightly() {
+            if self.seeds.targets[row.target].pristine && self.is_nightly {
                 let options = repeat.strip_suffix(&with_program(String::new())).unwrap_or(&repeat);
                 repeat = with_program(format!("{options} --require {}", quote(&row.text)));
             }
@@ -78,8 +84,8 @@ impl Results<'_> {
         failures
     }
 
-    pub(super) fn requirements_part(&self) -> Option<Part> {
-        let standings = Vec::from_iter(self.requirement_rows().iter().filter_map(Row::standing));
+    pub(super) fn part(&self) -> Option<Part> {
+        let standings = Vec::from_iter(self.rows.iter().filter_map(Row::standing));
         let verdict = match standings.iter().max()? {
             Standing::Met | Standing::Known => Exit::Passed,
             Standing::Missed => Exit::Slow,
@@ -89,31 +95,31 @@ impl Results<'_> {
         Some(Part { what: PART, passed, of: standings.len() as u64, verdict })
     }
 
-    /// The rows of the report's table, which has those of `--require` too. Known misses are listed elsewhere.
-    pub(super) fn requirement_results(&self) -> Vec<RequirementResult> {
-        let mut results = self.other_results().requirements.clone();
+    /// The rows of the report's table. Known misses are listed elsewhere.
+    pub(super) fn table(&self) -> Vec<RequirementResult> {
+        let mut results = Vec::new();
         // A nightly run's table has only the misses, so that it fits on a screen.
         let is_shown =
-            |standing| standing == Standing::Missed || (standing == Standing::Met && !self.is_nightly());
-        for row in self.requirement_rows().iter().filter(|row| row.standing().is_some_and(is_shown)) {
-            let scenario = self.targets[row.target].scenario_name();
+            |standing| standing == Standing::Missed || (standing == Standing::Met && !self.is_nightly);
+        for row in self.rows.iter().filter(|row| row.standing().is_some_and(is_shown)) {
+            let scenario = self.seeds.targets[row.target].scenario_name();
             let is_met = row.standing() == Some(Standing::Met);
             results.push(RequirementResult::new(scenario, &row.text, &row.describe(), is_met));
         }
         results
     }
 
-    pub fn describe_met_scenario_requirements(&self) -> Vec<String> {
-        let met = self.requirement_rows().into_iter().filter(|row| row.standing() == Some(Standing::Met));
-        met.map(|row| format!("{}: {}", row.text, self.describe_row(&row))).collect()
+    pub fn describe_met(&self) -> Vec<String> {
+        let met = self.rows.iter().filter(|row| row.standing() == Some(Standing::Met));
+        met.map(|row| format!("{}: {}", row.text, self.describe_row(row))).collect()
     }
 
     /// A violation has its own failure, so only scenarios with a passing seed are named.
-    pub(super) fn note_unchecked_requirements(&self) {
-        for row in self.requirement_rows().iter().filter(|row| row.seeds.is_none()) {
-            if self.tally().by_target[row.target].totals.passed > 0 {
+    pub(super) fn note_unchecked(&self) {
+        for row in self.rows.iter().filter(|row| row.seeds.is_none()) {
+            if self.seeds.tally().by_target[row.target].totals.passed > 0 {
                 let requirement =
-                    one_line(&format!("{} of {}", row.text, self.targets[row.target].scenario_name()));
+                    one_line(&format!("{} of {}", row.text, self.seeds.targets[row.target].scenario_name()));
                 text::err(format_args!(
                     "note: {requirement} was not checked, because random settings changed every seed\n"
                 ));

@@ -1,6 +1,6 @@
 //! Surveys an external program after its seeds, and adds the result to the metrics and the summary.
 
-use super::Results;
+use super::{Results, unmatched};
 use crate::error::Result;
 use crate::process::external::with_program;
 use crate::process::invocation::{command, passed_options};
@@ -10,86 +10,96 @@ use groundhog_reports::{FigureTotal, count, write_files};
 use groundhog_sim::figures::Shape;
 use groundhog_sim::metrics::{LOWER_BOUNDS, lower_bounds};
 use groundhog_sim::plan::Plan;
-use groundhog_sim::program::Survey;
+use groundhog_sim::program::{DirectTest, Survey};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-impl Results<'_> {
-    /// Surveys the program with the configuration of `seed`, unless the seeds could not run it. Nothing here can
-    /// fail the command.
-    pub fn survey(&self, seed: u64, budget: u64, requirements: &[Requirement], stop: &Arc<AtomicBool>) {
-        let is_runnable = !self.tally().has_aborted_program();
-        let has_delivered = self.tally().by_target[0].totals.dispatched > 0;
-        if !is_runnable || !has_delivered || self.is_unmatched() {
-            return;
-        }
-        let base = self.targets[0].plan(seed, self.bugs);
-        let required = Vec::from_iter(requirements.iter().filter_map(Requirement::required_memory));
-        let survey = Survey::run_with_requirements(&base, budget, &required, stop);
-        for requirement in requirements {
-            if let Some(test) =
-                requirement.required_memory().and_then(|required| survey.direct_test(required))
-            {
-                self.other_results().direct_tests.insert(requirement.text.clone(), test.clone());
-            }
-        }
-        self.add_survey_metric(&survey);
-        let mut description = survey.to_string();
-        if stop.load(Ordering::Relaxed) {
-            description += "\nthe survey was stopped by --watchdog, --max-memory or a signal";
-        } else if survey.is_budget_spent() {
-            description += &format!("\nto search further, raise --survey-budget above {}", count(budget));
-        }
-        let mut failing_path = None;
-        if !survey.plans().is_empty() && (survey.has_findings() || self.out.is_some()) {
-            match self.write_survey_plans(&survey, &base) {
-                Ok(folder) => {
-                    let names = Vec::from_iter(survey.plans().into_iter().map(|(name, _)| file_name(name)));
-                    description +=
-                        &format!("\nplans for `replay`: {} in {}", names.join(", "), folder.display());
-                    failing_path = survey.failing_plan().map(|name| folder.join(file_name(name)));
-                }
-                Err(error) => description += &format!("\nthe plans were not written: {error}"),
-            }
-        }
-        let mut summary = text::labelled(Survey::METRIC, &description);
-        // A wrapped command could not be pasted.
-        if let Some(path) = failing_path {
-            summary +=
-                &format!("see it fail  {}\n", with_program(command(["replay", &path.display().to_string()])));
-        }
-        let settings = survey.suggested_settings();
-        if !settings.is_empty() {
-            let mut line = command(["exec", "--no-survey"]) + &passed_options(&["scenario", "set"]);
-            for (key, value) in settings {
-                line += &format!(" --set {key}={value}");
-            }
-            let label = if survey.failing_plan().is_some() { "if intended" } else { "test it" };
-            summary += &format!("{label:13}{}\n", with_program(line));
-        }
-        self.other_results().survey_summary = summary;
-    }
+/// What a survey adds to the output.
+pub(super) struct SurveyResults {
+    pub summary: String,
+    /// The survey's tests of the requirements, by their text.
+    pub direct_tests: BTreeMap<String, DirectTest>,
+}
 
-    fn add_survey_metric(&self, survey: &Survey) {
-        let (figure, lower_bounds) = survey.metric();
-        let total = |figure| FigureTotal { figure, seed: None };
-        let figures = &mut self.tally().by_target[0].totals.figures;
-        figures.insert(Survey::METRIC, total(figure));
-        let known = figures.entry(LOWER_BOUNDS).or_insert_with(|| total(lower_bounds::figure(&[])));
-        if let Shape::Counts(runs) = &mut known.figure.shape {
-            runs.extend(lower_bounds.into_iter().map(|metric| (metric, 1)));
+/// Surveys the program with the configuration of `seed`, unless the seeds could not run it. Nothing here can
+/// fail the command.
+pub fn run(
+    results: &Results<'_>,
+    seed: u64,
+    budget: u64,
+    requirements: &[Requirement],
+    stop: &Arc<AtomicBool>,
+) {
+    let is_runnable = !results.tally().has_aborted_program();
+    let has_delivered = results.tally().by_target[0].totals.dispatched > 0;
+    if !is_runnable || !has_delivered || unmatched::is_unmatched(&results.tally()) {
+        return;
+    }
+    let base = results.seeds.targets[0].plan(seed, results.seeds.bugs);
+    let required = Vec::from_iter(requirements.iter().filter_map(Requirement::required_memory));
+    let survey = Survey::run_with_requirements(&base, budget, &required, stop);
+    let mut direct_tests = BTreeMap::new();
+    for requirement in requirements {
+        if let Some(test) = requirement.required_memory().and_then(|required| survey.direct_test(required)) {
+            direct_tests.insert(requirement.text.clone(), test.clone());
         }
     }
-
-    /// Returns their folder.
-    fn write_survey_plans(&self, survey: &Survey, base: &Plan) -> Result<PathBuf> {
-        let folder = self.folder_with_prefix("survey-", base)?;
-        let files: Vec<(String, String)> =
-            survey.plans().into_iter().map(|(name, plan)| (file_name(name), plan.to_json())).collect();
-        write_files(&folder, &files)?;
-        Ok(folder)
+    add_survey_metric(results, &survey);
+    let mut description = survey.to_string();
+    if stop.load(Ordering::Relaxed) {
+        description += "\nthe survey was stopped by --watchdog, --max-memory or a signal";
+    } else if survey.is_budget_spent() {
+        description += &format!("\nto search further, raise --survey-budget above {}", count(budget));
     }
+    let mut failing_path = None;
+    if !survey.plans().is_empty() && (survey.has_findings() || results.folders.out.is_some()) {
+        match write_survey_plans(results, &survey, &base) {
+            Ok(folder) => {
+                let names = Vec::from_iter(survey.plans().into_iter().map(|(name, _)| file_name(name)));
+                description += &format!("\nplans for `replay`: {} in {}", names.join(", "), folder.display());
+                failing_path = survey.failing_plan().map(|name| folder.join(file_name(name)));
+            }
+            Err(error) => description += &format!("\nthe plans were not written: {error}"),
+        }
+    }
+    let mut summary = text::labelled(Survey::METRIC, &description);
+    // A wrapped command could not be pasted.
+    if let Some(path) = failing_path {
+        summary +=
+            &format!("see it fail  {}\n", with_program(command(["replay", &path.display().to_string()])));
+    }
+    let settings = survey.suggested_settings();
+    if !settings.is_empty() {
+        let mut line = command(["exec", "--no-survey"]) + &passed_options(&["scenario", "set"]);
+        for (key, value) in settings {
+            line += &format!(" --set {key}={value}");
+        }
+        let label = if survey.failing_plan().is_some() { "if intended" } else { "test it" };
+        summary += &format!("{label:13}{}\n", with_program(line));
+    }
+    results.survey.get_or_init(|| SurveyResults { summary, direct_tests });
+}
+
+fn add_survey_metric(results: &Results<'_>, survey: &Survey) {
+    let (figure, lower_bounds) = survey.metric();
+    let total = |figure| FigureTotal { figure, seed: None };
+    let figures = &mut results.tally().by_target[0].totals.figures;
+    figures.insert(Survey::METRIC, total(figure));
+    let known = figures.entry(LOWER_BOUNDS).or_insert_with(|| total(lower_bounds::figure(&[])));
+    if let Shape::Counts(runs) = &mut known.figure.shape {
+        runs.extend(lower_bounds.into_iter().map(|metric| (metric, 1)));
+    }
+}
+
+/// Returns their folder.
+fn write_survey_plans(results: &Results<'_>, survey: &Survey, base: &Plan) -> Result<PathBuf> {
+    let folder = results.folders.folder_with_prefix("survey-", base)?;
+    let files: Vec<(String, String)> =
+        survey.plans().into_iter().map(|(name, plan)| (file_name(name), plan.to_json())).collect();
+    write_files(&folder, &files)?;
+    Ok(folder)
 }
 
 fn file_name(plan_name: &str) -> String {

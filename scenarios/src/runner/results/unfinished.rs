@@ -3,51 +3,47 @@
 use super::{Results, State};
 use crate::runner::backlog::Backlog;
 use groundhog_reports::{Exit, Failure, count};
-use std::time::Duration;
 
 /// Whether `failure` only reports the items of a phase that are left in `backlog`.
 pub(super) fn is_skipped_work(failure: &Failure, backlog: &Backlog) -> bool {
     failure.exit == Exit::Incomplete && backlog.skipped(&failure.what) > 0
 }
 
-impl Results<'_> {
-    pub fn set_full_run_time(&self, estimate: Duration) {
-        self.other_results().full_run_time = Some(estimate);
+/// Replaces the failures for the skipped work of a nightly run with one.
+pub(super) fn with_one_verdict(
+    results: &Results<'_>,
+    failures: &[Failure],
+    state: State<'_>,
+) -> Vec<Failure> {
+    let backlog = results.phases().backlog.clone();
+    let (skipped, mut others): (Vec<_>, Vec<_>) = failures
+        .iter()
+        .cloned()
+        .partition(|failure| results.is_nightly() && is_skipped_work(failure, &backlog));
+    if skipped.is_empty() {
+        return others;
     }
-
-    /// Replaces the failures for the skipped work of a nightly run with one.
-    pub(super) fn with_one_unfinished_verdict(&self, failures: &[Failure], state: State<'_>) -> Vec<Failure> {
-        let backlog = self.other_results().backlog.clone();
-        let (skipped, mut others): (Vec<_>, Vec<_>) = failures
-            .iter()
-            .cloned()
-            .partition(|failure| self.is_nightly() && is_skipped_work(failure, &backlog));
-        if skipped.is_empty() {
-            return others;
-        }
-        let mut verdict = if let State::Stopped(reason) = state {
-            let stopped = self.stopped_failure(reason, &self.tally());
-            others.retain(|failure| *failure != stopped);
-            stopped
-        } else {
-            let has_failed = others.iter().any(|failure| failure.exit.is_failed());
-            let description = if has_failed { "time ran out" } else { "nothing failed, but time ran out" };
-            let command = self.resume_command.as_ref().unwrap_or(&self.repeat_all_command);
-            Failure::new(Exit::Incomplete, "nightly run", description).repeat(command)
-        };
-        let left: Vec<String> = backlog
-            .phases()
-            .into_iter()
-            .map(|phase| format!("{phase} {}", count(backlog.skipped(phase) as u64)))
-            .collect();
-        verdict = verdict.detail("left", format!("{}; the next run starts with them", left.join(", ")));
-        if let Some(estimate) = self.other_results().full_run_time {
-            let seconds = estimate.as_secs() + 1;
-            let limit =
-                if seconds < 120 { format!("{seconds}s") } else { format!("{}m", seconds.div_ceil(60)) };
-            verdict = verdict.detail("full run", format!("needs roughly --for {limit} at this speed"));
-        }
-        others.push(verdict);
-        others
+    let mut verdict = if let State::Stopped(reason) = state {
+        let stopped = results.stopped_failure(reason, &results.tally());
+        others.retain(|failure| *failure != stopped);
+        stopped
+    } else {
+        let has_failed = others.iter().any(|failure| failure.exit.is_failed());
+        let description = if has_failed { "time ran out" } else { "nothing failed, but time ran out" };
+        let command = results.resume_command.as_ref().unwrap_or(&results.repeat_all_command);
+        Failure::new(Exit::Incomplete, "nightly run", description).repeat(command)
+    };
+    let left: Vec<String> = backlog
+        .phases()
+        .into_iter()
+        .map(|phase| format!("{phase} {}", count(backlog.skipped(phase) as u64)))
+        .collect();
+    verdict = verdict.detail("left", format!("{}; the next run starts with them", left.join(", ")));
+    if let Some(estimate) = results.phases().full_run_time {
+        let seconds = estimate.as_secs() + 1;
+        let limit = if seconds < 120 { format!("{seconds}s") } else { format!("{}m", seconds.div_ceil(60)) };
+        verdict = verdict.detail("full run", format!("needs roughly --for {limit} at this speed"));
     }
+    others.push(verdict);
+    others
 }
