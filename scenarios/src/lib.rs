@@ -59,6 +59,7 @@ mod input;
 mod names;
 mod nightly;
 mod process;
+mod reproduction;
 mod requirements;
 mod runner;
 mod sizing;

@@ -1,30 +1,18 @@
-//! The top layer: argument parsing, and one module per subcommand.
+//! The top layer: parses the command line and dispatches to the module of a subcommand.
 //!
 //! [`main`] parses the command line, calls the `main` function of the subcommand, and turns its verdict,
 //! error or panic into the exit code.
 
-mod baseline;
 mod bench;
 mod calibrate;
-mod compare;
-mod corpus;
 pub mod exec;
 mod explain;
 mod help;
-mod history;
 #[cfg(feature = "builtin")]
 mod judge;
 mod list;
-mod merge;
 mod numeric_flags;
-mod plan;
-mod random_settings;
-mod replay;
-mod run;
-mod self_test;
-mod shrink;
 mod size;
-mod sweep;
 
 #[cfg(feature = "builtin")]
 use crate::builtin::store;
@@ -35,8 +23,10 @@ use crate::error::Result;
 use crate::error::error_with_path;
 use crate::input::catalogue::CATALOGUE;
 use crate::nightly;
+use crate::nightly::commands::{baseline, compare, corpus, history, merge, random_settings, self_test};
 use crate::process::invocation;
 use crate::process::print::text;
+use crate::reproduction::{plan, replay, run, shrink, sweep};
 use crate::runner::campaign::check;
 use crate::runner::diagnosis;
 use crate::runner::exit::{print_answer, print_failures};

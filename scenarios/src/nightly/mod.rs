@@ -9,6 +9,7 @@
 
 mod case_sweeps;
 mod checks;
+pub mod commands;
 mod costs;
 mod deliveries;
 mod isolation;
@@ -16,7 +17,7 @@ mod jobs;
 mod list;
 mod named_checks;
 mod phases;
-pub mod random_runs;
+mod random_runs;
 mod real_costs;
 mod resume;
 mod schedule;

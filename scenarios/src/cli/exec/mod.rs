@@ -8,11 +8,11 @@
 mod options;
 mod scenarios;
 
-use super::run;
 use crate::error::Result;
 use crate::process::external;
 use crate::process::print::text;
 use crate::process::registration::Own;
+use crate::reproduction::run;
 use clap::builder::ArgPredicate;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};

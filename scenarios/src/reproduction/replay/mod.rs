@@ -13,7 +13,6 @@ mod printer;
 
 pub use filter::plan_node;
 
-use crate::cli::run::failures_of_run;
 use crate::error::Result;
 use crate::input::arguments::parse_invariant;
 use crate::input::durations::parse_simulated_us;
@@ -21,6 +20,7 @@ use crate::input::targets;
 use crate::process::external::with_program;
 use crate::process::invocation::{command, passed_options};
 use crate::process::print::text::{self, wrapped};
+use crate::reproduction::run::failures_of_run;
 use crate::runner::campaign::monitor::mebibytes_parser;
 use crate::runner::diagnosis;
 use crate::runner::exit::{exit_on_interrupt_within, print_with_diagram};

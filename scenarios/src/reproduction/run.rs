@@ -257,7 +257,7 @@ pub fn main_with_survey(arguments: &Arguments, survey_budget: Option<u64>) -> Re
             ));
         }
         campaign.make_first_contact(seeds.first, &results.seeds.tally, &monitor);
-        // A mistyped requirement should not cost a whole campaign. `check_requirements` reports it.
+        // A mistyped requirement should not cost a whole campaign. `requirements::check` reports it.
         let has_unknown_metric = OnceLock::new();
         let runs = seeds.runs(campaign.shares()).take_while(|_| has_unknown_metric.get() != Some(&true));
         let cut_short = campaign.run(runs, &results.seeds.tally, &monitor, || {

@@ -14,12 +14,12 @@ mod journal;
 mod report;
 mod statistics;
 
-use crate::cli::replay::plan_node;
 use crate::error::Result;
 use crate::error::error_with_path;
 use crate::input::durations::parse_simulated_us;
 use crate::input::targets::Target;
 use crate::process::print::progress::Progress;
+use crate::reproduction::replay::plan_node;
 use crate::runner::campaign::monitor::{Limits, Monitor, Reason};
 use crate::runner::exit::claim_folder;
 use crate::runner::options::{Jobs, PlanOptions};

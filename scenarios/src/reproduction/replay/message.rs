@@ -1,8 +1,8 @@
 //! `replay --message`: shows one message from its offer to its outcome.
 
-use crate::cli::run::failures_of_run;
 use crate::error::Result;
 use crate::process::print::text::{self, first_of, wrapped};
+use crate::reproduction::run::failures_of_run;
 use crate::runner::simulate::{RunSettings, gather_recorded, gather_with_logs};
 use crate::words::glossary::meaning_of_failure;
 use groundhog_reports::timeline::{MessageNames, MessageStory};
