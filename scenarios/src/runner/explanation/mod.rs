@@ -8,7 +8,7 @@
 mod faults;
 pub mod mechanism;
 mod settings;
-mod sources;
+pub mod sources;
 
 use self::faults::{UnplannedFaults, cause, faults_until, link_fault, unlisted_faults};
 pub use self::settings::changed_settings;

@@ -10,6 +10,16 @@ const MAX_PATHS: usize = 3;
 static BY_INVARIANT: LazyLock<BTreeMap<String, Vec<String>>> =
     LazyLock::new(|| toml::from_str(include_str!("sources.toml")).expect("a test reads this file"));
 
+/// The most likely place of a bug that violates an invariant, if it is the same for every protection.
+pub fn most_likely(invariant: &str) -> Option<String> {
+    // Third parties' programs have these invariants too.
+    if invariant.starts_with("recovery/") {
+        return None;
+    }
+    let path = BY_INVARIANT.get(invariant)?.iter().find(|path| !path.contains("PROTECTION"))?;
+    Some(format!("{ENGINE}/{path}"))
+}
+
 /// The paths for the run's first violation, which is usually nearer to the bug, and then for the reported one.
 pub(super) fn to_read(plan: &Plan, first_violated: &str, reported: &str) -> Vec<String> {
     // Only the built-in protections can be checked at rest.
