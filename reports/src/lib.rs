@@ -61,6 +61,7 @@ pub mod history;
 #[doc(hidden)]
 pub mod input;
 mod junit;
+mod limits;
 mod messages;
 mod overview;
 mod page;

@@ -4,9 +4,10 @@
 //! runs have nothing to report for it.
 
 use crate::format::{count, counted, duration};
+use crate::limits;
 use crate::report::ScenarioFacts;
 use crate::sizing::Unit;
-use crate::totals::{BUSIEST_STORE, CUSTODY_STALLS, Totals, tested};
+use crate::totals::{CUSTODY_STALLS, Totals, tested};
 use groundhog_sim::cases::{CHECKED, SKIPPED};
 use groundhog_sim::figures::{Cell, Figure, LimitUse, Shape};
 use groundhog_sim::ledger::loss::LossCause;
@@ -23,6 +24,7 @@ use std::collections::BTreeMap;
 const RECONNECTION: &str = "reconnection";
 
 const REFUSED: &str = "refused";
+const AT_A_LIMIT: &str = "at a limit";
 const PEAK_USE: &str = "peak use";
 const CHANGED_LIMITS: &str = "changed limits";
 
@@ -134,6 +136,7 @@ pub(crate) fn load_lines_with_limits_from(totals: &Totals, min_percent: u8) -> V
     let lines = [
         (THROUGHPUT, throughput(totals)),
         (REFUSED, counts_by_frequency(totals, REFUSED_MESSAGES)),
+        (AT_A_LIMIT, limits::describe_refusal(totals)),
         ("delegations", expired_delegations(totals)),
         (BACKLOG, backlog(totals)),
         (RECONNECTION, reconnection(totals)),
@@ -151,7 +154,7 @@ pub(crate) fn load_lines_with_limits_from(totals: &Totals, min_percent: u8) -> V
 pub(crate) fn is_essential(totals: &Totals, label: &str) -> bool {
     match label {
         // Steady traffic is run to measure these.
-        THROUGHPUT | BACKLOG | REFUSED | PEAK_USE => has_steady_traffic(totals),
+        THROUGHPUT | BACKLOG | REFUSED | AT_A_LIMIT | PEAK_USE => has_steady_traffic(totals),
         CHANGED_LIMITS => false,
         _ => true,
     }
@@ -315,19 +318,15 @@ fn backlog(totals: &Totals) -> Option<String> {
 
 /// Every limit that was used, to at least `min_percent`, as `id peak/limit`, the fullest first.
 fn peak_use(totals: &Totals, min_percent: u8) -> Option<String> {
-    let mut limits = Vec::new();
-    for (id, total) in &totals.figures {
-        if let Shape::Limit { used, .. } = total.figure.shape
-            && used.most > 0
-            && *id != BUSIEST_STORE
-            && u128::from(used.most) * 100 >= u128::from(used.limit) * u128::from(min_percent)
-        {
-            limits.push((id, used));
-        }
-    }
-    limits.sort_by(|(_, left), (_, right)| right.cmp_share_used(left));
+    let mut limits = totals.limits_fullest_first();
+    limits.retain(|(.., used)| {
+        used.most > 0 && u128::from(used.most) * 100 >= u128::from(used.limit) * u128::from(min_percent)
+    });
     comma_separated(
-        limits.iter().map(|(id, used)| format!("{id} {}/{}", count(used.most), count(used.limit))).collect(),
+        limits
+            .iter()
+            .map(|(id, _, used)| format!("{id} {}/{}", count(used.most), count(used.limit)))
+            .collect(),
     )
 }
 

@@ -5,8 +5,10 @@
 mod designs;
 
 use groundhog_scenarios::{Own, main_with};
+use groundhog_sim::metrics::{Gauge, Instrument, Metrics};
 use groundhog_sim::program::prelude::*;
 use groundhog_sim::program::protected;
+use groundhog_sim::protection::Limit;
 use std::process::{Command, ExitCode};
 
 // Exit codes of the command.
@@ -72,11 +74,85 @@ impl Program for Chatty {
     }
 }
 
+/// Remembers every packet, and refuses new ones once its table is full.
+struct Table;
+
+groundhog_sim::section! {
+    /// Settings of the test.
+    TABLE TableKeys table {
+        /// The packets that a node remembers.
+        rows = 1_000, 1..=1_000_000;
+    }
+}
+
+const ROWS: Gauge = Gauge::new("rows", "rows in use", "rows");
+
+impl Program for Table {
+    const ID: &'static str = "table";
+    const SECTIONS: &'static [Section] = &[TableKeys::SECTION];
+
+    fn limits(&self) -> Vec<Limit> {
+        vec![
+            Limit::new(&TABLE.rows)
+                .measured_by(ROWS)
+                .refuses("no-row")
+                .set_by("Table::rows")
+                .filled_by_messages(),
+        ]
+    }
+
+    fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
+        Some(Box::new(Rows(plan.config.number("rows"))))
+    }
+
+    fn invariants(&self) -> Vec<Box<dyn Invariant>> {
+        vec![judged(Explained::default())]
+    }
+
+    fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let mut free_rows = peer.config::<BTreeMap<String, u64>>()["rows"];
+            peer.ready();
+            loop {
+                match peer.next().await {
+                    Work::Send(message) => peer.send(&message, vec![0].into()),
+                    Work::Packet(packet) if free_rows == 0 => peer.refuse(packet, "no-row"),
+                    Work::Packet(packet) => {
+                        free_rows -= 1;
+                        peer.act(packet);
+                    }
+                }
+            }
+        })
+    }
+}
+
+/// Measures a `Table` with this number of rows.
+struct Rows(u64);
+
+impl Instrument for Rows {
+    fn begin(&mut self, metrics: &mut Metrics) {
+        metrics.declare(ROWS, self.0);
+    }
+
+    fn event(&mut self, event: &Event<'_>, metrics: &mut Metrics) {
+        if let Some(NodeEvent::Acted { node, .. }) = event.seen() {
+            metrics.update(ROWS, node, |rows| rows + 1);
+        }
+    }
+}
+
 /// The name and TOML text of the command's built-in scenarios.
 const SCENARIOS: &[(&str, &str)] = &[
     (
         "chat",
         "format = 1\nname = \"chat\"\nprotection = \"chatty\"\nnodes = 2\n[load]\nmessages = 2\nreplays = 0\n",
+    ),
+    (
+        "rows",
+        "format = 1\nname = 'rows'\nprotection = 'table'\nnodes = 2\n\
+         load = { bursts = 0, after_quiesce_bursts = 0, replays = 0 }\n\
+         script = [{ do = 'send', at_us = '1s', node = 1, to = 0, count = 20 }]",
     ),
     ("reordering", include_str!("all/guarantees/reordering.toml")),
     ("quiet", "format = 1\nname = \"quiet\"\nabout = \"Nothing happens.\"\nnodes = 2\n"),
@@ -104,7 +180,12 @@ fn run_as_command(arguments: &[&str]) -> (String, Option<i32>) {
 fn main() -> ExitCode {
     if std::env::var_os(ACT_AS_COMMAND).is_some() {
         return main_with(Own {
-            protections: vec![protected(Idle), protected(Chatty), protected(designs::Cache)],
+            protections: vec![
+                protected(Idle),
+                protected(Chatty),
+                protected(designs::Cache),
+                protected(Table),
+            ],
             scenarios: SCENARIOS,
             corpus: &[],
         });
@@ -180,7 +261,28 @@ fn main() -> ExitCode {
         assert!(printed.contains(expected) && !printed.contains(forbidden), "{arguments:?}: {printed}");
     }
     replay_shows_the_logs_of_the_selected_node();
+    a_declared_limit_is_sized_randomised_and_reported();
     ExitCode::SUCCESS
+}
+
+fn a_declared_limit_is_sized_randomised_and_reported() {
+    let (sized, _) = run_as_command(&["size", "rows", "--seeds", "1", "--set", "table.rows=5"]);
+    assert!(sized.contains("--set table.rows=25") && sized.contains("Table::rows"), "{sized}");
+
+    let out = tempfile::tempdir().expect("a folder");
+    let out_path = out.path().to_string_lossy();
+    let (report, _) =
+        run_as_command(&["run", "rows", "--seed", "0", "-v", "--set", "table.rows=5", "--out", &out_path]);
+    assert!(report.contains("table.rows cost 15 messages"), "{report}");
+    let page = std::fs::read_to_string(out.path().join("report.html")).expect("a report");
+    assert!(page.contains("15</b> table.rows: 5 of 5"));
+
+    // Random values from the key's whole range would hardly ever be this small.
+    let (random, _) = run_as_command(&["random-settings", "rows", "--runs", "30", "--verbose"]);
+    let is_small = |line: &&str| {
+        [1, 2, 3, 8].iter().any(|rows| format!("{line} ").contains(&format!("table.rows={rows} ")))
+    };
+    assert!(random.lines().filter(is_small).count() >= 5, "{random}");
 }
 
 fn replay_shows_the_logs_of_the_selected_node() {

@@ -4,6 +4,7 @@
 use crate::totals::{FigureTotal, Totals};
 use groundhog_sim::figures::{ByName, Figure, Shape, Span};
 use groundhog_sim::plan::{Adjustment, Plan};
+use groundhog_sim::protection::{self, Protected};
 use groundhog_sim::units::SimTime;
 use serde::Serializer;
 
@@ -17,12 +18,16 @@ const FIXED_PLAN_ID: &str = "groundhog-fixed-plan";
 /// The id of an entry that is present if the runs had a scripted flood.
 const SCRIPTED_FLOOD_ID: &str = "groundhog-scripted-flood";
 
+/// The id of the entry whose title is the id of the protection that ran.
+const PROTECTION_ID: &str = "groundhog-protection";
+
 /// The ids of the entries that count the seeds with shrunk limits, and the coverage points that those reached.
 const SHRUNK_SEEDS_ID: &str = "groundhog-shrunk-seeds";
 const SHRUNK_COVERAGE_ID: &str = "groundhog-shrunk-coverage";
 
 fn is_metric(id: &str) -> bool {
-    ![ADJUSTMENTS_ID, FIXED_PLAN_ID, SCRIPTED_FLOOD_ID, SHRUNK_SEEDS_ID, SHRUNK_COVERAGE_ID].contains(&id)
+    ![ADJUSTMENTS_ID, FIXED_PLAN_ID, SCRIPTED_FLOOD_ID, PROTECTION_ID, SHRUNK_SEEDS_ID, SHRUNK_COVERAGE_ID]
+        .contains(&id)
 }
 
 /// The id of the metric that counts seeds without a delivered message.
@@ -70,8 +75,10 @@ impl Totals {
         self.figures.insert(ADJUSTMENTS_ID, FigureTotal { figure, seed: None });
     }
 
-    /// Records where the actions of `plan` come from, because advice must name what the user can change.
+    /// Records the protection of `plan` and where its actions come from, because advice must name what the user can change.
     pub(crate) fn record_origin(&mut self, plan: &Plan) {
+        let figure = Figure::new(plan.protection.static_id(), "", Shape::Counts([].into()));
+        self.figures.insert(PROTECTION_ID, FigureTotal { figure, seed: None });
         for (id, applies) in
             [(FIXED_PLAN_ID, plan.is_fixed()), (SCRIPTED_FLOOD_ID, plan.has_scripted("flood"))]
         {
@@ -80,6 +87,12 @@ impl Totals {
                 self.figures.insert(id, FigureTotal { figure, seed: None });
             }
         }
+    }
+
+    /// The protection that ran, if it is registered.
+    pub(crate) fn protection(&self) -> Option<Protected> {
+        let id = self.figures.get(PROTECTION_ID)?.figure.title;
+        protection::all().iter().copied().find(|protection| protection.id() == id)
     }
 
     pub(crate) fn is_of_fixed_plan(&self) -> bool {

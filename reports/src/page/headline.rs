@@ -2,13 +2,13 @@
 
 use crate::failure::Exit;
 use crate::format::{count, counted, percentage, simulated};
+use crate::limits::{self, Refused};
 use crate::overview::{format_period, named_count, per_second};
 use crate::report::ScenarioFacts;
 use crate::sections::style::Tone;
 use crate::totals::Totals;
-use groundhog_sim::figures::Shape;
 use groundhog_sim::latency::{LADDER, Percentile, percentile};
-use groundhog_sim::metrics::{REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT};
+use groundhog_sim::metrics::{STEADY_LATENCY, THROUGHPUT};
 use maud::{Markup, html};
 
 /// One number, with its name above it and a remark below.
@@ -114,56 +114,21 @@ fn latencies(totals: &Totals) -> Vec<Headline> {
     LADDER.into_iter().filter(|rank| matches!(rank.label, "p50" | "p99")).map(headline).collect()
 }
 
-/// The reasons for a refusal that a limit causes, and the gauges of the limits that can give each.
-const LIMITS_BY_REASON: [(&str, &[&str]); 13] = [
-    ("relay-custody-full", &["mail-in-custody"]),
-    (
-        "stream-capacity-exceeded",
-        &[
-            "own-signalling",
-            "relay-inbox",
-            "busiest-connection",
-            "shared-pool",
-            "sender-table",
-            "fullest-table",
-        ],
-    ),
-    ("message-rate-exhausted", &["quota-messages"]),
-    ("byte-rate-exhausted", &["quota-bytes"]),
-    ("no-room", &["carrier-bytes"]),
-    ("too-many-messages", &["pending-messages"]),
-    ("peer-full", &["peer-reassembly-bytes"]),
-    ("reassembly-full", &["reassembly-bytes"]),
-    ("lane-full", &["busiest-lane"]),
-    ("full", &["held-ids", "peers"]),
-    ("waits-full", &["waits"]),
-    ("deferred-queue-full", &["deferred"]),
-    ("introduction-rate-exhausted", &["introduction-burst"]),
-];
-
-/// The limit that refused the most messages, or else the most attempts, including those of attackers.
 fn refusing_limit(totals: &Totals) -> Option<Headline> {
-    let refusals = |reason| {
-        [REFUSED_MESSAGES, "refusals", "refused"].map(|id| named_count(totals, id, reason).unwrap_or(0))
+    let (refusal, refused) = limits::refusing(totals)?;
+    let name = match refused {
+        Refused::Messages => "Refused at a limit",
+        Refused::Attempts => "Refused attempts",
     };
-    let (reason, gauges) = LIMITS_BY_REASON.into_iter().max_by_key(|(reason, _)| refusals(*reason))?;
-    let (name, refused) = match refusals(reason) {
-        [0, 0, 0] => return None,
-        [0, frames, packets] => ("Refused attempts", frames.max(packets)),
-        [messages, ..] => ("Refused at a limit", messages),
-    };
-    let gauges = gauges.iter().filter_map(|id| {
-        let figure = &totals.figures.get(id)?.figure;
-        let Shape::Limit { used, .. } = figure.shape else { return None };
-        Some((figure.title, used))
-    });
-    let (title, used) = gauges.max_by(|(_, left), (_, right)| left.cmp_share_used(right))?;
-    let remark = format!("{title}: {} of {}", count(used.most), count(used.limit));
-    Some(Headline::new(name, count(refused), remark).stand_out_if(true))
+    let mut remark = refusal.names();
+    if let Some(used) = refusal.peak {
+        remark += &format!(": {} of {}", count(used.most), count(used.limit));
+    }
+    Some(Headline::new(name, count(refusal.amount), remark).stand_out_if(true))
 }
 
 fn fullest_limit(totals: &Totals) -> Option<Headline> {
-    let (total, used) = totals.limits_fullest_first().into_iter().find(|(_, used)| used.most > 0)?;
+    let (_, total, used) = totals.limits_fullest_first().into_iter().find(|(.., used)| used.most > 0)?;
     let remark = format!("{}: {} of {}", total.figure.title, count(used.most), count(used.limit));
     let headline = Headline::new("Fullest limit", percentage(used.most, used.limit), remark);
     Some(headline.stand_out_if(used.most >= used.limit))

@@ -44,7 +44,7 @@ pub(crate) fn sections(totals: &Totals) -> Vec<Section> {
 
 fn limits_table(totals: &Totals) -> Section {
     let limits = totals.limits_fullest_first();
-    let rows = limits.into_iter().map(|(total, used)| limit_row(total, used, totals.seeds)).collect();
+    let rows = limits.into_iter().map(|(_, total, used)| limit_row(total, used, totals.seeds)).collect();
     Section::styled(vec!["", "peak", "limit", "used"], rows).with_id_and_title("limits", "Limits")
 }
 

@@ -211,17 +211,17 @@ impl Totals {
         }
     }
 
-    /// Each metric that is the use of a limit, with its peak.
-    pub(crate) fn limits_fullest_first(&self) -> Vec<(&FigureTotal, LimitUse)> {
+    /// Each metric that is the use of a limit, with its id and its peak.
+    pub(crate) fn limits_fullest_first(&self) -> Vec<(&'static str, &FigureTotal, LimitUse)> {
         let mut limits = Vec::new();
         for (id, total) in &self.figures {
             if let Shape::Limit { used, .. } = total.figure.shape
                 && *id != BUSIEST_STORE
             {
-                limits.push((total, used));
+                limits.push((*id, total, used));
             }
         }
-        limits.sort_by(|(_, left), (_, right)| right.cmp_share_used(left));
+        limits.sort_by(|(.., left), (.., right)| right.cmp_share_used(left));
         limits
     }
 

@@ -7,35 +7,6 @@ use groundhog_sim::plan::keys::streams::LANES;
 use groundhog_sim::plan::{Dice, Draw, Key, Scenario};
 use std::num::NonZeroU64;
 
-/// The keys that limit a number of entries. Limits on bytes and times are left out, because with a value of
-/// [`SMALL_VALUES`] no message would pass.
-const LIMITS: [&str; 24] = [
-    "config.custody_entries",
-    "config.inbox_share",
-    "config.lane_window",
-    "config.lease_length",
-    "config.quota_message_burst",
-    "config.quota_records",
-    "config.self_share",
-    "config.slot_floor",
-    "config.slot_pool",
-    "config.stream_capacity",
-    "peers.mailbox_messages",
-    "peers.pending_messages",
-    "peers.references_received",
-    "peers.tombstones",
-    "guard.journal_spare_bytes",
-    "guard.lease_length",
-    "guard.max_dormant_peers",
-    "guard.max_peers",
-    "registry.max_entries",
-    "receipts.deferred_capacity",
-    "receipts.handlers",
-    "receipts.introduction_burst",
-    "receipts.seen_capacity",
-    "receipts.waits",
-];
-
 const SMALL_VALUES: [i64; 4] = [1, 2, 3, 8];
 
 /// The chance that each limit shrinks. A small limit can keep traffic from the others, so most stay as they are.
@@ -62,7 +33,9 @@ pub fn choose(scenario: &Scenario, seed: u64, seeds: Seeds) -> Vec<(&'static Key
 /// Some limits of the scenario's engine, each with a small value.
 pub fn sample(scenario: &Scenario, dice: &mut Dice) -> Vec<(&'static Key, i64)> {
     let mut limits = Vec::new();
-    for key in scenario.protection.vocabulary().keys().filter(|key| LIMITS.contains(&key.path)) {
+    let declared = scenario.protection.limits();
+    let is_shrunk = |key: &&Key| declared.iter().any(|limit| limit.name == key.path && limit.facts.is_shrunk);
+    for key in scenario.protection.vocabulary().keys().filter(is_shrunk) {
         let value = SMALL_VALUES[dice.below(SMALL_VALUES.len() as u64) as usize];
         if dice.per_mille(SHRUNK_PER_MILLE) && is_smaller(scenario, key, value) {
             limits.push((key, value));
@@ -79,7 +52,7 @@ pub fn sample(scenario: &Scenario, dice: &mut Dice) -> Vec<(&'static Key, i64)> 
 fn is_smaller(scenario: &Scenario, key: &Key, value: i64) -> bool {
     let highest = scenario.draws.get(key.path).map_or(key.default, |draw| draw.bounds().1);
     // A default of 0 stands for a large limit or for none.
-    value < highest || (highest == 0 && key.default == 0)
+    key.range.contains(&value) && (value < highest || (highest == 0 && key.default == 0))
 }
 
 /// The scenario as `--set` would change it.
@@ -87,19 +60,4 @@ pub fn applied(scenario: &Scenario, limits: &[(&'static Key, i64)]) -> Scenario 
     let mut scenario = scenario.clone();
     scenario.draws.extend(limits.iter().map(|(key, value)| (key.path, Draw::Fixed(*value))));
     scenario
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use groundhog_sim::protection;
-
-    #[test]
-    fn every_limit_is_a_key_that_takes_every_small_value() {
-        for path in LIMITS {
-            let mut keys = protection::all().iter().flat_map(|protection| protection.vocabulary().keys());
-            let key = keys.find(|key| key.path == path).expect(path);
-            assert!(SMALL_VALUES.iter().all(|value| key.range.contains(value)), "{path}");
-        }
-    }
 }

@@ -11,6 +11,7 @@ use groundhog_sim::plan::keys::{CLOCKS, TRAFFIC};
 use groundhog_sim::plan::script::Script;
 use groundhog_sim::plan::series::Series;
 use groundhog_sim::plan::{Draw, Scenario};
+use groundhog_sim::protection::Content;
 use groundhog_sim::traffic::log::{Log, Resolution};
 
 const NS_PER_MS: u128 = 1_000_000;
@@ -166,7 +167,7 @@ fn describe_log(scenario: &Scenario, log: &Log) -> Vec<String> {
         ));
     }
     let remembers_senders =
-        ["guard.max_peers", "config.stream_capacity"].iter().any(|key| key_of(scenario, key).is_some());
+        scenario.protection.limits().iter().any(|limit| limit.facts.content == Content::Senders);
     if log.senders.is_none() {
         let senders = max_value(scenario, TRAFFIC.senders.path);
         sentences

@@ -2,15 +2,17 @@
 //!
 //! This is the `binding limit` line of `size`.
 
-use super::other_limit::EVICTED;
+use super::limit::{lost_share, refusing};
 use super::relief::{LANE_WINDOW, busy_resources};
-use super::trials::Trial;
+use super::trials::{SearchTrials, Trial, Verdict};
 use crate::requirements::column::Unit;
 use crate::requirements::metrics::{Metric, Metrics};
 use crate::requirements::requirement::{Check, can_bind};
 use crate::sizing::search::Phase;
 use groundhog_reports::count;
 use groundhog_sim::figures::LimitUse;
+use groundhog_sim::plan::keys::streams::MAIL;
+use groundhog_sim::protection::Usage;
 
 /// Goodput is mentioned if it is below this share of the offered rate.
 const MIN_GOODPUT_SHARE: f64 = 0.995;
@@ -23,11 +25,12 @@ pub fn describe(trial: &Trial, value: &str, checks: &[Check], trials: &[Trial]) 
     let full = full_limits(trial, checks, trials);
     let refusal = most_frequent(metrics, "refused-messages.");
     // Some limits have no gauge, or refuse a message that does not fit before they are quite full.
-    let has_other_limit =
-        trial.waits_for_lane || refusal.is_some() || metrics.get(&format!("losses.{EVICTED}")).is_some();
+    let limit = refusing(trial.scenario.protection.all_limits(), metrics);
     if !full.is_empty() {
         text += &format!(" Full: {}.", full.join(", "));
-    } else if !has_other_limit {
+    } else if let Some(limit) = limit {
+        text += &format!(" Reached: {}.", limit.names());
+    } else if !trial.waits_for_lane && refusal.is_none() {
         text += " No table or quota is exhausted.";
     }
     if trial.waits_for_lane {
@@ -52,6 +55,42 @@ pub fn describe(trial: &Trial, value: &str, checks: &[Check], trials: &[Trial]) 
         text += &format!(" Goodput is {goodput} of {offered} offered.");
     }
     text
+}
+
+/// The limit that makes both ends of the tested values fail, with its reason, unless it is the `varied` key's own.
+/// Such a search cannot succeed.
+pub fn other_limit(varied: &str, checks: &[Check], search: &SearchTrials) -> Option<String> {
+    let values = || search.trials.iter().map(|trial| trial.value);
+    let low = search.last_trial(values().min()?)?;
+    let high = search.last_trial(values().max()?)?;
+    if low.verdict() != Verdict::Fail || high.verdict() != Verdict::Fail {
+        return None;
+    }
+    let undelivered = |trial: &Trial| trial.metrics.share("undelivered");
+    let is_limit_with_room = search.peak_use(high).is_some_and(|peak| peak < high.value);
+    let is_high_better = is_limit_with_room || undelivered(high) < undelivered(low);
+    let (better, worse) = if is_high_better { (high, low) } else { (low, high) };
+    let mut limits = better.scenario.protection.all_limits();
+    // Any overload fills a lane, so only an experiment can blame its window.
+    limits.retain(|limit| limit.name != LANE_WINDOW);
+    let refusal = refusing(limits.clone(), &better.metrics)?;
+    let is_main_reason = 2.0 * refusal.amount > undelivered(better);
+    // If the ends fail for different reasons, a value between them may pass.
+    let binds_everywhere = is_limit_with_room || lost_share(&worse.metrics, refusal.reason) > 0.0;
+    let sets_mail = [MAIL.mails.path, MAIL.origins.path].contains(&varied);
+    let mut with_reason = limits.iter().filter(|limit| limit.facts.reasons.contains(&refusal.reason));
+    let is_own = with_reason
+        .any(|limit| limit.name == varied || (sets_mail && matches!(limit.usage(), Usage::Fixed(..))));
+    (is_main_reason && binds_everywhere && !is_own && fails_by_losses(better, checks))
+        .then(|| format!("{} ({})", refusal.names(), refusal.reason))
+}
+
+/// Whether a trial misses a requirement because messages did not arrive.
+fn fails_by_losses(trial: &Trial, checks: &[Check]) -> bool {
+    checks.iter().filter(|check| !check.holds(&trial.metrics)).any(|check| {
+        let is_infinitely_late = check.column.value(&trial.metrics).is_some_and(f64::is_infinite);
+        is_infinitely_late || check.limits_losses()
+    })
 }
 
 /// One clause for each reason why a trial fails.

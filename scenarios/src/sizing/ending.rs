@@ -3,17 +3,16 @@
 //! A log can end before its tables have filled. So each gauge is first raised to the level at which it will settle, and
 //! only then are the requirements, the loss and the memory read.
 
-use super::limit::Limit;
+use super::limit::{SizedLimit, use_of};
 use super::rise::{self, elapsed};
 use crate::requirements::metrics::{Metric, Metrics};
 use crate::requirements::requirement::Check;
 use crate::sizing::levels::Series;
 use groundhog_sim::figures::LimitUse;
+use groundhog_sim::metrics::Gauge;
 use groundhog_sim::plan::Scenario;
 use groundhog_sim::plan::keys::TRAFFIC;
-
-/// The gauges that count the records of a footprint.
-const RECORD_GAUGES: [&str; 4] = ["peers", "fullest-table", "fullest-store", "held-ids"];
+use groundhog_sim::protection::Content;
 
 /// What fails some settings whatever their requirements are.
 #[derive(Clone, Default)]
@@ -23,7 +22,9 @@ pub struct Ending {
     pub is_overloaded: bool,
     /// Runs without a delivery meet many requirements.
     pub delivers_nothing: bool,
-    limits: Vec<Limit>,
+    limits: Vec<SizedLimit>,
+    /// The gauges that count the records of a footprint.
+    record_gauges: Vec<Gauge>,
 }
 
 #[derive(Clone, Copy)]
@@ -37,20 +38,25 @@ pub struct Overflow {
 impl Ending {
     /// Raises the `metrics` of some runs of `scenario` to their settled levels. Each run has one of the `series`.
     pub fn settle(scenario: &Scenario, metrics: &mut Metrics, series: &[Series]) -> Self {
-        let mut limits = Limit::all(scenario);
+        let mut limits = SizedLimit::all(scenario);
         limits.iter_mut().for_each(|limit| limit.observe(metrics, series));
         rise::estimate(&mut limits, scenario);
         let overflows = limits.iter().filter_map(|limit| {
             let rise = limit.rise?;
             let capacity = raise_gauge(metrics, limit, limit.peak())?;
-            let full_at_s = limit.history.as_ref().and_then(|use_of| use_of.first_above(capacity.max(1) - 1));
+            let full_at_s =
+                limit.history.as_ref().and_then(|history| history.first_above(capacity.max(1) - 1));
             let at_s = full_at_s.unwrap_or(rise.time_of(capacity));
             Some(Overflow { key: limit.path, at_s, lost_share: 1.0 - capacity as f64 / limit.peak() as f64 })
         });
         let overflow = overflows.min_by(|left, right| left.at_s.total_cmp(&right.at_s));
-        settle_footprint(metrics);
+        let mut tables = scenario.protection.all_limits();
+        tables.retain(|limit| matches!(limit.facts.content, Content::Ids | Content::Senders));
+        let record_gauges =
+            Vec::from_iter(tables.iter().filter_map(|table| table.facts.gauges.first().copied()));
+        settle_footprint(metrics, &record_gauges);
         let is_overloaded = metrics.is_overloaded;
-        Self { overflow, is_overloaded, delivers_nothing: metrics.delivers_nothing(), limits }
+        Self { overflow, is_overloaded, delivers_nothing: metrics.delivers_nothing(), limits, record_gauges }
     }
 
     /// One clause for each reason to fail.
@@ -81,24 +87,24 @@ impl Ending {
                 return Some(format!("{} has no headroom for a higher peak than the log's", limit.path));
             }
         }
-        settle_footprint(&mut later);
+        settle_footprint(&mut later, &self.record_gauges);
         let tight = checks.iter().find(|check| check.holds(metrics) && !check.holds(&later))?;
         Some(format!("{} has no headroom for a higher peak than the log's", tight.requirement.text))
     }
 }
 
 /// Returns the gauge's capacity if `level` exceeds it.
-fn raise_gauge(metrics: &mut Metrics, limit: &Limit, level: u64) -> Option<u64> {
+fn raise_gauge(metrics: &mut Metrics, limit: &SizedLimit, level: u64) -> Option<u64> {
     let gauge = limit.gauge()?;
-    let Metric::Gauge(used) = metrics.get(gauge)? else { return None };
+    let used = use_of(metrics, gauge)?;
     metrics.add(gauge, Metric::Gauge(LimitUse { most: level, ..used }));
     (level > used.limit).then_some(used.limit)
 }
 
 /// The footprint of a store is that at the end of a run, when senders may be forgotten or still to come.
-fn settle_footprint(metrics: &mut Metrics) -> Option<()> {
-    let tables = metrics.gauges().filter(|(gauge, _)| RECORD_GAUGES.contains(gauge));
-    let most_records = tables.map(|(_, used)| used.most.min(used.limit)).max()?;
+fn settle_footprint(metrics: &mut Metrics, record_gauges: &[Gauge]) -> Option<()> {
+    let tables = record_gauges.iter().filter_map(|gauge| use_of(metrics, gauge.id()));
+    let most_records = tables.map(|used| used.most.min(used.limit)).max()?;
     let records = metrics.peak("footprint.records").filter(|records| (1..most_records).contains(records))?;
     let names = metrics.iter().map(|(name, _)| name.to_owned());
     for name in Vec::from_iter(names.filter(|name| name.starts_with("footprint."))) {

@@ -1,12 +1,13 @@
-//! The limits of the built-in protections: the key of each, how its use is measured, and what that depends on.
+//! The declared limits of a scenario, each with its measured use and its recommended value.
 
-use super::experiment::{key_of, max_value};
-use super::other_limit::reasons_of;
+use super::experiment::max_value;
 use crate::input::scenario_file::Setting;
 use crate::requirements::metrics::{Metric, Metrics};
 use crate::sizing::levels::{History, Series};
-use groundhog_engine::registry::{DEFAULT_MAX_ENTRIES, DEFAULT_MAX_LIFETIME_S};
+use groundhog_sim::figures::LimitUse;
+use groundhog_sim::metrics::{Gauge, REFUSED_MESSAGES};
 use groundhog_sim::plan::Scenario;
+use groundhog_sim::protection::{Content, Facts, Limit, LimitRefusal, Usage, Zero};
 
 /// A needed value is at least this far above the peak.
 pub const HEADROOM_PERCENT: u64 = 25;
@@ -18,8 +19,8 @@ const MAX_HEADROOM_PERCENT: u64 = 75;
 /// A disk without a capacity has no gauge, so it is lifted to this.
 const MAX_LIFTED: u64 = 1 << 40;
 
+// The limits whose recommended values depend on each other.
 pub const DISK: &str = "machines.disk_capacity_bytes";
-pub const IDS: &str = "registry.max_entries";
 pub const PEERS: &str = "guard.max_peers";
 pub const DORMANT_PEERS: &str = "guard.max_dormant_peers";
 pub const PEER_AGE: &str = "guard.max_peer_age_ms";
@@ -30,122 +31,9 @@ pub const FLOOR: &str = "config.slot_floor";
 pub const POOL: &str = "config.slot_pool";
 pub const INBOX_SHARE: &str = "config.inbox_share";
 pub const SELF_SHARE: &str = "config.self_share";
-pub const SEEN_TABLE: &str = "receipts.seen_capacity";
 pub const DEFERRED: &str = "receipts.deferred_capacity";
 pub const INTRODUCTION_BURST: &str = "receipts.introduction_burst";
 pub const BACKLOG: &str = "max_backlog";
-const PEER_REASSEMBLY: &str = "peers.peer_reassembly_bytes";
-
-/// How the use of a limit is found.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub enum Usage {
-    /// The peak of a gauge while the limit is lifted.
-    Lifted(&'static str),
-    /// The peak of a gauge that the limit does not cut off. Lifting it would change the links or another gauge.
-    Unlifted(&'static str),
-    /// It has no gauge of its own. If it refuses messages, it is lifted, and this gauge is an upper bound.
-    AtMost(&'static str),
-    /// The mean rate that a bucket must refill. Below it, no burst allowance is enough.
-    Refill(Tokens),
-    /// It has no gauge. If it loses messages, runs search for a value that loses none.
-    Searched,
-    /// No key sets it, so it is listed only if it loses messages for this reason.
-    Fixed(&'static str),
-    /// No key sets it, because runs leave it unlimited. This metric has its peak.
-    Argument(&'static str),
-    /// Only other limits require a value of it.
-    #[default]
-    Derived,
-    /// A full table evicts an entry and refuses nothing, so it is only listed.
-    Evicts,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Tokens {
-    MessagesOfStream,
-    BytesOfStream,
-    Introductions,
-}
-
-/// The most detailed property of the load that decides the use of a limit.
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Driver {
-    #[default]
-    Messages,
-    /// Who sends each message.
-    Senders,
-    /// Which connection carries each sender.
-    Relays,
-}
-
-/// Each ends with what sets it in the engine, if anything does. A refill rate comes just before its burst.
-const LIMITS: [(&str, Usage, Driver, &str); 38] = {
-    use {Driver::*, Tokens::*, Usage::*};
-    [
-        (IDS, Lifted("held-ids"), Messages, "RegistryConfig::max_entries"),
-        ("registry.max_lifetime_s", Searched, Messages, "RegistryConfig::max_lifetime_s"),
-        ("registry.valid_for_s", Searched, Messages, "Message::expires_at_s"),
-        (PEERS, Lifted("peers"), Senders, "GuardConfig::limits.max_peers"),
-        (DORMANT_PEERS, Evicts, Senders, "JournalOptions::max_dormant_peers"),
-        ("guard.max_age_ms", Searched, Messages, "GuardConfig::limits.max_age_ms"),
-        ("guard.max_skew_ms", Searched, Messages, "GuardConfig::limits.max_skew_ms"),
-        (PEER_AGE, Derived, Messages, "GuardConfig::limits.max_peer_age_ms"),
-        ("receipts.waits", Lifted("waits"), Senders, "ReceiptsConfig::waits"),
-        ("receipts.handlers", Lifted("running-handlers"), Messages, "ReceiptsConfig::handlers"),
-        (DEFERRED, Lifted("deferred"), Messages, "ReceiptsConfig::deferred_capacity"),
-        ("receipts.deferred_ceiling_ms", Searched, Messages, "ReceiptsConfig::deferred_ceiling_ms"),
-        (
-            "receipts.introductions_per_s",
-            Refill(Introductions),
-            Messages,
-            "ReceiptsConfig::introductions_per_s",
-        ),
-        (INTRODUCTION_BURST, Lifted("introduction-burst"), Messages, "ReceiptsConfig::introduction_burst"),
-        (SEEN_TABLE, Evicts, Messages, "ReceiptsConfig::seen_capacity"),
-        (STREAMS, Lifted("fullest-table"), Senders, "StreamsConfig::capacity"),
-        (STORE_BUDGET, Lifted("largest-store"), Senders, "StreamsConfig::storage"),
-        (SLOTS, Unlifted("connection-slots"), Relays, "StreamsConfig::slots.slots"),
-        (FLOOR, Unlifted("busiest-connection"), Relays, "StreamsConfig::slots.floor"),
-        (POOL, Lifted("shared-pool"), Relays, "StreamsConfig::slots.pool"),
-        (INBOX_SHARE, Lifted("relay-inbox"), Senders, "StreamsConfig::slots.inbox"),
-        (SELF_SHARE, Lifted("own-signalling"), Senders, "StreamsConfig::slots.self_share"),
-        ("config.quota_messages_per_s", Refill(MessagesOfStream), Senders, "LaneQuota::messages_per_s"),
-        ("config.quota_message_burst", Lifted("quota-messages"), Senders, "LaneQuota::message_burst"),
-        ("config.quota_bytes_per_s", Refill(BytesOfStream), Senders, "LaneQuota::bytes_per_s"),
-        ("config.quota_byte_burst", Lifted("quota-bytes"), Senders, "LaneQuota::byte_burst"),
-        ("config.quota_records", AtMost("fullest-table"), Senders, "LaneQuota::records"),
-        ("config.transaction_lifetime_ms", Searched, Messages, "Draft::lifetime_ms"),
-        ("config.delegation_lifetime_ms", Searched, Messages, "Delegation::sign"),
-        ("config.custody_entries", Lifted("mail-in-custody"), Messages, "Tuning::custody_entries"),
-        ("mail.carrier_bytes", Lifted("carrier-bytes"), Messages, "CarrierConfig::budget_bytes"),
-        ("mail.lifetime_ms", Searched, Messages, "CarrierConfig::lifetime_ms"),
-        ("peers.mailbox_messages", Lifted("mailbox"), Messages, ""),
-        ("peers.references_received", Searched, Messages, "ReceivedReferences::new"),
-        (
-            "peers.pending_messages",
-            Lifted("pending-messages"),
-            Messages,
-            "ReassemblyLimits::pending_messages",
-        ),
-        ("peers.reassembly_bytes", Lifted("reassembly-bytes"), Messages, "ReassemblyLimits::cost_bytes"),
-        (PEER_REASSEMBLY, Lifted("peer-reassembly-bytes"), Messages, "ReassemblyLimits::peer_cost_bytes"),
-        (DISK, Lifted("disk-space"), Senders, ""),
-    ]
-};
-
-/// The limits of streams that no key sets: a name, the value, and the reason of the losses.
-const FIXED_LIMITS: [(&str, u64, &str); 3] = [
-    ("relay-inbox-mails", 64, "pushed-out"),
-    ("clock-tolerance-ms", 3_000, "from-the-future"),
-    ("calls-in-a-batch", 65_536, "overloaded"),
-];
-
-/// These confine a flood, which would take any room. So they are sized for the honest senders.
-const FLOOD_DEFENCES: [&str; 6] =
-    [FLOOR, POOL, INBOX_SHARE, SELF_SHARE, "config.quota_message_burst", "config.quota_byte_burst"];
-
-/// With 0, these keys turn their limit off.
-const OPTIONAL: [&str; 3] = ["receipts.handlers", "peers.mailbox_messages", "mail.lifetime_ms"];
 
 /// A level that keeps rising after the end of a log. The times are seconds from the log's start.
 #[derive(Clone, Copy)]
@@ -172,12 +60,10 @@ impl Rise {
 
 /// A limit of one scenario.
 #[derive(Clone, Default)]
-pub struct Limit {
+pub struct SizedLimit {
     pub path: &'static str,
     pub usage: Usage,
-    pub driver: Driver,
-    /// What sets it in the engine.
-    pub field: Option<&'static str>,
+    pub facts: Facts,
     /// `None` if it is unlimited.
     pub present: Option<u64>,
     /// `None` if it should stay unlimited.
@@ -204,55 +90,50 @@ pub struct Limit {
     pub is_settled: bool,
 }
 
-impl Limit {
+impl SizedLimit {
+    /// The limits that the scenario has, and that can be sized.
     pub fn all(scenario: &Scenario) -> Vec<Self> {
-        let is_off = |path: &str| max_value(scenario, path) == 0;
-        let mut limits = Vec::new();
-        for (path, usage, driver, field) in LIMITS {
-            let Some(key) = key_of(scenario, path) else { continue };
-            if (OPTIONAL.contains(&path) && is_off(path))
-                || (path.starts_with("config.quota_") && is_off("config.quota_messages_per_s"))
-                || (path == DISK && scenario.protection.is_external())
-            {
-                continue;
+        let mut limits = scenario.protection.all_limits();
+        limits.retain(|limit| limit.usage() != Usage::Unsized);
+        limits.retain(|limit| limit.facts.switch.is_none_or(|key| max_value(scenario, key.path) != 0));
+        limits.into_iter().map(|limit| Self::new(limit, scenario)).collect()
+    }
+
+    fn new(limit: Limit, scenario: &Scenario) -> Self {
+        let usage = limit.usage();
+        let (present, highest) = match (limit.key, usage) {
+            (Some(key), _) => {
+                let present = match (scenario.distribution(key).bounds().0, limit.facts.zero) {
+                    (0, Zero::Unlimited) => None,
+                    (0, Zero::Means(value)) => Some(value),
+                    (lowest, _) => Some(lowest.max(0).unsigned_abs()),
+                };
+                (present, key.range.end().unsigned_abs().min(MAX_LIFTED))
             }
-            let present = match (scenario.distribution(key).bounds().0, path) {
-                (0, DISK) => None,
-                (0, IDS) => Some(DEFAULT_MAX_ENTRIES as u64),
-                (0, "registry.max_lifetime_s") => Some(DEFAULT_MAX_LIFETIME_S.into()),
-                (lowest, _) => Some(lowest.max(0).unsigned_abs()),
-            };
-            let highest = key.range.end().unsigned_abs().min(MAX_LIFTED);
-            let field = (!field.is_empty()).then_some(field);
-            limits.push(Self { driver, field, ..Self::new(path, usage, present, highest) });
+            (None, Usage::Fixed(value, _)) => (Some(value), value),
+            (None, _) => (None, MAX_LIFTED),
+        };
+        Self {
+            path: limit.name,
+            usage,
+            facts: limit.facts,
+            present,
+            recommended: present,
+            highest,
+            is_lifted: usage == Usage::Lifted,
+            is_settled: matches!(usage, Usage::Refill(_) | Usage::Searched | Usage::Derived),
+            ..Self::default()
         }
-        if key_of(scenario, POOL).is_some() {
-            let fixed = |(name, value, reason)| Self::new(name, Usage::Fixed(reason), Some(value), value);
-            limits.extend(FIXED_LIMITS.map(fixed));
-        }
-        if key_of(scenario, DEFERRED).is_some() {
-            let backlog = Self::new(BACKLOG, Usage::Argument("device-backlog.peak"), None, MAX_LIFTED);
-            limits.push(Self { field: Some("Receipts::receive_within"), ..backlog });
-        }
-        limits
     }
 
-    fn new(path: &'static str, usage: Usage, present: Option<u64>, highest: u64) -> Self {
-        let is_lifted = matches!(usage, Usage::Lifted(_));
-        let is_settled = matches!(usage, Usage::Refill(_) | Usage::Searched | Usage::Derived);
-        Self { path, usage, present, recommended: present, highest, is_lifted, is_settled, ..Self::default() }
-    }
-
-    pub const fn gauge(&self) -> Option<&'static str> {
+    /// The metric whose peak is its use.
+    pub fn gauge(&self) -> Option<&'static str> {
         match self.usage {
-            Usage::Lifted(gauge) | Usage::Unlifted(gauge) | Usage::Argument(gauge) => Some(gauge),
-            Usage::AtMost(gauge) if self.is_lifted => Some(gauge),
+            Usage::Lifted | Usage::Unlifted => self.facts.gauges.first().map(|gauge| gauge.id()),
+            Usage::Argument(metric) => Some(metric),
+            Usage::AtMost(gauge) if self.is_lifted => Some(gauge.id()),
             _ => None,
         }
-    }
-
-    pub fn is_flood_defence(&self) -> bool {
-        FLOOD_DEFENCES.contains(&self.path)
     }
 
     /// Raises the peak to that of some runs.
@@ -263,7 +144,7 @@ impl Limit {
             let mut histories = series_of_runs.iter().filter_map(|series| series.gauges.get(gauge));
             self.history = histories.find(|history| history.values.contains(&peak)).cloned();
         }
-        if let (SLOTS, Some(0), Some(Metric::Gauge(used))) = (self.path, self.present, metrics.get(gauge)) {
+        if let (SLOTS, Some(0), Some(used)) = (self.path, self.present, use_of(metrics, gauge)) {
             // Other keys determine its default.
             self.present = Some(used.limit);
         }
@@ -277,13 +158,7 @@ impl Limit {
 
     /// The share of the messages that runs have lost for a reason that this limit can be behind.
     pub fn losses(&self, metrics: &Metrics) -> f64 {
-        let share = |reason| {
-            metrics.share(&format!("refused-messages.{reason}")) + metrics.share(&format!("losses.{reason}"))
-        };
-        match self.usage {
-            Usage::Fixed(reason) => share(reason),
-            _ => reasons_of(self.path).map(share).sum(),
-        }
+        self.facts.reasons.iter().map(|reason| lost_share(metrics, reason)).sum()
     }
 
     /// The measured peak, or the end of a rise that continues it.
@@ -333,12 +208,37 @@ impl Limit {
     }
 }
 
-pub fn find<'l>(limits: &'l [Limit], path: &str) -> Option<&'l Limit> {
+pub fn find<'l>(limits: &'l [SizedLimit], path: &str) -> Option<&'l SizedLimit> {
     limits.iter().find(|limit| limit.path == path)
 }
 
-pub fn find_mut<'l>(limits: &'l mut [Limit], path: &str) -> Option<&'l mut Limit> {
+pub fn find_mut<'l>(limits: &'l mut [SizedLimit], path: &str) -> Option<&'l mut SizedLimit> {
     limits.iter_mut().find(|limit| limit.path == path)
+}
+
+/// The table that has a record for each remembered sender, if the protection has one.
+pub fn sender_table(limits: &[SizedLimit]) -> Option<&SizedLimit> {
+    limits.iter().find(|limit| limit.facts.content == Content::Senders)
+}
+
+/// Which of the `limits` has cost the highest share of the messages.
+pub fn refusing(limits: Vec<Limit>, metrics: &Metrics) -> Option<LimitRefusal<f64>> {
+    LimitRefusal::find(
+        limits,
+        |reason| lost_share(metrics, reason),
+        |gauge: Gauge| use_of(metrics, gauge.id()),
+    )
+}
+
+/// The share of the messages that were refused or lost for this reason. Some reasons are counted as both.
+pub fn lost_share(metrics: &Metrics, reason: &str) -> f64 {
+    let share = |id: &str| metrics.share(&format!("{id}.{reason}"));
+    share(REFUSED_MESSAGES).max(share("losses"))
+}
+
+pub fn use_of(metrics: &Metrics, gauge: &str) -> Option<LimitUse> {
+    let Metric::Gauge(used) = metrics.get(gauge)? else { return None };
+    Some(used)
 }
 
 pub fn with_headroom(peak: u64) -> u64 {
@@ -348,25 +248,4 @@ pub fn with_headroom(peak: u64) -> u64 {
 pub fn rounded_up(value: u64, significant_digits: u32) -> u64 {
     let digits = value.max(1).ilog10() + 1;
     value.next_multiple_of(10_u64.pow(digits.saturating_sub(significant_digits)))
-}
-
-#[cfg(all(test, feature = "builtin"))]
-mod tests {
-    use super::*;
-    use crate::input::keys;
-    use crate::names;
-
-    #[test]
-    fn every_key_and_reason_exists() {
-        let keys = keys::all();
-        for (path, usage, ..) in LIMITS {
-            assert!(keys.iter().any(|shared| shared.key.path == path), "{path}");
-            let has_gauge = !matches!(usage, Usage::Searched | Usage::AtMost(_));
-            assert!(has_gauge || reasons_of(path).next().is_some(), "{path}");
-        }
-        let terms = names::all_terms();
-        for (_, _, reason) in FIXED_LIMITS {
-            assert!(terms.iter().any(|term| term.name == reason), "{reason}");
-        }
-    }
 }

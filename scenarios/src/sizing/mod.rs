@@ -25,7 +25,6 @@ mod limit;
 mod long_run;
 mod metric_list;
 mod objections;
-mod other_limit;
 mod output;
 mod relief;
 mod rise;

@@ -1,17 +1,13 @@
 //! Estimates the peaks that a log is too short to show, by continuing their rise for the lifetime of an entry.
 
 use super::experiment::max_value;
-use super::limit::{
-    DISK, FLOOR, IDS, Limit, PEER_AGE, PEERS, POOL, Rise, SLOTS, STORE_BUDGET, STREAMS, find,
-};
+use super::limit::{FLOOR, PEER_AGE, POOL, Rise, SLOTS, SizedLimit, find, sender_table};
 use groundhog_engine::guard::CLEANUP_MS;
 use groundhog_engine::streams::RELAY_INBOX_MAX_MS;
 use groundhog_sim::plan::Scenario;
 use groundhog_sim::plan::cycles::Load;
+use groundhog_sim::protection::Content;
 use groundhog_sim::traffic::log::Log;
-
-/// The limits whose use grows with the number of remembered senders.
-const SENDER_TABLES: [&str; 6] = [PEERS, STREAMS, FLOOR, POOL, STORE_BUDGET, DISK];
 
 /// The new senders of a log are counted in this many steps.
 const STEPS: u64 = 64;
@@ -23,7 +19,7 @@ const MIN_RISE: u64 = 4;
 const NOISE_DIVISOR: u64 = 20;
 
 /// Sets the rise of each limit whose use is still rising at the end of the scenario's log.
-pub fn estimate(limits: &mut [Limit], scenario: &Scenario) {
+pub fn estimate(limits: &mut [SizedLimit], scenario: &Scenario) {
     let Some(log) = Log::of(scenario) else { return };
     let length_s = log.length_us as f64 / 1e6;
     let sender_lifetime_s = sender_lifetime_s(limits);
@@ -31,9 +27,9 @@ pub fn estimate(limits: &mut [Limit], scenario: &Scenario) {
     // Until the first sender is forgotten, the tables hold every sender so far.
     let filling = new_senders.filter(|rise| rise.from_s < rise.until_s);
     let cycles = scenario.protection.cycles(&Load::of(scenario));
-    let rise_of = |limit: &Limit| {
+    let rise_of = |limit: &SizedLimit| {
         let gauge = limit.gauge().filter(|_| limit.missing_key.is_none())?;
-        if !SENDER_TABLES.contains(&limit.path) {
+        if matches!(limit.facts.content, Content::Ids | Content::Other) {
             let cycle = cycles.iter().find(|cycle| cycle.metrics.contains(&gauge))?;
             return growth(limit, length_s, cycle.fill_s);
         }
@@ -45,8 +41,11 @@ pub fn estimate(limits: &mut [Limit], scenario: &Scenario) {
     let rises = Vec::from_iter(limits.iter().map(rise_of));
     for (limit, rise) in limits.iter_mut().zip(rises) {
         limit.rise = rise.filter(|rise| rise.level_at(rise.until_s) > limit.measured);
-        limit.has_turnover = limit.path == IDS
-            || (new_senders.is_some() && [PEERS, STREAMS, FLOOR, POOL].contains(&limit.path));
+        limit.has_turnover = match limit.facts.content {
+            Content::Ids => true,
+            Content::Senders | Content::SomeSenders => new_senders.is_some(),
+            Content::BytesOfSenders | Content::Other => false,
+        };
     }
 }
 
@@ -55,7 +54,7 @@ pub fn elapsed(time_s: f64) -> String {
 }
 
 /// How long a silent sender is remembered, if the protection remembers senders.
-fn sender_lifetime_s(limits: &[Limit]) -> Option<f64> {
+fn sender_lifetime_s(limits: &[SizedLimit]) -> Option<f64> {
     let lifetime_ms = match find(limits, PEER_AGE) {
         Some(peer_age) => peer_age.recommended? + CLEANUP_MS,
         None => find(limits, "config.transaction_lifetime_ms")?.recommended? + RELAY_INBOX_MAX_MS,
@@ -84,9 +83,14 @@ fn new_senders(log: &Log, lifetime_s: f64) -> Option<Rise> {
 }
 
 /// What a rising number of senders means for one limit.
-fn share_of_filling(limit: &Limit, filling: Rise, limits: &[Limit], scenario: &Scenario) -> Option<Rise> {
+fn share_of_filling(
+    limit: &SizedLimit,
+    filling: Rise,
+    limits: &[SizedLimit],
+    scenario: &Scenario,
+) -> Option<Rise> {
     let times = |factor: f64| Rise { level: factor, per_s: factor * filling.per_s, ..filling };
-    let table = find(limits, PEERS).or_else(|| find(limits, STREAMS))?;
+    let table = sender_table(limits)?;
     let entries = times(table.measured as f64);
     // Streams stay charged to a slot after their connection has closed.
     let connections = || match max_value(scenario, "traffic.relays") {
@@ -99,7 +103,7 @@ fn share_of_filling(limit: &Limit, filling: Rise, limits: &[Limit], scenario: &S
             Rise { level: entries.level - connections()? * find(limits, FLOOR)?.present? as f64, ..entries }
         }
         // A store stops growing with its table.
-        STORE_BUDGET | DISK => Rise {
+        _ if limit.facts.content == Content::BytesOfSenders => Rise {
             until_s: entries.time_of(table.highest).min(filling.until_s),
             ..times(limit.measured as f64)
         },
@@ -108,7 +112,7 @@ fn share_of_filling(limit: &Limit, filling: Rise, limits: &[Limit], scenario: &S
 }
 
 /// The rise of a gauge that still sets records at the end of a log, although its first entries have expired.
-fn growth(limit: &Limit, length_s: f64, lifetime_s: f64) -> Option<Rise> {
+fn growth(limit: &SizedLimit, length_s: f64, lifetime_s: f64) -> Option<Rise> {
     let history = limit.history.as_ref()?;
     let mut record = 0;
     let mut records = Vec::new();

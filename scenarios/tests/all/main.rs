@@ -13,6 +13,7 @@ mod common;
 mod compare;
 mod corpus;
 mod crashes;
+mod declared_limits;
 mod determinism;
 mod exec;
 mod failure_output;

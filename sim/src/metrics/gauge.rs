@@ -11,7 +11,7 @@ use crate::sorted::SortedMap;
 use crate::units::{NodeId, SimTime};
 
 /// Names a quantity that each node has a limit for. Reports show the highest reading of any node.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Gauge {
     pub(super) id: &'static str,
     title: &'static str,
@@ -22,6 +22,17 @@ impl Gauge {
     /// Creates a gauge from a metric id in kebab case, a title, and the plural of what it counts.
     pub const fn new(id: &'static str, title: &'static str, unit: &'static str) -> Self {
         Self { id, title, unit }
+    }
+
+    /// The id of its metric.
+    #[doc(hidden)]
+    pub const fn id(self) -> &'static str {
+        self.id
+    }
+
+    /// Its metric, with the id.
+    pub(crate) fn figure(self, used: LimitUse, over_time: Vec<u64>) -> (&'static str, Figure) {
+        (self.id, Figure::new(self.title, self.unit, Shape::Limit { used, over_time }))
     }
 }
 
@@ -80,7 +91,7 @@ pub(super) fn add_figures(gauges: ByName<Readings>, figures: &mut ByName<Figure>
             // Charts draw samples as dots rather than as a level, so the series moves to a separate metric.
             samples.insert(id, std::mem::take(&mut over_time));
         }
-        figures.insert(id, Figure::new(gauge.title, gauge.unit, Shape::Limit { used, over_time }));
+        figures.extend([gauge.figure(used, over_time)]);
     }
     if !samples.is_empty() {
         figures.insert(GAUGE_SAMPLES, Figure::new("Gauge samples", "", Shape::Longest(samples)));

@@ -20,7 +20,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 /// Only a disk with a capacity has this gauge.
-const DISK_SPACE: Gauge = Gauge::new("disk-space", "disk space", "bytes");
+pub(crate) const DISK_SPACE: Gauge = Gauge::new("disk-space", "disk space", "bytes");
 
 /// Feeds the events of a run to an instrument.
 pub(crate) struct Meter {

@@ -51,7 +51,7 @@ pub(crate) use journey::WITHHELD;
 #[doc(hidden)]
 pub use lower_bounds::LOWER_BOUNDS;
 pub(crate) use messages::Settled;
-pub(crate) use meter::Meter;
+pub(crate) use meter::{DISK_SPACE, Meter};
 pub use slices::MAX_SLICES;
 #[doc(hidden)]
 pub use {

@@ -76,6 +76,7 @@ pub mod prelude {
 use crate::metrics::Instrument;
 use crate::plan::cycles::{Cycle, Load};
 use crate::plan::scenario::Scenario;
+use crate::protection::Limit;
 use crate::world::World;
 use crate::world::liveness::{FailedRetry, Reason};
 use bytes::Bytes;
@@ -159,6 +160,12 @@ pub trait Program: Send + Sync + 'static {
     /// Lists the program's keys that can have no effect in this scenario, each with a remedy such as
     /// `set guard.copies`. Reports show those that the scenario sets as `unused`.
     fn unused_keys(&self, _scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
+        Vec::new()
+    }
+
+    /// The program's limits. `size` recommends a value for each, random settings lower them, and reports name
+    /// the one that refuses messages.
+    fn limits(&self) -> Vec<Limit> {
         Vec::new()
     }
 

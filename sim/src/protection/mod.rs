@@ -7,11 +7,15 @@
 //! its plans. The second prepares a run. The rest are callbacks from the world, which simulates the network,
 //! disks and clocks.
 
+mod limit;
 mod vocabulary;
 
 #[doc(hidden)]
 pub use crate::compat::modules::protection::*;
 
+pub use limit::Limit;
+#[doc(hidden)]
+pub use limit::{Content, Driver, Facts, Filler, LimitRefusal, Tokens, Usage, Zero};
 #[doc(hidden)]
 pub use vocabulary::{Detectors, Vocabulary};
 
@@ -147,6 +151,11 @@ pub trait Protection: Send + Sync + 'static {
     /// Finds keys that are valid separately but not together. Returns the key at fault and an explanation.
     fn conflict(&self, _scenario: &Scenario) -> Option<(&'static str, String)> {
         None
+    }
+
+    /// Its limits, in the order in which `size` lists their settings.
+    fn limits(&self) -> Vec<Limit> {
+        Vec::new()
     }
 
     /// The slow processes that a run must cover to measure the steady state under this load.
@@ -307,6 +316,12 @@ pub trait Protection: Send + Sync + 'static {
 pub struct Protected(&'static dyn Protection);
 
 impl Protected {
+    /// Its id, which outlives the handle.
+    #[doc(hidden)]
+    pub fn static_id(self) -> &'static str {
+        self.0.id()
+    }
+
     /// Whether its scenarios can set `time.rest`.
     #[doc(hidden)]
     pub fn can_check_rest(&self) -> bool {

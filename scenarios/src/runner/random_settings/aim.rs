@@ -1,6 +1,6 @@
 //! Records where and when a random script gives its nodes work, so that its faults strike there.
 
-use super::limits::around;
+use super::sizes::around;
 use groundhog_sim::plan::Dice;
 
 /// The share of the entries after a crash that strike the recovery from it, in which a node has most to do.

@@ -8,11 +8,11 @@
 
 mod aim;
 mod entry;
-mod limits;
 mod mix;
 mod reach;
 mod sample;
 mod script;
+mod sizes;
 mod tally;
 
 pub use reach::Reach;

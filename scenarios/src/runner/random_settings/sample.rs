@@ -5,6 +5,7 @@
 //! not too much work.
 
 use crate::input::scenario_file::{Setting, conflict};
+use crate::input::small_limits;
 use groundhog_sim::plan::generator::generate_within;
 use groundhog_sim::plan::keys::{MACHINES, TIME};
 use groundhog_sim::plan::script::Script;
@@ -60,7 +61,13 @@ pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
     let mut dice = Dice::new(seed, "random settings", 0);
     let max_nodes = MAX_NODES.min(u64::from(base.nodes) + MAX_ADDED_NODES);
     let nodes = if Script::of(base).is_empty() { dice.between(2, max_nodes) as u32 } else { base.nodes };
-    let scenario = small_network(base, nodes, settings);
+    let mut scenario = small_network(base, nodes, settings);
+    // The built-in protections get their small limits from random scripts.
+    if !base.protection.can_check_rest() {
+        let limits = small_limits::sample(&scenario, &mut Dice::new(seed, "small limits", 0));
+        settings.extend(limits.iter().map(|(key, value)| setting(key.path, value)));
+        scenario = small_limits::applied(&scenario, &limits);
+    }
     change_keys(scenario, seed, MAX_ADDED_WORK, &mut dice, settings);
     if let Some(disk) = tight_disk(base, MAX_NODES, &mut dice)
         && settings.iter().all(|setting| disk.iter().all(|other| other.key != setting.key))

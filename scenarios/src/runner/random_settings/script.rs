@@ -5,8 +5,8 @@
 
 use super::aim::{Aim, Flow, Work};
 use super::entry::{EntrySampler, NODES, PEER, SECOND_PEER, VICTIM};
-use super::limits::{self, Filler, around};
 use super::sample::{change_keys, has_store, setting, tight_disk};
+use super::sizes::{self, around};
 use crate::input::scenario_file::{self, Setting};
 use crate::input::small_limits;
 use groundhog_engine::bugs::Bug;
@@ -14,6 +14,7 @@ use groundhog_sim::plan::generator::generate_checked;
 use groundhog_sim::plan::keys::TRAFFIC;
 use groundhog_sim::plan::script::{self, EntryKind, Role};
 use groundhog_sim::plan::{Dice, Key, Scenario};
+use groundhog_sim::protection::Filler;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -145,19 +146,20 @@ impl RandomScript {
     /// long enough to go on during a fault and after it.
     fn add_traffic(&mut self, scenario: &Scenario, dice: &mut Dice) -> Result<Work, String> {
         let every_us = dice.weighted(&INTERVALS_US);
-        let (limit, size) = limits::choose(scenario, dice).ok_or("the protection has no known limit")?;
+        let (limit, filler, size) =
+            sizes::choose(scenario, dice).ok_or("the protection has no known limit")?;
         let earlier = self.settings.len();
-        self.settings.push(setting(limit.key, size));
-        self.settings.extend(limit.needs.iter().map(|(key, value)| setting(key, value)));
+        self.settings.push(setting(limit.name, size));
+        self.settings.extend(limit.facts.needs.iter().map(|(key, value)| setting(key.path, value)));
         let scenario = self.read().or_else(|_| {
             self.settings.truncate(earlier);
             self.read()
         })?;
-        let sizes = limits::message_limits(&scenario);
+        let sizes = sizes::message_limits(&scenario);
         let amount = |dice: &mut Dice| around(*dice.pick(&sizes).expect("there is one"), dice);
 
         let mut catch_up_us = vec![0];
-        if limits::value_of(&scenario, "mail.lifetime_ms").is_some() && dice.per_mille(800) {
+        if sizes::value_of(&scenario, "mail.lifetime_ms").is_some() && dice.per_mille(800) {
             let drain_every_ms =
                 (amount(dice) * every_us / dice.between(1, 5)).div_ceil(1_000).max(MIN_DRAIN_MS);
             let lifetime_ms =
@@ -171,7 +173,7 @@ impl RandomScript {
         let mut main =
             Flow { from: PEER, to: VICTIM, at_us: START_US, count: amount(dice) + amount(dice), every_us };
         let mut fields = String::new();
-        match limit.filler {
+        match filler {
             Filler::Messages => main.count += filling,
             Filler::LongMessages => {
                 main.count = filling;
@@ -195,7 +197,7 @@ impl RandomScript {
         let mut flows = vec![main, Flow { from: SECOND_PEER, count, every_us, ..main }];
         let mut repetitions = Vec::new();
         if dice.per_mille(PAUSE_PER_MILLE) {
-            let period_us = main.length_us() + limits::memory_us(&scenario, dice) * dice.between(9, 20) / 10;
+            let period_us = main.length_us() + sizes::memory_us(&scenario, dice) * dice.between(9, 20) / 10;
             fields += &format!(", repeat = 2, repeat_every_us = {period_us}");
             repetitions.push(Flow { at_us: main.at_us + period_us, ..main });
         }

@@ -2,8 +2,8 @@
 
 use crate::sizing::experiment::{keyword_value, max_value};
 use crate::sizing::limit::{
-    BACKLOG, DEFERRED, DISK, DORMANT_PEERS, FLOOR, INBOX_SHARE, INTRODUCTION_BURST, Limit, PEER_AGE, PEERS,
-    POOL, SELF_SHARE, SLOTS, STORE_BUDGET, STREAMS, find, find_mut, rounded_up,
+    BACKLOG, DEFERRED, DISK, DORMANT_PEERS, FLOOR, INBOX_SHARE, INTRODUCTION_BURST, PEER_AGE, PEERS, POOL,
+    SELF_SHARE, SLOTS, STORE_BUDGET, STREAMS, SizedLimit, find, find_mut, rounded_up,
 };
 use groundhog_sim::plan::Scenario;
 
@@ -24,12 +24,12 @@ const JOURNAL_BYTES_PER_PEER: u64 = 1_280;
 const OTHER_BLOCKS: u64 = 8;
 
 /// Selects the present or the recommended value of a limit.
-type Column = fn(&Limit) -> Option<u64>;
+type Column = fn(&SizedLimit) -> Option<u64>;
 
 const PRESENT: Column = |limit| limit.present;
 pub const RECOMMENDED: Column = |limit| limit.recommended;
 
-pub fn recommend(limits: &mut [Limit], scenario: &Scenario) {
+pub fn recommend(limits: &mut [SizedLimit], scenario: &Scenario) {
     for limit in limits.iter_mut() {
         let is_sized = limit.missing_key.is_none() && !limit.is_lower_bound();
         let needed = if is_sized { limit.needed().min(limit.highest) } else { 0 };
@@ -42,13 +42,13 @@ pub fn recommend(limits: &mut [Limit], scenario: &Scenario) {
 }
 
 /// Raises the table, the store and the disk until they hold the recommended floors and shares.
-pub fn make_room(limits: &mut [Limit], scenario: &Scenario) {
+pub fn make_room(limits: &mut [SizedLimit], scenario: &Scenario) {
     hold_shares(limits);
     make_disk_space(limits, scenario);
 }
 
 /// Simulated receipts leave at once, but a whole burst can wait for real ones. Deferred messages count too.
-fn size_backlog(limits: &mut [Limit]) -> Option<()> {
+fn size_backlog(limits: &mut [SizedLimit]) -> Option<()> {
     let at_once = find(limits, INTRODUCTION_BURST)?.recommended? + find(limits, DEFERRED)?.recommended?;
     let backlog = find_mut(limits, BACKLOG)?;
     backlog.recommended = Some(backlog.needed().max(at_once));
@@ -56,7 +56,7 @@ fn size_backlog(limits: &mut [Limit]) -> Option<()> {
 }
 
 /// A guard must remember a peer for longer than its messages stay fresh.
-pub fn outlast_fresh_messages(limits: &mut [Limit]) -> Option<()> {
+pub fn outlast_fresh_messages(limits: &mut [SizedLimit]) -> Option<()> {
     let fresh_ms =
         find(limits, "guard.max_age_ms")?.recommended? + find(limits, "guard.max_skew_ms")?.recommended?;
     let peer_age = find_mut(limits, PEER_AGE)?;
@@ -68,18 +68,18 @@ pub fn outlast_fresh_messages(limits: &mut [Limit]) -> Option<()> {
 }
 
 /// The streams that the floors, the pool and the two other shares admit together.
-pub fn sum_of_shares(limits: &[Limit]) -> Option<u64> {
+pub fn sum_of_shares(limits: &[SizedLimit]) -> Option<u64> {
     let value = |path| find(limits, path)?.recommended;
     Some(value(SLOTS)? * value(FLOOR)? + value(POOL)? + own_shares(limits)?)
 }
 
-pub fn own_shares(limits: &[Limit]) -> Option<u64> {
+pub fn own_shares(limits: &[SizedLimit]) -> Option<u64> {
     Some(find(limits, INBOX_SHARE)?.recommended? + find(limits, SELF_SHARE)?.recommended?)
 }
 
 /// A floor protects against a flood only if the table has room for all shares at once, and the store for the
 /// table. So a share is raised only into the room that the largest table has left.
-fn fit_shares(limits: &mut [Limit]) -> Option<()> {
+fn fit_shares(limits: &mut [SizedLimit]) -> Option<()> {
     let largest_table = find(limits, STREAMS)?.highest;
     // A sufficient floor leaves the pool unused. The slots come last, because they only ever lack headroom.
     let shares = [INBOX_SHARE, SELF_SHARE, FLOOR, POOL, SLOTS];
@@ -107,7 +107,7 @@ fn fit_shares(limits: &mut [Limit]) -> Option<()> {
     Some(())
 }
 
-fn hold_shares(limits: &mut [Limit]) -> Option<()> {
+fn hold_shares(limits: &mut [SizedLimit]) -> Option<()> {
     let sum = sum_of_shares(limits)?;
     let table = find_mut(limits, STREAMS)?;
     let capacity = table.recommended?.max(sum.min(table.highest));
@@ -120,7 +120,7 @@ fn hold_shares(limits: &mut [Limit]) -> Option<()> {
 }
 
 /// A disk that has room for full tables at the present limits gets room for them at the recommended ones.
-fn make_disk_space(limits: &mut [Limit], scenario: &Scenario) -> Option<()> {
+fn make_disk_space(limits: &mut [SizedLimit], scenario: &Scenario) -> Option<()> {
     let before = fillable_bytes(limits, PRESENT, scenario)?;
     let after = fillable_bytes(limits, RECOMMENDED, scenario)?;
     let disk = find_mut(limits, DISK)?;
@@ -133,7 +133,7 @@ fn make_disk_space(limits: &mut [Limit], scenario: &Scenario) -> Option<()> {
 }
 
 /// The disk space that a store takes once its tables are full. `None` if that is not known for the protection.
-pub fn fillable_bytes(limits: &[Limit], column: Column, scenario: &Scenario) -> Option<u64> {
+pub fn fillable_bytes(limits: &[SizedLimit], column: Column, scenario: &Scenario) -> Option<u64> {
     let value = |path| column(find(limits, path)?);
     let block_bytes = max_value(scenario, "machines.block_bytes").unsigned_abs().max(1);
     let other_bytes = OTHER_BLOCKS * block_bytes.max(STREAM_RECORD_BYTES);

@@ -3,11 +3,12 @@
 use super::study::{Stop, Study};
 use super::{advice, refill};
 use crate::sizing::experiment::{assignment, max_value};
-use crate::sizing::limit::{FLOOR, Limit, POOL, SLOTS, STREAMS, Usage, find, find_mut, with_headroom};
+use crate::sizing::limit::{FLOOR, POOL, SLOTS, STREAMS, SizedLimit, find, find_mut, with_headroom};
 use crate::sizing::runs::Runner;
 use groundhog_reports::count;
 use groundhog_sim::plan::cycles::Load;
 use groundhog_sim::plan::keys::streams::RELAYS;
+use groundhog_sim::protection::Usage;
 use serde::Serialize;
 
 const SECOND_US: u64 = 1_000_000;
@@ -23,7 +24,7 @@ impl Study<'_> {
     /// Keeps each alternative that passes the same test as the recommended values.
     pub fn try_alternatives(&mut self, runner: &Runner<'_>) -> Result<(), Stop> {
         for (limits, trade) in [self.lower_floor(), self.higher_rates()].into_iter().flatten() {
-            let settings = Vec::from_iter(limits.iter().filter_map(Limit::change));
+            let settings = Vec::from_iter(limits.iter().filter_map(SizedLimit::change));
             if self.shortfall(&self.run_settled(runner, &settings, "an alternative")?).is_none() {
                 let settings = settings.iter().map(assignment).collect();
                 self.alternatives.push(Alternative { settings, trade });
@@ -33,7 +34,7 @@ impl Study<'_> {
     }
 
     /// Every slot has a floor, but only the relays use theirs. The highest floor that leaves enough for the pool.
-    fn lower_floor(&self) -> Option<(Vec<Limit>, String)> {
+    fn lower_floor(&self) -> Option<(Vec<SizedLimit>, String)> {
         let relays = max_value(&self.scenario, RELAYS.relays.path).unsigned_abs();
         let is_short = |path| find(&self.limits, path).filter(|limit| relays > 0 && limit.is_held_back());
         let old_floor = is_short(FLOOR)?.present?;
@@ -61,12 +62,12 @@ impl Study<'_> {
     }
 
     /// Replaces each raised burst with the rate of a log's busiest second.
-    fn higher_rates(&self) -> Option<(Vec<Limit>, String)> {
+    fn higher_rates(&self) -> Option<(Vec<SizedLimit>, String)> {
         let load = Load::of(&self.scenario);
         let mut limits = self.limits.clone();
         let mut paths = Vec::new();
         for (index, pair) in self.limits.windows(2).enumerate() {
-            let [Limit { usage: Usage::Refill(tokens), path, .. }, burst] = pair else { continue };
+            let [SizedLimit { usage: Usage::Refill(tokens), path, .. }, burst] = pair else { continue };
             let rate = with_headroom(refill::rate(*tokens, &load, SECOND_US).ceil() as u64);
             if load.is_log() && burst.is_raised() && Some(rate) < burst.recommended {
                 limits[index].recommended = limits[index].recommended.max(Some(rate));

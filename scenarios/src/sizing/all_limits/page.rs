@@ -4,7 +4,7 @@ use super::headline::by_time_of_excess;
 use super::row::{HEADINGS, Row};
 use super::study::Runs;
 use crate::sizing::levels::History;
-use crate::sizing::limit::{Limit, find};
+use crate::sizing::limit::{SizedLimit, find};
 use crate::sizing::rise::elapsed;
 use groundhog_reports::sizing::{TableReport, TimeChart};
 use groundhog_reports::{count, counted, duration, measurement};
@@ -16,7 +16,7 @@ const TIGHT_SHARE: f64 = 0.5;
 /// A rise is drawn up to this multiple of the time at which it exceeds the limit. Any more would dwarf the log.
 const MAX_RISE_LENGTHS: f64 = 1.25;
 
-pub fn new(rows: &[Row], limits: &[Limit], measured: &Runs) -> TableReport {
+pub fn new(rows: &[Row], limits: &[SizedLimit], measured: &Runs) -> TableReport {
     let mut page = TableReport::default();
     page.headings = &HEADINGS;
     page.rows = rows.iter().map(Row::cells).collect();
@@ -52,7 +52,7 @@ pub fn new(rows: &[Row], limits: &[Limit], measured: &Runs) -> TableReport {
     page.charts.push(load);
 
     for row in rows.iter().filter(|row| row.share_used > 0.0) {
-        let Some(Limit { history: Some(history), rise, .. }) = find(limits, row.key) else { continue };
+        let Some(SizedLimit { history: Some(history), rise, .. }) = find(limits, row.key) else { continue };
         if row.share_used < TIGHT_SHARE && page.charts.len() > 1 {
             break;
         }

@@ -1,9 +1,9 @@
 //! Computes the rate at which steady traffic takes tokens from a rate limit.
 
 use crate::sizing::experiment::key_of;
-use crate::sizing::limit::Tokens;
 use groundhog_sim::plan::cycles::Load;
 use groundhog_sim::plan::keys::TRAFFIC;
+use groundhog_sim::protection::Tokens;
 use groundhog_sim::traffic::log::{Log, Row};
 use std::collections::BTreeMap;
 

@@ -4,16 +4,19 @@ use super::advice::{RECOMMENDED, fillable_bytes, sum_of_shares};
 use super::study::{Runs, Study};
 use crate::input::steady_state::{cycle_after_script, has_script};
 use crate::sizing::bottleneck::most_frequent;
-use crate::sizing::limit::{DISK, FLOOR, HEADROOM_PERCENT, Limit, STREAMS, Usage, find, with_headroom};
+use crate::sizing::limit::{
+    DISK, FLOOR, HEADROOM_PERCENT, STREAMS, SizedLimit, find, refusing, with_headroom,
+};
 use crate::sizing::objections::fault_name;
 use crate::sizing::rise::elapsed;
 use groundhog_reports::{adjustment_lines, count, counted};
 use groundhog_sim::plan::keys::TRAFFIC;
 use groundhog_sim::plan::keys::streams::RELAYS;
+use groundhog_sim::protection::Usage;
 
 impl Study<'_> {
     /// The limits that are in the table with a number.
-    fn sized(&self) -> impl Iterator<Item = &Limit> {
+    fn sized(&self) -> impl Iterator<Item = &SizedLimit> {
         self.limits.iter().filter(|limit| limit.peak() > 0 && limit.missing_key.is_none())
     }
 
@@ -49,7 +52,7 @@ impl Study<'_> {
 
     pub fn notes(&self) -> Vec<String> {
         let mut notes = Vec::new();
-        let lacks_senders = |limit: &Limit| limit.missing_key == Some(TRAFFIC.senders.path);
+        let lacks_senders = |limit: &SizedLimit| limit.missing_key == Some(TRAFFIC.senders.path);
         if self.limits.iter().any(|limit| limit.measured > 0 && lacks_senders(limit)) {
             notes.push(
                 "The log names no senders, so the use of some limits is unknown. Name their column with \
@@ -117,6 +120,11 @@ impl Study<'_> {
         let cause = most_frequent(metrics, if is_mostly_refused { "refused-messages." } else { "losses." });
         if let Some(cause) = cause.filter(|_| metrics.share("undelivered") > 0.0) {
             warnings.push(format!("Messages are still undelivered. The most frequent cause is {cause}."));
+        }
+        let mut unsized_limits = self.scenario.protection.all_limits();
+        unsized_limits.retain(|limit| limit.usage() == Usage::Unsized);
+        if let Some(refusal) = refusing(unsized_limits, metrics) {
+            warnings.push(format!("Messages are refused at {}. Size it with --vary.", refusal.names()));
         }
         warnings.extend(self.held_back_limits());
         warnings.extend(self.overbooked_table());

@@ -11,20 +11,17 @@ use crate::requirements::requirement::can_bind;
 use crate::runner::exit::with_verdict;
 use crate::sizing::assumptions;
 use crate::sizing::experiment::assignment;
-use crate::sizing::limit::{HEADROOM_PERCENT, Limit, PEERS, STREAMS, find};
+use crate::sizing::limit::{HEADROOM_PERCENT, sender_table};
 use crate::sizing::output::{LABEL_WIDTH, Presentation};
 use groundhog_reports::sizing::TableReport;
 use groundhog_reports::{Failure, ReportError, count, csv, labelled, table, write_files};
 use groundhog_sim::metrics::UTILISATION;
+use groundhog_sim::protection::Limit;
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::path::Path;
 
 const WARNING: &str = "warning";
-
-/// Other limits bound these gauges, or they refuse nothing when they are full.
-const IMPLIED_GAUGES: [&str; 6] =
-    ["busiest-lane", "fullest-store", "sender-table", "references-sent", "references-received", "tombstones"];
 
 /// The fields are those of docs/summary.schema.json.
 #[derive(Default, Serialize)]
@@ -71,9 +68,7 @@ impl Report {
                 let (service, text) = headline::service(study.at_present.as_ref(), runs);
                 report.service = service;
                 report.answer += &text;
-                let is_invented =
-                    |path| find(&study.limits, path).is_some_and(|table| table.missing_key.is_some());
-                if !is_invented(PEERS) && !is_invented(STREAMS) {
+                if sender_table(&study.limits).is_none_or(|table| table.missing_key.is_none()) {
                     report.memory_bytes = runs.metrics.peak("footprint.memory").filter(|bytes| *bytes > 0);
                 }
                 [report.disk_busy_percent, report.cpu_busy_percent, _] =
@@ -91,7 +86,9 @@ impl Report {
             report.assumes = assumptions::describe(&measured.scenario, &measured.metrics);
             report.confirmed = study.describe_confirmation();
             report.notes = study.notes();
-            report.notes.extend(describe_unknown_gauges(&study.limits, &measured.metrics));
+            report
+                .notes
+                .extend(describe_unknown_gauges(&study.scenario.protection.all_limits(), &measured.metrics));
             report.warnings = study.warnings();
         }
         Self { failures: study.failures, alternatives: study.alternatives, ..report }
@@ -186,13 +183,12 @@ impl Presentation for Report {
     }
 }
 
-/// The gauges of a third-party protection have no key that `size` knows.
+/// The gauges that belong to no declared limit.
 fn describe_unknown_gauges(limits: &[Limit], metrics: &Metrics) -> Vec<String> {
     let is_known = |gauge: &str| {
         // A name with a dot is a cell of a table, not a limit.
-        gauge.contains('.')
-            || IMPLIED_GAUGES.contains(&gauge)
-            || limits.iter().any(|limit| limit.gauge() == Some(gauge))
+        let mut declared = limits.iter().flat_map(|limit| &limit.facts.gauges);
+        gauge.contains('.') || declared.any(|declared| declared.id() == gauge)
     };
     let mut notes = Vec::new();
     for (gauge, used) in metrics.gauges() {

@@ -1,7 +1,8 @@
 //! One row of the table of limits.
 
-use crate::sizing::limit::{Limit, Usage};
+use crate::sizing::limit::SizedLimit;
 use groundhog_reports::count;
+use groundhog_sim::protection::Usage;
 use serde::Serialize;
 
 pub const HEADINGS: [&str; 6] = ["key", "present", "peak", "needed", "recommended", "engine"];
@@ -45,16 +46,16 @@ pub struct Row {
 }
 
 /// The limits that the load uses, tightest first.
-pub fn all(limits: &[Limit]) -> Vec<Row> {
-    let is_used = |limit: &&Limit| limit.peak() > 0 || limit.lost_share > 0.0 || limit.is_raised();
+pub fn all(limits: &[SizedLimit]) -> Vec<Row> {
+    let is_used = |limit: &&SizedLimit| limit.peak() > 0 || limit.lost_share > 0.0 || limit.is_raised();
     let mut rows = Vec::from_iter(limits.iter().filter(is_used).map(Row::new));
     rows.sort_by(|left, right| right.share_used.total_cmp(&left.share_used));
     rows
 }
 
 impl Row {
-    fn new(limit: &Limit) -> Self {
-        let &Limit { path, present, recommended, measured, missing_key, lost_share, rise, .. } = limit;
+    fn new(limit: &SizedLimit) -> Self {
+        let &SizedLimit { path, present, recommended, measured, missing_key, lost_share, rise, .. } = limit;
         let basis = match limit.usage {
             _ if missing_key.is_some() => Basis::Invented,
             _ if limit.is_lower_bound() => Basis::LowerBound,
@@ -64,7 +65,7 @@ impl Row {
         };
         let mut row = Self {
             key: path,
-            field: limit.field,
+            field: limit.facts.field,
             present,
             peak: limit.peak(),
             needed: limit.needed(),

@@ -16,7 +16,7 @@ use crate::sizing::confirmation::has_traffic;
 use crate::sizing::ending::Ending;
 use crate::sizing::experiment::{scenario_of, target_with};
 use crate::sizing::levels::Series;
-use crate::sizing::limit::{Driver, Limit, Usage, find};
+use crate::sizing::limit::{SizedLimit, find, refusing};
 use crate::sizing::long_run::{self, Length, Stretch};
 use crate::sizing::runs::{Runner, out_of_time_failure, require_options, run_command};
 use crate::sizing::sampling::Randomness;
@@ -28,6 +28,7 @@ use groundhog_sim::plan::cycles::Load;
 use groundhog_sim::plan::keys::TRAFFIC;
 use groundhog_sim::plan::keys::streams::RELAYS;
 use groundhog_sim::plan::{Adjustment, Plan, Scenario};
+use groundhog_sim::protection::{Driver, Usage};
 use groundhog_sim::traffic::log::{Log, scaled};
 use std::ops::Range;
 
@@ -75,7 +76,7 @@ pub struct Study<'a> {
     /// The scenario as it was given.
     pub scenario: Scenario,
     randomness: Randomness,
-    pub limits: Vec<Limit>,
+    pub limits: Vec<SizedLimit>,
     /// The settings that make each run a long run.
     lengths: Vec<Setting>,
     pub has_flood: bool,
@@ -103,7 +104,7 @@ impl<'a> Study<'a> {
             arguments,
             question,
             randomness: Randomness::of(&scenario, target.swarm),
-            limits: Limit::all(&scenario),
+            limits: SizedLimit::all(&scenario),
             scenario,
             lengths: Vec::new(),
             has_flood: false,
@@ -143,7 +144,7 @@ impl<'a> Study<'a> {
     }
 
     fn mark_invented(&mut self, invented: Driver, key: &'static str) {
-        for limit in self.limits.iter_mut().filter(|limit| limit.driver >= invented) {
+        for limit in self.limits.iter_mut().filter(|limit| limit.facts.driver >= invented) {
             limit.missing_key.get_or_insert(key);
         }
     }
@@ -169,16 +170,16 @@ impl<'a> Study<'a> {
 
     /// The settings that apply the recommended values.
     pub fn changes(&self) -> Vec<Setting> {
-        self.limits.iter().filter_map(Limit::change).collect()
+        self.limits.iter().filter_map(SizedLimit::change).collect()
     }
 
     /// A stand-in requirement for each gauge, by which the cycles that matter are found.
     pub fn gauge_checks(&self) -> Vec<Check> {
-        self.limits.iter().filter_map(Limit::gauge).map(Check::on_peak).collect()
+        self.limits.iter().filter_map(SizedLimit::gauge).map(Check::on_peak).collect()
     }
 
     pub fn lifted(&self) -> Vec<Setting> {
-        self.limits.iter().filter_map(Limit::while_measuring).collect()
+        self.limits.iter().filter_map(SizedLimit::while_measuring).collect()
     }
 
     fn measure_and_confirm(&mut self, runner: &Runner<'_>) -> Result<(), Stop> {
@@ -234,7 +235,7 @@ impl<'a> Study<'a> {
 
     /// This also shows when an exceeded rate limit first refuses, because all other runs use a higher rate.
     fn try_present_values(&mut self, runner: &Runner<'_>) -> Result<(), Stop> {
-        if self.limits.iter().any(Limit::is_raised) {
+        if self.limits.iter().any(SizedLimit::is_raised) {
             let runs = self.run_settled(runner, &[], "the present values")?;
             for rate in self.limits.iter_mut().filter(|limit| matches!(limit.usage, Usage::Refill(_))) {
                 if Some(rate.measured) > rate.present {
@@ -317,7 +318,7 @@ impl<'a> Study<'a> {
 
     /// Sizes the limits that confine a flood in runs without it.
     fn settle_flood_defences(&mut self, runner: &Runner<'_>, seeds: &Range<u64>) -> Result<(), Stop> {
-        let is_defence = |limit: &&mut Limit| limit.is_flood_defence();
+        let is_defence = |limit: &&mut SizedLimit| limit.facts.confines_floods;
         self.limits.iter_mut().filter(is_defence).for_each(|limit| limit.is_settled = false);
         self.observe_variant(runner, seeds, Variant::WithoutFloods)?;
         if self.has_faults {
@@ -370,7 +371,10 @@ impl<'a> Study<'a> {
     /// Why the values of settled runs do not serve the load, with a remedy.
     pub fn shortfall(&self, Runs { metrics, ending, .. }: &Runs) -> Option<String> {
         let mut causes = ending.symptoms();
-        let losing = self.limits.iter().filter(|limit| limit.losses(metrics) > 0.0);
+        let mut declared = self.scenario.protection.all_limits();
+        declared.retain(|limit| find(&self.limits, limit.name).is_some());
+        let refusing = refusing(declared, metrics).map_or_else(Vec::new, |refusal| refusal.limits);
+        let losing = refusing.iter().filter_map(|limit| find(&self.limits, limit.name));
         // Several limits can refuse for the same reason. A floor refuses only once the pool has.
         let losing = losing.max_by_key(|limit| is_short(limit));
         if let Some(limit) = losing {
@@ -385,8 +389,8 @@ impl<'a> Study<'a> {
             ));
         }
         let remedy = match losing.or_else(|| find(&self.limits, ending.overflow?.key)) {
-            Some(Limit { missing_key: Some(key), .. }) => format!("; set {key} to size it"),
-            Some(Limit { usage: Usage::Fixed(_), .. }) => {
+            Some(SizedLimit { missing_key: Some(key), .. }) => format!("; set {key} to size it"),
+            Some(SizedLimit { usage: Usage::Fixed(..), .. }) => {
                 "; no key changes it, so lower the load or the faults".into()
             }
             Some(_) if !self.alternatives.is_empty() => "; the alternative prevents that".into(),
@@ -399,7 +403,7 @@ impl<'a> Study<'a> {
 
     /// Fails if the real peaks may be higher than those of these runs.
     fn check_peaks(&self, runs: &Runs) -> Result<(), Stop> {
-        let is_cut_off = |limit: &&Limit| limit.gauge().is_some() && limit.measured >= limit.highest;
+        let is_cut_off = |limit: &&SizedLimit| limit.gauge().is_some() && limit.measured >= limit.highest;
         if let Some(limit) = self.limits.iter().find(is_cut_off) {
             return Err(failure(Exit::Slow, &format!("even the highest {} is full", limit.path), runs));
         }
@@ -413,7 +417,7 @@ impl<'a> Study<'a> {
 
     /// Why runs at the recommended values call for higher ones, as a clause.
     fn shortage(&self, metrics: &Metrics) -> Option<String> {
-        let binds = |limit: &&Limit| {
+        let binds = |limit: &&SizedLimit| {
             let is_free = !limit.is_settled && !limit.is_held_back() && limit.missing_key.is_none();
             (is_free && limit.is_full(metrics)) || ungauged::needs_raise(limit, metrics)
         };
@@ -491,6 +495,6 @@ fn failure(exit: Exit, cause: &str, runs: &Runs) -> Stop {
 }
 
 /// Whether the measured load exceeds the recommended value.
-fn is_short(limit: &Limit) -> bool {
+fn is_short(limit: &SizedLimit) -> bool {
     limit.gauge().is_some() && limit.recommended.is_some_and(|value| value < limit.measured)
 }

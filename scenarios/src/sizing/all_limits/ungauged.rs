@@ -4,13 +4,14 @@ use super::advice;
 use super::study::{Runs, Stop, Study};
 use super::variant::Variant;
 use crate::requirements::metrics::Metrics;
-use crate::sizing::limit::{DORMANT_PEERS, Limit, PEERS, SEEN_TABLE, Usage, find, with_headroom};
+use crate::sizing::limit::{PEERS, SizedLimit, find, with_headroom};
 use crate::sizing::runs::Runner;
+use groundhog_sim::protection::Usage;
 use groundhog_sim::traffic::log::{Log, scaled};
 use std::ops::Range;
 
 /// Whether a limit without a gauge has lost messages, and a higher value is still worth trying.
-pub fn needs_raise(limit: &Limit, metrics: &Metrics) -> bool {
+pub fn needs_raise(limit: &SizedLimit, metrics: &Metrics) -> bool {
     let can_rise = match limit.usage {
         Usage::AtMost(_) => !limit.is_lifted,
         Usage::Searched => limit.recommended < Some(limit.highest),
@@ -52,13 +53,13 @@ impl Study<'_> {
         index: usize,
         seeds: &Range<u64>,
     ) -> Result<Option<u64>, Stop> {
-        let Limit { path, recommended, highest, .. } = self.limits[index];
+        let SizedLimit { path, recommended, highest, .. } = self.limits[index];
         let is_lossless = |value: u64| {
             runner.progress.describe(format!("trying {path}={value}"));
             let mut limits = self.limits.clone();
             limits[index].recommended = Some(value);
             advice::outlast_fresh_messages(&mut limits);
-            let settings = Vec::from_iter(limits.iter().filter_map(Limit::while_measuring));
+            let settings = Vec::from_iter(limits.iter().filter_map(SizedLimit::while_measuring));
             let runs = self.run_seeds(runner, &settings, seeds.clone(), Variant::AsPlanned)?;
             Ok::<_, Stop>(limits[index].losses(&runs.metrics) <= 0.0)
         };
@@ -93,12 +94,10 @@ impl Study<'_> {
         let senders = senders.map_or(0, |senders| scaled(&self.scenario, senders));
         let idle_senders =
             senders.saturating_sub(find(&self.limits, PEERS).map_or(0, |peers| peers.measured));
-        for limit in &mut self.limits {
-            let entries = match limit.path {
-                DORMANT_PEERS => idle_senders,
-                SEEN_TABLE => metrics.peak("seen-table").unwrap_or(0),
-                _ => continue,
-            };
+        for limit in self.limits.iter_mut().filter(|limit| limit.usage == Usage::Evicts) {
+            // Only the table of dormant peers has no gauge.
+            let gauge = limit.facts.gauges.first();
+            let entries = gauge.map_or(idle_senders, |gauge| metrics.peak(gauge.id()).unwrap_or(0));
             if Some(entries) >= limit.present {
                 limit.measured = entries;
             }
@@ -107,9 +106,9 @@ impl Study<'_> {
 }
 
 /// Records the losses of a limit that has no gauge and still has its present value.
-fn note_losses(limit: &mut Limit, runs: &Runs) {
+fn note_losses(limit: &mut SizedLimit, runs: &Runs) {
     let losses = limit.losses(&runs.metrics);
-    if matches!(limit.usage, Usage::Searched | Usage::Fixed(_)) && limit.measured == 0 && losses > 0.0 {
+    if matches!(limit.usage, Usage::Searched | Usage::Fixed(..)) && limit.measured == 0 && losses > 0.0 {
         limit.lost_share = losses;
         limit.first_loss_s = first_loss_s(limit, runs);
         limit.measured = limit.present.unwrap_or(0);
@@ -117,7 +116,7 @@ fn note_losses(limit: &mut Limit, runs: &Runs) {
 }
 
 /// The time of the first refusal, if `limit` is behind all of them.
-pub fn first_loss_s(limit: &Limit, runs: &Runs) -> Option<f64> {
+pub fn first_loss_s(limit: &SizedLimit, runs: &Runs) -> Option<f64> {
     if limit.losses(&runs.metrics) < runs.metrics.share("refused") {
         return None;
     }

@@ -8,7 +8,7 @@ mod warnings;
 use super::confirmation::has_flat_traffic;
 use super::experiment::{Experiment, Values, assignments};
 use super::trials::{Estimate, SearchTrials, Trial, Verdict};
-use super::{assumptions, bottleneck, objections, other_limit};
+use super::{assumptions, bottleneck, objections};
 use crate::input::steady_state::{Lengths, duration_for_shares_ms, has_script};
 use crate::requirements::requirement::Check;
 use crate::sizing::search::{Boundary, Finding, Phase};
@@ -239,7 +239,8 @@ impl Analysis<'_> {
             let symptoms = bottleneck::symptoms(best, self.checks).join(" and ");
             return format!("keeps meeting {required}: at {}, {symptoms}", self.readable(best.value));
         }
-        if let Some(limit) = other_limit::find(self.experiment.varied.path(), self.checks, self.search) {
+        if let Some(limit) = bottleneck::other_limit(self.experiment.varied.path(), self.checks, self.search)
+        {
             return format!("meets {required}: another limit binds, {limit}");
         }
         let is_unproven = |trial: &Trial| {

@@ -6,6 +6,7 @@ use crate::input::axis::Axis;
 use crate::input::scenario_file::Setting;
 use crate::sizing::Arguments;
 use groundhog_sim::plan::Notation;
+use groundhog_sim::protection::{self, Protected, Zero};
 use groundhog_sim::quantity::Unit;
 
 /// The part of a range that is searched.
@@ -16,20 +17,20 @@ pub struct NarrowedRange {
     pub reason: String,
 }
 
-/// The keys whose 0 is not their smallest value, but lifts their limit.
-const UNLIMITED_AT_ZERO: [&str; 7] = [
-    "config.quota_messages_per_s",
+/// The keys of links and machines whose 0 is not their smallest value, but lifts their limit.
+const UNLIMITED_AT_ZERO: [&str; 4] = [
     "links.bandwidth_bytes_per_s",
     "links.send_buffer_bytes",
-    "machines.disk_capacity_bytes",
     "machines.flush_depth",
     "machines.queue_depth",
-    "peers.mailbox_messages",
 ];
 
 /// Leaves out a 0 that stands for no limit, because a search expects its values to be in order.
 pub fn without_unlimited(varied: VariedKey, [low, high]: [i64; 2]) -> Option<NarrowedRange> {
-    let starts_unlimited = low == 0 && high > 1 && UNLIMITED_AT_ZERO.contains(&varied.path());
+    let mut limits = protection::all().iter().flat_map(Protected::all_limits);
+    let is_declared = limits.any(|limit| limit.name == varied.path() && limit.facts.zero == Zero::Unlimited);
+    let starts_unlimited =
+        low == 0 && high > 1 && (is_declared || UNLIMITED_AT_ZERO.contains(&varied.path()));
     starts_unlimited.then(|| NarrowedRange { ends: [1, high], reason: "0 means no limit".to_owned() })
 }
 

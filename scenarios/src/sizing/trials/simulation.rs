@@ -19,7 +19,7 @@ use crate::sizing::experiment::{Experiment, Values, by_combinations};
 use crate::sizing::runs::{Runner, out_of_time_failure};
 use crate::sizing::search::{self, Boundary, Oracle, Outlook, Phase, Reading, WorstCase};
 use crate::sizing::sequential::{Goal, LARGE_RUN_MESSAGES, MAX_SEEDS};
-use crate::sizing::{long_run, other_limit};
+use crate::sizing::{bottleneck, long_run};
 use groundhog_reports::{Exit, Failure, simulated};
 use groundhog_sim::metrics::Tolerance;
 use groundhog_sim::plan::cycles::Load;
@@ -478,7 +478,8 @@ impl Oracle for Simulation<'_> {
     }
 
     fn is_bound_by_other_limit(&self) -> bool {
-        other_limit::find(self.experiment.varied.path(), &self.measurements.checks, &self.search).is_some()
+        bottleneck::other_limit(self.experiment.varied.path(), &self.measurements.checks, &self.search)
+            .is_some()
     }
 
     fn has_large_runs(&self, value: i64) -> bool {

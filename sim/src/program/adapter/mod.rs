@@ -30,7 +30,7 @@ use crate::plan::cycles::{Cycle, Load};
 use crate::plan::scenario::{Scenario, merge_sections};
 use crate::plan::script::EntryKind;
 use crate::plan::{Draft, Entry, Fault, FaultDescription, Plan, PlanError, Section};
-use crate::protection::{Detectors, Protected, Protection, Setup, Vocabulary};
+use crate::protection::{Detectors, Limit, Protected, Protection, Setup, Vocabulary};
 use crate::units::{MessageId, NodeId};
 use crate::world::liveness::{FailedRetry, Reason, Symptom};
 use crate::world::network::Frame;
@@ -45,6 +45,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Wraps a [`Program`] as a [`Protection`].
+///
+/// # Panics
+/// If the key of one of its limits is in none of its sections.
 pub fn protected<P: Program>(program: P) -> Protected {
     let invariants = invariants::describe_all(&program);
     let ScenarioSections { all: sections, guarantee_keys, has_attacks } =
@@ -65,6 +68,10 @@ pub fn protected<P: Program>(program: P) -> Protected {
         deviations: P::DEVIATIONS.to_vec(),
         coverage: P::COVERAGE.to_vec(),
     };
+    for key in program.limits().iter().filter_map(|limit| limit.key) {
+        let is_listed = vocabulary.keys().any(|listed| listed.path == key.path);
+        assert!(is_listed, "the limit {} of {} is not a key of its sections", key.path, P::ID);
+    }
     ProgramProtection { program: Arc::new(program), vocabulary, guarantee_keys, has_attacks, counts_topics }
         .into()
 }
@@ -171,6 +178,10 @@ impl<P: Program> Protection for ProgramProtection<P> {
 
     fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
         self.program.conflict(scenario)
+    }
+
+    fn limits(&self) -> Vec<Limit> {
+        self.program.limits()
     }
 
     fn cycles(&self, load: &Load<'_>) -> Vec<Cycle> {

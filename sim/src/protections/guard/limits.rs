@@ -1,13 +1,42 @@
 //! The guard's limits, and how their values are passed to the engine.
 
+use super::excuse::RefusalKind;
+use super::metrics::PEERS;
 use crate::plan::keys::guard::GUARD;
 use crate::plan::{Key, Scenario};
+use crate::protection::{Content, Limit, Usage};
 use groundhog_engine::guard::limits::Limits;
 use groundhog_engine::guard::{Guard, GuardConfig, JournalOptions, OpenError};
 use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::DiskPath;
 use serde::Deserialize;
 use std::num::NonZeroU64;
+
+pub(super) fn all() -> Vec<Limit> {
+    vec![
+        Limit::new(&GUARD.lease_length).filled_by_messages(),
+        Limit::new(&GUARD.max_peers)
+            .set_by("GuardConfig::limits.max_peers")
+            .measured_by(PEERS)
+            .refuses(RefusalKind::Full.id())
+            .holds(Content::Senders)
+            .filled_by_senders(),
+        Limit::new(&GUARD.max_dormant_peers)
+            .set_by("JournalOptions::max_dormant_peers")
+            .sized(Usage::Evicts)
+            .filled_by_senders(),
+        Limit::new(&GUARD.max_age_ms)
+            .set_by("GuardConfig::limits.max_age_ms")
+            .refuses(RefusalKind::Stale.id()),
+        Limit::new(&GUARD.max_skew_ms)
+            .set_by("GuardConfig::limits.max_skew_ms")
+            .refuses(RefusalKind::Future.id()),
+        Limit::new(&GUARD.max_peer_age_ms)
+            .set_by("GuardConfig::limits.max_peer_age_ms")
+            .sized(Usage::Derived),
+        Limit::new(&GUARD.journal_spare_bytes).shrunk(),
+    ]
+}
 
 /// The guard's limits in a plan.
 #[derive(Clone, Copy, Debug, Deserialize)]

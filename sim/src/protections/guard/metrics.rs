@@ -15,7 +15,7 @@ use groundhog_engine::host::observe::{BatchNumber, CommitEvent, RecordName};
 use groundhog_engine::identity::Did;
 use groundhog_engine::store::name::record_name;
 
-const PEERS: Gauge = Gauge::new("peers", "remembered peers", "peers");
+pub(super) const PEERS: Gauge = Gauge::new("peers", "remembered peers", "peers");
 
 /// The memory of a peer whose filter of recent sequence numbers is full.
 const MEMORY_PER_PEER_BYTES: u64 = 36 * 1_024;

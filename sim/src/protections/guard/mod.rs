@@ -37,6 +37,7 @@ use crate::plan::keys::guard as keys;
 use crate::program::has_replays;
 use crate::program::prelude::*;
 use crate::program::settle_time;
+use crate::protection::Limit;
 use crate::protections::edge_calls::EDGE_CALLER;
 use crate::world::World;
 use crate::world::liveness::{FailedRetry, Reason};
@@ -201,6 +202,10 @@ impl Program for Guard {
             unused.push((keys::GUARD.tampered_every.path, "set load.replays=20"));
         }
         unused
+    }
+
+    fn limits(&self) -> Vec<Limit> {
+        limits::all()
     }
 
     fn cycles(&self, load: &Load<'_>) -> Vec<Cycle> {

@@ -1,4 +1,4 @@
-//! The metrics of receipts: how much of each limit the devices use, and how their sends end.
+//! The limits of receipts, how much of each the devices use, and how their sends end.
 //!
 //! The engine does not report the size of most of its tables, so the instrument derives them from the
 //! engine's events.
@@ -13,6 +13,7 @@ use crate::ledger::spans::PeriodId;
 use crate::metrics::token_bucket::TokenBucket;
 use crate::metrics::{DEVICE_BACKLOG, Gauge, Instrument, LostAnswer, Metrics, row_of_maxima};
 use crate::program::prelude::*;
+use crate::protection::{Driver, Limit, Tokens, Usage};
 use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::receipts::events::ReceiptEvent;
 use groundhog_engine::receipts::{Attempt, Handled};
@@ -24,6 +25,41 @@ const SEEN_TABLE: Gauge = Gauge::new("seen-table", "seen table", "attempts");
 const DEFERRED: Gauge = Gauge::new("deferred", "deferred queue", "messages");
 const HANDLERS: Gauge = Gauge::new("running-handlers", "running handlers", "handlers");
 const INTRODUCTIONS: Gauge = Gauge::new("introduction-burst", "introduction burst", "messages");
+
+pub(super) fn limits() -> Vec<Limit> {
+    const RATE_EXHAUSTED: &str = "introduction-rate-exhausted";
+    let table = |key, gauge, rank| Limit::new(key).measured_by(gauge).filled_by_messages().ranked(rank);
+    vec![
+        table(&RECEIPTS.waits, WAITS, 0)
+            .set_by("ReceiptsConfig::waits")
+            .refuses(note::WAITS_FULL)
+            .driven_by(Driver::Senders),
+        table(&RECEIPTS.handlers, HANDLERS, 4)
+            .set_by("ReceiptsConfig::handlers")
+            .unlimited_at_zero()
+            .needs(&RECEIPTS.handler_ms, 200),
+        table(&RECEIPTS.deferred_capacity, DEFERRED, 2)
+            .set_by("ReceiptsConfig::deferred_capacity")
+            .refuses("deferred-queue-full")
+            .needs(&RECEIPTS.ordinary_per_mille, 900),
+        Limit::new(&RECEIPTS.deferred_ceiling_ms)
+            .set_by("ReceiptsConfig::deferred_ceiling_ms")
+            .refuses("held-too-long"),
+        Limit::new(&RECEIPTS.introductions_per_s)
+            .set_by("ReceiptsConfig::introductions_per_s")
+            .refuses(RATE_EXHAUSTED)
+            .sized(Usage::Refill(Tokens::Introductions)),
+        table(&RECEIPTS.introduction_burst, INTRODUCTIONS, 3)
+            .set_by("ReceiptsConfig::introduction_burst")
+            .refuses(RATE_EXHAUSTED)
+            .needs(&RECEIPTS.openings_per_mille, 900),
+        table(&RECEIPTS.seen_capacity, SEEN_TABLE, 1)
+            .set_by("ReceiptsConfig::seen_capacity")
+            .sized(Usage::Evicts),
+        Limit::without_key("max_backlog", Usage::Argument("device-backlog.peak"))
+            .set_by("Receipts::receive_within"),
+    ]
+}
 
 /// The state of one device that its gauges are derived from. A crash clears it.
 #[derive(Default)]

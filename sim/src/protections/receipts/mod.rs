@@ -25,6 +25,7 @@ use crate::plan::cycles::{Cycle, Load};
 use crate::plan::{Key, Scenario};
 use crate::program::prelude::*;
 use crate::program::{WITHHELD, settle_time};
+use crate::protection::Limit;
 use crate::world::World;
 use crate::world::liveness::{FailedRetry, Reason};
 use groundhog_engine::receipts::Dropped;
@@ -157,6 +158,10 @@ impl Program for Receipts {
             return Vec::new();
         }
         vec![(keys::RECEIPTS.hanging_per_mille.path, "set receipts.handlers=0")]
+    }
+
+    fn limits(&self) -> Vec<Limit> {
+        metrics::limits()
     }
 
     fn cycles(&self, load: &Load<'_>) -> Vec<Cycle> {

@@ -1,16 +1,38 @@
-//! Measures the peak number of ids in each node's registry from the engine's reports, derives its memory, and
-//! lists the configured limits beside their production defaults for the report.
+//! Declares the registry's limits.
+//!
+//! The instrument measures the peak number of ids in each node's registry from the engine's reports, derives
+//! its memory, and lists the configured limits beside their production defaults for the report.
 
-use super::Config;
 use super::keys::REGISTRY;
+use super::{Config, RefusalKind};
 use crate::figures::{ByName, Figure, Shape};
 use crate::ledger::event::Event;
 use crate::metrics::{FOOTPRINT, Gauge, Instrument, Metrics, row_of_maxima};
+use crate::protection::{Content, Limit, Usage, Zero};
 use groundhog_engine::registry::events::RegistryEvent;
 use groundhog_engine::registry::{DEFAULT_MAX_ENTRIES, DEFAULT_MAX_LIFETIME_S, max_memory_bytes};
 
-const HELD_IDS_ID: &str = "held-ids";
-const HELD_IDS: Gauge = Gauge::new(HELD_IDS_ID, "ids held", "ids");
+const HELD_IDS: Gauge = Gauge::new("held-ids", "ids held", "ids");
+
+pub(super) fn limits() -> Vec<Limit> {
+    vec![
+        Limit::new(&REGISTRY.max_entries)
+            .set_by("RegistryConfig::max_entries")
+            .measured_by(HELD_IDS)
+            .refuses(RefusalKind::Full.id())
+            .with_zero(Zero::Means(DEFAULT_MAX_ENTRIES as u64))
+            .holds(Content::Ids)
+            .filled_by_messages(),
+        Limit::new(&REGISTRY.max_lifetime_s)
+            .set_by("RegistryConfig::max_lifetime_s")
+            .refuses(RefusalKind::TooFar.id())
+            .with_zero(Zero::Means(DEFAULT_MAX_LIFETIME_S.into())),
+        Limit::new(&REGISTRY.valid_for_s).set_by("Message::expires_at_s").refuses(RefusalKind::Expired.id()),
+        Limit::new(&REGISTRY.certificate_messages)
+            .refuses(RefusalKind::OldCertificate.id())
+            .sized(Usage::Unsized),
+    ]
+}
 
 pub(super) struct RegistryInstrument {
     pub config: Config,
@@ -44,7 +66,7 @@ impl Instrument for RegistryInstrument {
     }
 
     fn finish(&mut self, figures: &mut ByName<Figure>) {
-        let Some(Shape::Limit { used, .. }) = figures.get(HELD_IDS_ID).map(|figure| &figure.shape) else {
+        let Some(Shape::Limit { used, .. }) = figures.get(HELD_IDS.id()).map(|figure| &figure.shape) else {
             return;
         };
         let memory_bytes = max_memory_bytes(used.most, self.signers.min(used.limit));

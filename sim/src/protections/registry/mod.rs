@@ -24,6 +24,7 @@ use crate::plan::cycles::{Cycle, Load};
 use crate::plan::traffic::ExtraAccounts;
 use crate::program::prelude::*;
 use crate::program::settle_time;
+use crate::protection::Limit;
 use crate::protections::edge_calls::EDGE_CALLER;
 use crate::protections::refusal_kinds::refusal_kinds;
 use crate::world::World;
@@ -178,6 +179,10 @@ impl Program for Registry {
             unused.push((keys::REGISTRY.panics_per_mille.path, "set registry.rejected_per_mille=100"));
         }
         unused
+    }
+
+    fn limits(&self) -> Vec<Limit> {
+        metrics::limits()
     }
 
     fn cycles(&self, load: &Load<'_>) -> Vec<Cycle> {

@@ -12,6 +12,7 @@ pub mod coverage;
 mod cycles;
 pub mod event;
 pub mod invariants;
+mod limits;
 pub mod metrics;
 pub mod model;
 pub mod monitor;

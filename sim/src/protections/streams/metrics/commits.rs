@@ -4,7 +4,12 @@
 //! its crashes, and at the end of the run.
 
 use super::*;
+use crate::metrics::Gauge;
 use std::collections::BTreeMap;
+
+pub const LARGEST_STORE: Gauge = Gauge::new("largest-store", "largest store", "bytes");
+pub const FULLEST_STORE: Gauge = Gauge::new("fullest-store", "fullest store", "records");
+const BUSIEST_STORE: Gauge = Gauge::new("busiest-store", "busiest store", "batches");
 
 /// A node writes at most one batch while one more gathers.
 const MAX_BATCHES: u64 = 2;
@@ -97,19 +102,16 @@ impl Monitor for Commits {
         let durable =
             [("records", take(&mut self.durable_records)), ("batches", take(&mut self.durable_batches))];
         let durable = Shape::Rates(durable.into_iter().collect());
-        let limit_figure = |title, unit, used, limit| {
-            let used = LimitUse { limit, ..used };
-            Figure::new(title, unit, Shape::Limit { used, over_time: Vec::new() })
-        };
+        let peak = |gauge: Gauge, used, limit| gauge.figure(LimitUse { limit, ..used }, Vec::new());
         let config = &now.plan.config;
         let budget = config.store_budget_bytes;
         // A store holds the sender table and the receiver table, and each can have `stream_capacity` records.
         let max_records = 2 * u64::from(config.stream_capacity);
         let batches_by_size = Shape::Sizes(take(&mut self.batches_by_size));
         vec![
-            ("largest-store", limit_figure("largest store", "bytes", self.store_bytes, budget)),
-            ("fullest-store", limit_figure("fullest store", "records", self.store_records, max_records)),
-            ("busiest-store", limit_figure("busiest store", "batches", self.unfinished_batches, MAX_BATCHES)),
+            peak(LARGEST_STORE, self.store_bytes, budget),
+            peak(FULLEST_STORE, self.store_records, max_records),
+            peak(BUSIEST_STORE, self.unfinished_batches, MAX_BATCHES),
             ("batches", Figure::new("Batches, by their size in records", "records", batches_by_size)),
             ("durable", Figure::new("Records and batches made durable", "records", durable)),
         ]

@@ -27,10 +27,10 @@ use groundhog_engine::streams::quota::QuotaCharge;
 use groundhog_engine::streams::window::VerdictKind;
 use std::any::Any;
 
-const SENDER_TABLE: Gauge = Gauge::new("sender-table", "sender table", "streams");
-const CONNECTION_SLOTS: Gauge = Gauge::new("connection-slots", "connection slots", "slots");
-const QUOTA_BURST: Gauge = Gauge::new("quota-messages", "quota burst", "messages");
-const QUOTA_BYTES: Gauge = Gauge::new("quota-bytes", "quota byte burst", "bytes");
+pub const SENDER_TABLE: Gauge = Gauge::new("sender-table", "sender table", "streams");
+pub const CONNECTION_SLOTS: Gauge = Gauge::new("connection-slots", "connection slots", "slots");
+pub const QUOTA_BURST: Gauge = Gauge::new("quota-messages", "quota burst", "messages");
+pub const QUOTA_BYTES: Gauge = Gauge::new("quota-bytes", "quota byte burst", "bytes");
 
 /// The most bytes of memory that one stream uses, as the engine's memory test enforces.
 const MEMORY_PER_STREAM: u64 = 2_048;

@@ -4,11 +4,14 @@
 //! channel until it is delivered or lost. Transport duplicates and adversaries' frames, which carry no
 //! message, use no lane's window and are not counted.
 
-use crate::figures::{Figure, LimitUse, Shape};
+use crate::figures::{Figure, LimitUse};
+use crate::metrics::Gauge;
 use crate::protections::streams::coverage::CoveragePoint;
 use crate::protections::streams::invariants::prelude::*;
 use crate::units::{FrameNumber, Lane as LaneNumber};
 use groundhog_engine::streams::lanes::credit_frames;
+
+pub(crate) const BUSIEST_LANE: Gauge = Gauge::new("busiest-lane", "busiest lane", "frames");
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Lane {
@@ -66,8 +69,7 @@ impl Monitor for Lanes {
         let window = now.plan.tuning.lane_window.get();
         let limit = if has_chunks { u64::from(credit_frames(window)) } else { window };
         let used = LimitUse { most: self.peak_in_flight.into(), limit };
-        let shape = Shape::Limit { used, over_time: Vec::new() };
-        vec![("busiest-lane", Figure::new("busiest lane", "frames", shape))]
+        vec![BUSIEST_LANE.figure(used, Vec::new())]
     }
 }
 
@@ -114,7 +116,7 @@ mod tests {
         let mut ledger = TestLedger::new(&plan(2, 8, vec![]), vec![], LedgerOptions::default());
         events.iter().for_each(|event| ledger.record(SimTime(1), event, &EMPTY_STORE));
         let outcome = ledger.finish(SimTime(2), &EMPTY_STORE);
-        let Shape::Limit { used, .. } = &outcome.figures["busiest-lane"].shape else {
+        let crate::figures::Shape::Limit { used, .. } = &outcome.figures["busiest-lane"].shape else {
             panic!("unexpected shape")
         };
         let overtaken = outcome.coverage.get("frame/reordered-within-class").copied().unwrap_or(0);

@@ -3,7 +3,7 @@
 mod answers;
 pub(crate) mod buffer_gauges;
 mod causes;
-mod commits;
+pub(super) mod commits;
 mod custody_causes;
 mod floods;
 pub(super) mod instrument;
@@ -13,7 +13,7 @@ mod limits;
 mod mail;
 mod missed_stalls;
 pub(super) mod refusal;
-mod usage;
+pub(super) mod usage;
 
 use super::invariants::prelude::*;
 use crate::figures::{Figure, LimitUse, Shape};

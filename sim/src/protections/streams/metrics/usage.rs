@@ -11,15 +11,15 @@ use groundhog_engine::streams::TableUse;
 /// The numbers of a [`TableUse`], in the order of [`LIMITS`].
 type UsePerLimit = [u32; 6];
 
-/// The id, title and unit of the metric for each limit.
-const LIMITS: [(&str, &str, &str); 6] = [
-    ("busiest-connection", "busiest connection", "streams"),
-    ("shared-pool", "shared pool", "streams"),
-    ("relay-inbox", "relay inbox", "streams"),
-    ("own-signalling", "own signalling", "streams"),
-    ("fullest-table", "fullest table", "streams"),
-    ("mail-in-custody", "mail in custody", "mails"),
-];
+pub const BUSIEST_CONNECTION: Gauge = Gauge::new("busiest-connection", "busiest connection", "streams");
+pub const SHARED_POOL: Gauge = Gauge::new("shared-pool", "shared pool", "streams");
+pub const RELAY_INBOX: Gauge = Gauge::new("relay-inbox", "relay inbox", "streams");
+pub const OWN_SIGNALLING: Gauge = Gauge::new("own-signalling", "own signalling", "streams");
+pub const FULLEST_TABLE: Gauge = Gauge::new("fullest-table", "fullest table", "streams");
+pub const MAIL_IN_CUSTODY: Gauge = Gauge::new("mail-in-custody", "mail in custody", "mails");
+
+const LIMITS: [Gauge; 6] =
+    [BUSIEST_CONNECTION, SHARED_POOL, RELAY_INBOX, OWN_SIGNALLING, FULLEST_TABLE, MAIL_IN_CUSTODY];
 
 const fn use_per_limit(used: TableUse) -> UsePerLimit {
     let TableUse { streams, fullest_slot, pool, inbox, own, custody } = used;
@@ -28,14 +28,14 @@ const fn use_per_limit(used: TableUse) -> UsePerLimit {
 
 /// Keeps one node's report for the trace.
 pub(super) fn record_readings(node: NodeId, used: TableUse, metrics: &mut Metrics) {
-    for ((id, title, unit), value) in LIMITS.into_iter().zip(use_per_limit(used)) {
-        metrics.record_reading(Gauge::new(id, title, unit), Some(node), value.into());
+    for (gauge, value) in LIMITS.into_iter().zip(use_per_limit(used)) {
+        metrics.record_reading(gauge, Some(node), value.into());
     }
 }
 
 /// Tracks the table use of all nodes.
 #[derive(Default)]
-pub struct Usage {
+pub(super) struct Usage {
     slices: Slices,
     latest: SortedMap<NodeId, UsePerLimit>,
     /// The peak use in each time slice.
@@ -92,11 +92,11 @@ impl Monitor for Usage {
         let limits: [u64; 6] =
             [busiest_connection.into(), pool.into(), inbox.into(), self_share.into(), table, custody];
         let mut figures = Vec::with_capacity(LIMITS.len());
-        for (index, (id, title, unit)) in LIMITS.into_iter().enumerate() {
+        for (index, gauge) in LIMITS.into_iter().enumerate() {
             let over_time: Vec<u64> = self.over_time.iter().map(|used| used[index].into()).collect();
             let peak = over_time.iter().copied().max().unwrap_or(0);
             let used = LimitUse { most: peak, limit: limits[index] };
-            figures.push((id, Figure::new(title, unit, Shape::Limit { used, over_time })));
+            figures.push(gauge.figure(used, over_time));
         }
         figures
     }

@@ -14,7 +14,7 @@ use crate::plan::script::EntryKind;
 use crate::plan::{
     Draft, Entry, Fault, FaultDescription, LinkPlan, Plan as GeneralPlan, PlanError, Scenario,
 };
-use crate::protection::{Protection, Setup, Vocabulary};
+use crate::protection::{Limit, Protection, Setup, Vocabulary};
 use crate::protections::streams::metrics::instrument::StreamsInstrument;
 use crate::protections::streams::model::lifespan::{CLOCK_TOLERANCE_MS, RELAY_INBOX_MAX_MS};
 use crate::protections::streams::model::specified::MAX_LIFETIME_MS;
@@ -22,7 +22,7 @@ use crate::protections::streams::workload::fault::ParsedFault;
 use crate::protections::streams::workload::hostile::HostileBurst;
 use crate::protections::streams::workload::{draft, lost_mail, overtaking, script, settle_time};
 use crate::protections::streams::{
-    Act, Own, Plan as StreamsPlan, Streams, VOCABULARY, config, coverage, cycles,
+    Act, Own, Plan as StreamsPlan, Streams, VOCABULARY, config, coverage, cycles, limits,
 };
 use crate::words::time;
 use crate::world::Node;
@@ -117,6 +117,10 @@ impl Protection for Streams {
     /// Finds keys that are valid separately but not together.
     fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
         lost_mail::conflict(scenario)
+    }
+
+    fn limits(&self) -> Vec<Limit> {
+        limits::all()
     }
 
     fn cycles(&self, load: &Load<'_>) -> Vec<Cycle> {
