@@ -7,7 +7,7 @@
 //! A shared lock on the directory is no sign of an owner: `flock -s` takes one to keep a cleaner away. A writer
 //! that finds one shares it, and holds the directory's [`OwnerName`] instead.
 
-use super::owner_name::{OwnerName, may_have_owner};
+use super::owner_name::OwnerName;
 use crate::host::disk::DiskErrorKind;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind};
@@ -24,7 +24,7 @@ pub(super) struct DirectoryLock {
     directory: Arc<File>,
     /// `None` if a reader has found no lock file.
     lock_file: Option<Arc<File>>,
-    /// Only a writer that shares the lock on the directory has it, unless a third party has taken it.
+    /// Only a writer that shares the lock on the directory has it.
     _owner_name: Option<OwnerName>,
 }
 
@@ -53,10 +53,7 @@ pub(super) fn exclusive(directory: &Path) -> Result<DirectoryLock, DiskErrorKind
         if is_taken(lock.directory.try_lock_shared()) {
             return Err(DiskErrorKind::Locked);
         }
-        lock._owner_name = match OwnerName::take(&lock.directory) {
-            Err(DiskErrorKind::Locked) if !may_have_owner(&lock.directory, lock.lock_file.as_deref()) => None,
-            taken => taken?,
-        };
+        lock._owner_name = OwnerName::take(&lock.directory)?;
     }
     Ok(lock)
 }
@@ -68,9 +65,7 @@ pub(super) fn shared(directory: &Path) -> Result<DirectoryLock, DiskErrorKind> {
         opened => Some(opened?),
     };
     let lock = lock_file(file, directory, File::try_lock_shared)?;
-    if is_taken(lock.directory.try_lock_shared())
-        || (OwnerName::is_held(&lock.directory) && may_have_owner(&lock.directory, lock.lock_file.as_deref()))
-    {
+    if is_taken(lock.directory.try_lock_shared()) || OwnerName::is_held(&lock.directory) {
         return Err(DiskErrorKind::Locked);
     }
     Ok(lock)
@@ -161,23 +156,38 @@ mod tests {
 
     #[test]
     #[cfg(target_os = "linux")]
-    fn the_owners_name_alone_locks_nothing() {
+    fn the_locks_of_other_programs_admit_no_second_owner() {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let directory = directory.path();
+        let keeper = File::open(directory).expect("opened");
+        let mut flock = std::process::Command::new("flock");
+        flock.args(["-s", "0"]).stdin(keeper.try_clone().expect("duplicated"));
+        assert!(flock.status().expect("flock is installed").success());
+        let _owner = exclusive(directory).expect("a reader is no owner");
+        fs::remove_file(directory.join(LOCK_FILE)).expect("removed");
+        let files = [(); 200].map(|()| tempfile::tempfile().expect("a temporary file"));
+        std::thread::scope(|scope| {
+            let attempts = scope.spawn(|| (0..2_000).filter(|_| exclusive(directory).is_ok()).count());
+            while !attempts.is_finished() {
+                files.iter().for_each(|file| file.lock().expect("locked"));
+                files.iter().for_each(|file| file.unlock().expect("unlocked"));
+            }
+            assert_eq!(attempts.join().expect("no panic"), 0);
+        });
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_bound_name_keeps_out_readers_and_a_writer_that_shares_the_lock() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let directory = directory.path();
         let keeper = File::open(directory).expect("opened");
         let _name = OwnerName::take(&keeper).expect("nobody holds it");
-        // The shared lock must belong to another process, because this one owns the stores of other tests.
-        let mut flock = std::process::Command::new("flock");
-        flock.args(["-s", "0"]).stdin(keeper.try_clone().expect("duplicated"));
-        assert!(flock.status().expect("flock is installed").success());
-        let sees_all_locks =
-            fs::read_link("/proc/self/ns/pid").expect("a link") == Path::new("pid:[4026531836]");
-        assert_eq!(shared(directory).is_ok(), sees_all_locks);
-        let owner = exclusive(directory);
-        assert_eq!(owner.is_ok(), sees_all_locks);
-        fs::remove_file(directory.join(LOCK_FILE)).expect("removed");
-        assert_eq!(shared(directory).err(), Some(DiskErrorKind::Locked));
+        keeper.lock_shared().expect("nobody holds it");
         assert_eq!(exclusive(directory).err(), Some(DiskErrorKind::Locked));
+        keeper.unlock().expect("unlocked");
+        exclusive(directory).expect("a writer with the directory's lock needs no name");
+        assert_eq!(shared(directory).err(), Some(DiskErrorKind::Locked));
     }
 
     #[test]

@@ -3,18 +3,13 @@
 //! The mark is a name in Linux's abstract socket namespace, which the kernel frees when its holder ends. Nothing is
 //! read from the socket. Other systems, and sandboxes that forbid such sockets, have only the lock file.
 //!
-//! Anyone can bind such a name, so it counts only if a process also holds an owner's locks. One of those is on the
-//! directory, and needs read access.
+//! Anyone can bind such a name, and it must count anyway. `/proc/locks` cannot show that its holder is no owner,
+//! because the kernel skips entries if the list changes between two reads.
 
 use crate::host::disk::DiskErrorKind;
-use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader, ErrorKind};
-use std::os::fd::AsRawFd;
-use std::os::unix::fs::MetadataExt;
+use std::fs::File;
+use std::io::{self, ErrorKind};
 use std::os::unix::net::{SocketAddr, UnixDatagram};
-
-/// The inode of the one PID namespace in which `/proc/locks` lists the locks of all processes.
-const INITIAL_PID_NAMESPACE: u64 = 0xEFFF_FFFC;
 
 #[derive(Debug)]
 pub(super) struct OwnerName {
@@ -22,7 +17,7 @@ pub(super) struct OwnerName {
 }
 
 impl OwnerName {
-    /// Returns `None` if the system has no such names, and `Locked` if anyone holds this one.
+    /// Returns `None` if the system has no such names.
     pub(super) fn take(directory: &File) -> Result<Option<Self>, DiskErrorKind> {
         let socket = match address_of(directory).and_then(|address| UnixDatagram::bind_addr(&address)) {
             Ok(socket) => socket,
@@ -41,56 +36,10 @@ impl OwnerName {
     }
 }
 
-/// Whether the holder of the name can be an owner: a process that has locked the directory, and also holds an exclusive
-/// lock on another file, which may be its deleted lock file. This is assumed if some locks cannot be seen.
-///
-/// The caller has locked `directory` and `lock_file`, and those two locks do not count.
-pub(super) fn may_have_owner(directory: &File, lock_file: Option<&File>) -> bool {
-    has_owners_locks(directory, lock_file).unwrap_or(true)
-}
-
-fn has_owners_locks(directory: &File, lock_file: Option<&File>) -> Option<bool> {
-    if fs::metadata("/proc/self/ns/pid").ok()?.ino() != INITIAL_PID_NAMESPACE {
-        return None;
-    }
-    // Some file systems list another device than `stat` reports, so take the files' names from the kernel too.
-    let own_lock = |file: &File| ListedLock::read(&format!("/proc/self/fdinfo/{}", file.as_raw_fd()))?.pop();
-    let own = own_lock(directory)?;
-    let own_on_lock_file = lock_file.and_then(own_lock);
-    let mut locks = ListedLock::read("/proc/locks")?;
-    locks.retain(|lock| Some(lock) != own_on_lock_file.as_ref());
-    // An owner in this process has an equal entry, which must stay.
-    locks.swap_remove(locks.iter().position(|lock| *lock == own)?);
-    let mut sharers = locks.iter().filter(|lock| lock.file == own.file);
-    Some(sharers.any(|sharer| locks.iter().any(|lock| lock.is_exclusive && lock.process == sharer.process)))
-}
-
-/// An `flock`, as `/proc` lists it.
-#[derive(PartialEq)]
-struct ListedLock {
-    is_exclusive: bool,
-    process: String,
-    /// The device and the inode.
-    file: String,
-}
-
-impl ListedLock {
-    fn read(path: &str) -> Option<Vec<Self>> {
-        let parse = |line: &String| match line.split_whitespace().collect::<Vec<_>>()[..] {
-            [.., "FLOCK", _, mode, process, file, _start, _end] => {
-                Some(Self { is_exclusive: mode == "WRITE", process: process.into(), file: file.into() })
-            }
-            _ => None,
-        };
-        // The list can change between two reads, and `read_to_string` starts with very short ones.
-        let lines = BufReader::new(File::open(path).ok()?).lines().collect::<io::Result<Vec<_>>>().ok()?;
-        Some(lines.iter().filter_map(parse).collect())
-    }
-}
-
 #[cfg(target_os = "linux")]
 fn address_of(directory: &File) -> io::Result<SocketAddr> {
     use std::os::linux::net::SocketAddrExt;
+    use std::os::unix::fs::MetadataExt;
 
     let metadata = directory.metadata()?;
     SocketAddr::from_abstract_name(format!("groundhog-store-{}-{}", metadata.dev(), metadata.ino()))
