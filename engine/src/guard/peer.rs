@@ -11,10 +11,6 @@
 //! until all that were accepted earlier are stale, measured on this node's monotonic clock. A peer whose
 //! record has an unknown version stays blocked.
 //!
-//! A message over a connection that is not asked keeps a durable regime, although the peer may have gone back to an
-//! in-memory counter. Its sequence then belongs to that counter, and would refuse the peer's next durable one. So
-//! once the message is stale, it no longer counts against a connection that declares a durable counter.
-//!
 //! A peer is idle, and is removed, `max_peer_age_ms` after its last accepted message or the end of its
 //! quarantine. If it has declared a durable counter, it becomes dormant instead: only its regime is kept, and
 //! it no longer counts against the limit on peers.
@@ -46,27 +42,10 @@ pub(super) struct Peer {
     pub(super) is_dormant: bool,
     /// When a message was last accepted. Initially, when the peer was first seen or restored.
     pub(super) accepted_at: MonotonicNs,
-    pub(super) unasked: Option<Unasked>,
-}
-
-/// A `Durable` peer had a message accepted over a connection that was not asked, and its declared counter has not
-/// raised the highest sequence since.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Unasked {
-    /// When the last such message was accepted, or else when the peer was restored.
-    at: MonotonicNs,
-    /// The highest sequence that was accepted after that.
-    highest_since: Sequence,
-}
-
-impl Unasked {
-    const fn new(at: MonotonicNs) -> Self {
-        Self { at, highest_since: Sequence(0) }
-    }
 }
 
 /// A failed batch reports a digest of all peers, so this hash enters the fingerprints of simulated runs.
-/// `is_dormant` and `unasked` are hashed only when set, so that they do not affect runs without such peers.
+/// `is_dormant` is hashed only when set, so that it does not affect runs without dormant peers.
 impl Hash for Peer {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         let Self {
@@ -78,14 +57,10 @@ impl Hash for Peer {
             is_unsupported,
             is_dormant,
             accepted_at,
-            unasked,
         } = self;
         (storage_key, aliases, window, regime, quarantined_since, is_unsupported, accepted_at).hash(hasher);
         if *is_dormant {
             is_dormant.hash(hasher);
-        }
-        if let Some(unasked) = unasked {
-            unasked.hash(hasher);
         }
     }
 }
@@ -97,15 +72,13 @@ pub(super) struct MergedRecords {
     pub(super) aliases: Vec<RecordName>,
     /// The merged values: the highest sequence, the regime, and whether a record was unusable.
     pub(super) remembered: Remembered,
-    /// Whether a record has [the mark](super::record::mark_unasked) of an [`Unasked`] message.
-    pub(super) is_unasked: bool,
 }
 
 /// What to do with a message that passes the peer's checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Admission {
     /// Accept it, as a new highest sequence or as a late one.
-    Accept { place: Place, writes_record: bool },
+    Accept(Place),
     /// The peer has switched to a durable counter and must be quarantined.
     Migrate,
 }
@@ -125,7 +98,6 @@ pub(super) struct PeerUndo {
     regime: Regime,
     is_dormant: bool,
     accepted_at: MonotonicNs,
-    unasked: Option<Unasked>,
 }
 
 impl Peer {
@@ -137,7 +109,7 @@ impl Peer {
     /// Restores a peer from its records. `must_wait` means that they call for a quarantine. Deadlines are not
     /// stored, so it starts afresh at each boot.
     pub(super) fn restored(records: MergedRecords, now: MonotonicNs, config: &GuardConfig) -> Self {
-        let MergedRecords { storage_key, aliases, remembered, is_unasked } = records;
+        let MergedRecords { storage_key, aliases, remembered } = records;
         let bugs = config.bugs;
         Self {
             storage_key,
@@ -148,7 +120,6 @@ impl Peer {
             is_unsupported: remembered.is_unsupported(bugs),
             is_dormant: false,
             accepted_at: now,
-            unasked: (is_unasked && remembered.regime(bugs) == Regime::Durable).then_some(Unasked::new(now)),
         }
     }
 
@@ -182,18 +153,7 @@ impl Peer {
 
     fn with_empty_window(&self) -> Self {
         let storage_key = Arc::clone(&self.storage_key);
-        Self { storage_key, aliases: Vec::new(), window: Window::default(), unasked: None, ..*self }
-    }
-
-    /// Returns this peer without the sequences up to its last [`Unasked`] message, if they are in the way of a
-    /// declared durable counter. They are dropped only once their messages are stale, so no replay is accepted.
-    pub(super) fn without_unasked(&self, arriving: &Arriving, config: &GuardConfig) -> Option<Self> {
-        let Unasked { at, highest_since } = self.unasked?;
-        let Message { sequence, shown, .. } = arriving.message;
-        let is_in_the_way = highest_since < sequence && sequence <= self.window.highest();
-        let are_stale = quarantine_left_ms(Some(at), arriving.now, config).is_none();
-        (shown == Some(Shown::Durable) && is_in_the_way && are_stale)
-            .then(|| Self { window: Window::restored(highest_since), ..self.with_empty_window() })
+        Self { storage_key, aliases: Vec::new(), window: Window::default(), ..*self }
     }
 
     /// The remaining quarantine in milliseconds, or `None` if the peer is not quarantined.
@@ -252,11 +212,7 @@ impl Peer {
             (Regime::Durable | Regime::Migrates, Some(Shown::Unproven)) if !skips_regime_check => {
                 Err(Refusal::Unproven)
             }
-            (regime, shown) => {
-                let place = self.window.judge(arriving.message.sequence)?;
-                let adds_mark = regime != Regime::Unproven && shown.is_none() && self.unasked.is_none();
-                Ok(Admission::Accept { place, writes_record: place == Place::Advance || adds_mark })
-            }
+            _ => Ok(Admission::Accept(self.window.judge(arriving.message.sequence)?)),
         }
     }
 
@@ -265,23 +221,16 @@ impl Peer {
     pub(super) fn accept(&mut self, arriving: &Arriving, bugs: Bugs) -> PeerUndo {
         let Message { sequence, shown, .. } = arriving.message;
         // Save the previous values for the undo.
-        let Self { regime, accepted_at, unasked, .. } = *self;
+        let Self { regime, accepted_at, .. } = *self;
         // `judge` has already refused a declared downgrade. Anyone can bring a copy over a connection that is not
         // asked, so the peer's earlier declaration then stands. Its migration still ends, or each restart would
         // quarantine it again.
         let is_durable = shown.map_or(regime != Regime::Unproven, |shown| shown == Shown::Durable);
         self.regime = if is_durable { Regime::Durable } else { Regime::Unproven };
-        self.unasked = match shown {
-            None if is_durable => Some(Unasked::new(arriving.now)),
-            _ if sequence > self.window.highest() => None,
-            _ => unasked
-                .map(|earlier| Unasked { highest_since: earlier.highest_since.max(sequence), ..earlier }),
-        };
         self.accepted_at = arriving.now;
         let is_dormant = std::mem::take(&mut self.is_dormant);
         let storage_key = Arc::clone(&self.storage_key);
-        let window = self.window.accept(sequence, bugs);
-        PeerUndo { storage_key, window, regime, is_dormant, accepted_at, unasked }
+        PeerUndo { storage_key, window: self.window.accept(sequence, bugs), regime, is_dormant, accepted_at }
     }
 
     /// Reverts the most recent acceptance.
@@ -289,7 +238,6 @@ impl Peer {
         self.storage_key = undo.storage_key;
         self.window.undo(undo.window);
         self.is_dormant = undo.is_dormant;
-        self.unasked = undo.unasked;
         (self.regime, self.accepted_at) = (undo.regime, undo.accepted_at);
     }
 }

@@ -152,11 +152,10 @@ impl Peers {
         }
         self.remove_idle_if_due(arriving.now, staging);
         let admission = self.admit(arriving, staging);
-        let writes_record =
-            matches!(admission, Ok(Admission::Migrate | Admission::Accept { writes_record: true, .. }));
+        let writes_record = matches!(admission, Ok(Admission::Migrate | Admission::Accept(Place::Advance)));
         let staged_batch = writes_record.then(|| staging.batch());
         let result = admission.and_then(|admission| match admission {
-            Admission::Accept { place, .. } => Ok(place),
+            Admission::Accept(place) => Ok(place),
             // The message that starts a migration is the first that the quarantine refuses.
             Admission::Migrate => Err(Refusal::Quarantined { left_ms: self.config.limits.wait_ms() }),
         });
@@ -186,17 +185,14 @@ impl Peers {
             return Err(Refusal::Quarantined { left_ms });
         }
         let known_peer = self.peers.get(&name);
+        let is_new = known_peer.is_none();
         let is_full = self.peers.active_count() >= config.limits.max_peers;
         let full = Refusal::Full { peers: config.limits.max_peers };
-        if known_peer.is_none() && is_full {
+        if is_new && is_full {
             return Err(full);
         }
-        // The replacement enters the table only if the message is accepted.
-        let replacement = match known_peer {
-            Some(peer) => peer.without_unasked(arriving, &config),
-            None => Some(Peer::unknown(Arc::clone(&arriving.storage_key), now, &config)),
-        };
-        let peer = replacement.as_ref().or(known_peer).expect("a new peer has a replacement");
+        let new_peer = Peer::unknown(Arc::clone(&arriving.storage_key), now, &config);
+        let peer = known_peer.unwrap_or(&new_peer);
         let admission = peer.judge(arriving, &config)?;
         match admission {
             // The peer declares a durable counter for the first time: discard its window and quarantine it.
@@ -208,32 +204,33 @@ impl Peers {
                 self.host.report(&GuardEvent::Migrates { transition, peer: from, highest });
             }
             // A dormant peer needs a free entry to become active again.
-            Admission::Accept { .. } if peer.is_dormant && is_full => return Err(full),
-            Admission::Accept { writes_record, .. } => {
-                if replacement.is_some() {
-                    self.replace(name, replacement, staging);
+            Admission::Accept(_) if peer.is_dormant && is_full => return Err(full),
+            Admission::Accept(place) => {
+                if is_new {
+                    self.replace(name, Some(new_peer), staging);
                 }
-                self.record_acceptance(name, arriving, writes_record, staging);
+                self.record_acceptance(name, arriving, place, staging);
             }
         }
         Ok(admission)
     }
 
-    /// Adds an accepted message to the window of the peer `name`, which must be in the table. A write of the
-    /// peer's canonical record deletes its aliases in the same batch.
+    /// Adds an accepted message to the window of the peer `name`, which must be in the table. A new highest
+    /// sequence also writes the peer's canonical record, and deletes its aliases in the same batch.
     fn record_acceptance(
         &mut self,
         name: RecordName,
         arriving: &Arriving,
-        writes_record: bool,
+        place: Place,
         staging: &mut Staging<'_, Self>,
     ) {
         const EXISTS: &str = "the peer is in the table";
         let bugs = self.config.bugs;
         let peer_undo = self.peers.update(name, |peer| peer.accept(arriving, bugs));
         let undo = Undo::Accepted { name, peer: peer_undo.expect(EXISTS) };
-        // The change in memory must still be undone if a pending batch fails.
-        if !writes_record {
+        // A late message does not raise the highest sequence, so the record needs no write. The change in
+        // memory must still be undone if a pending batch fails.
+        if place == Place::Late {
             staging.stage_unwritten(undo);
             return;
         }
@@ -412,7 +409,6 @@ impl State for Peers {
         let peer = self.peers.get(&name).filter(|peer| !peer.storage_key.is_empty())?;
         tracing::debug!("stores #{} as a peer's highest sequence", peer.window.highest());
         let value = record::encode(self.config.semantics, peer.regime, peer.window.highest());
-        let value = if peer.unasked.is_some() { record::mark_unasked(value) } else { value };
         Some(Record { storage_key: Arc::clone(&peer.storage_key), value })
     }
 

@@ -29,10 +29,6 @@ const LEGACY_VERSION: u32 = 0;
 
 const PEER_PREFIX: &str = "groundhog:guard:peer:";
 
-/// This bit is set in every byte of a varint but its last.
-const VARINT_CONTINUES: u8 = 0x80;
-const U64_VARINT_MAX_BYTES: usize = 10;
-
 /// The canonical storage key of a peer.
 pub fn peer_key(did: &Did) -> Arc<str> {
     spelled_key(std::str::from_utf8(&did.to_hex()).expect("hex digits are UTF-8"))
@@ -65,25 +61,8 @@ pub fn encode(semantics: u32, regime: Regime, highest: Sequence) -> Bytes {
     postcard::to_allocvec(&(semantics, regime as u8, highest)).expect("three numbers are encoded").into()
 }
 
-/// Marks a peer's encoded record: its sequence may not be from the durable counter that its regime names.
-///
-/// Earlier releases take a record with another field for damaged, so the mark is a needless last byte in the
-/// sequence's varint, which they ignore. A sequence from 2^63 on has no room for it, and stays unmarked.
-pub(super) fn mark_unasked(value: Bytes) -> Bytes {
-    let (last, earlier) = value.split_last().expect("a record is not empty");
-    let continued_bytes = earlier.iter().rev().take_while(|byte| **byte >= VARINT_CONTINUES).count();
-    if continued_bytes + 1 == U64_VARINT_MAX_BYTES {
-        return value;
-    }
-    [earlier, &[last | VARINT_CONTINUES, 0]].concat().into()
-}
-
-pub(super) const fn is_marked_unasked(value: &[u8]) -> bool {
-    matches!(value, [.., VARINT_CONTINUES..=u8::MAX, 0])
-}
-
 /// Decodes a peer's record, or returns `None` if it is malformed. If the version differs, the rest is not
-/// read.
+/// read. The sequence's varint may end with a needless zero byte, because release 0.1.12 wrote some like that.
 pub fn decode(value: &[u8], semantics: u32, bugs: Bugs) -> Option<Row> {
     let (version, rest) = postcard::take_from_bytes::<u32>(value).ok()?;
     let is_legacy = version == LEGACY_VERSION;
@@ -147,10 +126,7 @@ fn merge_versions(versions: [Option<&Record>; 2]) -> Option<Record> {
             _ => return version.cloned(),
         }
     }
-    let mut value = encode(SEMANTICS, merged.regime(Bugs::NONE), merged.highest(Bugs::NONE));
-    if intact().any(|version| is_marked_unasked(&version.value)) {
-        value = mark_unasked(value);
-    }
+    let value = encode(SEMANTICS, merged.regime(Bugs::NONE), merged.highest(Bugs::NONE));
     Some(Record { storage_key, value })
 }
 
@@ -237,17 +213,6 @@ mod tests {
 
     const fn current(regime: Regime, highest: u64) -> Option<Row> {
         Some(Row::Current { regime, highest: Sequence(highest) })
-    }
-
-    #[test]
-    fn the_mark_of_an_unasked_message_does_not_change_the_row() {
-        for highest in [0, 127, 128, (1 << 63) - 1, 1 << 63, u64::MAX] {
-            let plain = encode(SEMANTICS, Regime::Durable, Sequence(highest));
-            assert!(!is_marked_unasked(&plain));
-            let marked = mark_unasked(plain);
-            assert_eq!(is_marked_unasked(&marked), highest < 1 << 63);
-            assert_eq!(decode(&marked, SEMANTICS, NO_BUGS), current(Regime::Durable, highest));
-        }
     }
 
     #[test]

@@ -117,7 +117,6 @@ pub(super) fn merge_records(
         let earlier =
             if config.bugs.has(Bug::LastRecordWins) { Remembered::default() } else { merged.remembered };
         merged.remembered = earlier.and(decoded);
-        merged.is_unasked |= value.is_some_and(record::is_marked_unasked);
         if name != canonical_name {
             merged.aliases.push(name);
         }

@@ -129,48 +129,49 @@ async fn a_connection_that_is_not_asked_keeps_the_declared_counter() {
 }
 
 #[tokio::test]
-async fn a_peer_that_was_rolled_back_unasked_can_migrate_again() {
-    // The in-memory counter is above the first durable one or below it. The second durable one starts at 1.
-    for unasked_sequence in [HIGH_SEQUENCE, 50] {
-        for restarts_at_once in [false, true] {
-            let mut node = start_asking_for_counter().await;
-            complete_migration(&mut node, ALICE).await;
-            node.receive_declaring_durable(ALICE, 100).await;
-            let unasked = Message { shown: None, ..node.message(ALICE, unasked_sequence) };
-            node.guard.judge(unasked).await.unwrap();
-            if restarts_at_once {
-                node.restart().await;
-            }
-            node.advance_ms(HORIZON_MS);
-            assert_ne!(node.receive_declaring_durable(ALICE, unasked_sequence).await, "accept");
-            let early = if restarts_at_once { "floor" } else { "late" };
-            assert_eq!(node.receive_declaring_durable(ALICE, 2).await, early);
-            node.advance_ms(1);
-            if !restarts_at_once {
-                assert_eq!(node.receive_declaring_durable(ALICE, 2).await, "replay");
-            }
-            node.fail_next_flush();
-            assert_eq!(node.receive_declaring_durable(ALICE, 3).await, "not-durable");
-            assert_eq!(node.receive_declaring_durable(ALICE, 3).await, "accept");
-            assert_eq!(
-                node.receive_declaring_durable(ALICE, 2).await,
-                if restarts_at_once { "late" } else { "floor" }
-            );
+async fn an_unasked_message_and_a_clock_step_do_not_lower_the_floor() {
+    for restarts in [false, true] {
+        let mut node = start_asking_for_counter().await;
+        complete_migration(&mut node, ALICE).await;
+        let stamped = WallMs(node.now_ms + MAX_SKEW_MS - 1_000);
+        let mut captured = Vec::new();
+        for (sequence, shown) in [(2, Some(Shown::Durable)), (3, Some(Shown::Durable)), (4, None)] {
+            let message = Message { stamped, shown, ..node.message(ALICE, sequence) };
+            assert_eq!(verdict(&node.guard.judge(message).await), "accept");
+            captured.push(Message { shown: Some(Shown::Durable), ..message });
+        }
+        if restarts {
             node.restart().await;
-            assert_eq!(node.receive_declaring_durable(ALICE, 4).await, "accept");
+        }
+        node.advance_ms(HORIZON_MS + 1_000);
+        node.machine.set_wall(WallMs(node.now_ms - 3_000));
+        for replay in captured {
+            assert_eq!(verdict(&node.guard.judge(replay).await), if restarts { "floor" } else { "replay" });
         }
     }
 }
 
 #[tokio::test]
-async fn a_floor_from_a_declared_counter_outlasts_a_quarantine() {
+async fn a_sequence_with_a_padded_varint_is_a_floor_like_any_other() {
     let mut node = start_asking_for_counter().await;
-    complete_migration(&mut node, ALICE).await;
-    node.guard.judge(Message { shown: None, ..node.message(ALICE, 2) }).await.unwrap();
-    node.receive_declaring_durable(ALICE, 3).await;
+    // Release 0.1.12 wrote this after an unasked message with sequence 4.
+    node.put_record(&ALICE.to_string(), vec![1, Regime::Durable as u8, 0x84, 0]);
     node.restart().await;
     node.advance_ms(HORIZON_MS + 1);
-    assert_eq!(node.receive_declaring_durable(ALICE, 3).await, "floor");
+    assert_eq!(node.receive_declaring_durable(ALICE, 4).await, "floor");
+    assert_eq!(node.receive_declaring_durable(ALICE, 5).await, "accept");
+}
+
+#[tokio::test]
+async fn a_peer_that_was_rolled_back_unasked_is_served_once_it_has_been_idle() {
+    let mut node = start_asking_for_counter().await;
+    complete_migration(&mut node, ALICE).await;
+    node.guard.judge(Message { shown: None, ..node.message(ALICE, HIGH_SEQUENCE) }).await.unwrap();
+    node.restart().await;
+    node.advance_ms(MAX_PEER_AGE_MS - 1);
+    assert_eq!(node.receive_declaring_durable(ALICE, 2).await, "floor");
+    node.advance_ms(60_000);
+    assert_eq!(node.receive_declaring_durable(ALICE, 2).await, "accept");
 }
 
 #[tokio::test]

@@ -7,8 +7,6 @@ use crate::ledger::view::RecordImage;
 /// LEB128 stores 7 bits per byte, lowest first. This bit is set in every byte of an integer but its last.
 const CONTINUATION_BIT: u8 = 0x80;
 
-const HIGHEST_BIT: u64 = 1 << 63;
-
 const CURRENT_VERSION: u64 = 1;
 const UNPROVEN: u64 = 0;
 const MIGRATING: u64 = 2;
@@ -49,12 +47,7 @@ fn strength(image: &RecordImage, is_lease: bool) -> Strength {
     }
 }
 
-/// Whether a peer's record has the mark of an unasked message: a needless zero byte at the end of its last integer.
-pub(crate) const fn is_unasked(value: &[u8]) -> bool {
-    matches!(value, [.., CONTINUATION_BIT..=u8::MAX, 0])
-}
-
-/// The stronger of the two versions. A peer whose regimes differ is migrating, and keeps the mark of either.
+/// The stronger of the two versions. A peer whose regimes differ is migrating.
 pub(super) fn merge(in_journal: &RecordImage, in_file: &RecordImage, is_lease: bool) -> RecordImage {
     let of_journal = strength(in_journal, is_lease);
     let of_file = strength(in_file, is_lease);
@@ -65,16 +58,6 @@ pub(super) fn merge(in_journal: &RecordImage, in_file: &RecordImage, is_lease: b
         && regime != other
     {
         value[1] = MIGRATING as u8;
-    }
-    let is_marked =
-        |image: &RecordImage| matches!(image, RecordImage::Whole { value, .. } if is_unasked(value));
-    // An integer with its highest bit set has no room for the mark.
-    if let Strength::Peer { highest: ..HIGHEST_BIT, .. } = of_journal.max(of_file)
-        && !is_marked(stronger)
-        && (is_marked(in_journal) || is_marked(in_file))
-    {
-        *value.last_mut().expect("a record is not empty") |= CONTINUATION_BIT;
-        value.push(0);
     }
     RecordImage::Whole { generation: 0, value: value.into() }
 }

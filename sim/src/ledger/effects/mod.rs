@@ -14,7 +14,7 @@ mod record_file;
 pub use clock_span::ClockSpan;
 pub use explanation::Explanation;
 #[cfg(feature = "guard")]
-pub(crate) use guard_values::{decode_integers, is_unasked};
+pub(crate) use guard_values::decode_integers;
 pub(crate) use journal::is_journal;
 pub use journal::{JournalFile, JournalImage};
 pub use loaded_record::LoadedRecord;

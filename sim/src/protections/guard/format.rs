@@ -1,7 +1,7 @@
 //! The stored format of a guard's records, written independently of the engine so that a change there is
 //! noticed.
 
-pub(super) use crate::ledger::effects::{decode_integers as decode, is_unasked};
+pub(super) use crate::ledger::effects::decode_integers as decode;
 
 use bytes::Bytes;
 use groundhog_engine::guard::regime::Regime;

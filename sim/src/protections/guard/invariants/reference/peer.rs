@@ -38,23 +38,6 @@ pub(super) struct PeerStatus {
     pub is_nameless: bool,
     /// Records under other spellings, which the next write removes.
     pub aliases: Vec<RecordName>,
-    pub unasked: Option<Unasked>,
-}
-
-/// The last message of a durable peer over a connection that was not asked. It may be from an in-memory counter, so it
-/// is remembered until the declared counter advances.
-#[derive(Clone, Copy)]
-pub(super) struct Unasked {
-    /// From this time on, it and all earlier messages are stale.
-    pub stale_ns: u64,
-    /// The highest sequence that was accepted after it.
-    pub highest_since: u64,
-}
-
-impl Unasked {
-    pub fn at(now_ns: u64, limits: &GuardLimits) -> Self {
-        Self { stale_ns: now_ns + limits.quarantine_ns(), highest_since: 0 }
-    }
 }
 
 #[derive(Default)]
@@ -97,19 +80,10 @@ impl PeerModel {
             Some(Shown::Durable) if !is_proven => Ruling::Migrate,
             Some(Shown::Unproven) if is_proven => Ruling::Refuse("unproven"),
             _ if sequence > self.highest() => Ruling::Advance,
-            _ if self.lowered_floor(sequence, advertised, now_ns).is_some() => Ruling::Advance,
             _ if sequence <= self.floor() => Ruling::Refuse("floor"),
             _ if self.accepted.binary_search(&sequence).is_ok() => Ruling::Refuse("replay"),
             _ => Ruling::Late,
         }
-    }
-
-    /// The floor that replaces all of the peer's sequences, if only stale ones keep a declared durable counter from
-    /// advancing to `sequence`.
-    pub fn lowered_floor(&self, sequence: u64, advertised: Option<Shown>, now_ns: u64) -> Option<u64> {
-        let Unasked { stale_ns, highest_since } = self.status.unasked?;
-        let is_held_back = highest_since < sequence && sequence <= self.highest();
-        (advertised == Some(Shown::Durable) && now_ns >= stale_ns && is_held_back).then_some(highest_since)
     }
 
     /// Whether the filters mistake a sequence that was never accepted for one that was.

@@ -4,7 +4,7 @@
 //! then decodes the records that the boot read, merges those of each peer, compares the results, and returns
 //! the model's initial tables.
 
-use super::peer::{PeerModel, PeerStatus, Unasked};
+use super::peer::{PeerModel, PeerStatus};
 use super::tables::{Lease, Tables};
 use super::{Mismatch, RecordNames, expect_equal};
 use crate::invariants::{LoadedRecord, RecordImage};
@@ -114,13 +114,6 @@ impl Startup {
         limits: GuardLimits,
         now_ns: u64,
     ) -> Result<Tables, (RecordName, Mismatch)> {
-        let mut unasked_records = SortedSet::new();
-        for record in &loaded {
-            if matches!(&record.image, RecordImage::Whole { value, .. } if !record.is_misfiled && format::is_unasked(value))
-            {
-                unasked_records.insert(record.name);
-            }
-        }
         // A misfiled record is complete, but is stored under the wrong name. It counts as damaged.
         let decode = |record: LoadedRecord| match record.image {
             RecordImage::Whole { value, .. } if !record.is_misfiled => {
@@ -136,8 +129,6 @@ impl Startup {
             let action = format_args!("restored record {}", name.short());
             expect_equal(action, self.reported.remove(&name), Some(expected), describe_restored)
                 .map_err(|mismatch| (name, mismatch))?;
-            let is_unasked = expected.regime == Regime::Durable
-                && peer_records.iter().any(|record| unasked_records.contains(record));
             // The aliases are the peer's records under other spellings than the canonical one.
             peer_records.retain(|record| *record != name);
             let quarantine_ns = if expected.hold == Hold::Quarantine { limits.quarantine_ns() } else { 0 };
@@ -150,7 +141,6 @@ impl Startup {
                 has_record: self.records.get(&name).is_some_and(Option::is_some),
                 is_nameless: self.nameless.contains(&name),
                 aliases: peer_records,
-                unasked: is_unasked.then_some(Unasked::at(now_ns, &limits)),
             };
             peers.insert(name, PeerModel::new(status, expected.floor));
         }

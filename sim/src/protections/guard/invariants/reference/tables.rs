@@ -4,7 +4,7 @@
 //! Each change is attributed to a transition. When a batch becomes durable, the journal entries of its
 //! transitions are dropped. When it fails, all remaining entries are undone in reverse.
 
-use super::peer::{PeerModel, PeerStatus, Ruling, Unasked};
+use super::peer::{PeerModel, PeerStatus, Ruling};
 use crate::protections::guard::limits::GuardLimits;
 use crate::sorted::{SharedSort, SortedMap};
 use groundhog_engine::guard::regime::{Regime, Shown};
@@ -229,15 +229,8 @@ impl Tables {
         status.quarantined_until_ns = now_ns + quarantine_ns;
     }
 
-    /// Records an accepted sequence. Only a new highest one has to be written, and the first that is unasked.
+    /// Records an accepted sequence. Only a new highest one has to be written.
     pub fn accept(&mut self, name: RecordName, sequence: u64, advertised: Option<Shown>, now_ns: u64) {
-        if let Some(peer) = self.peers.get_mut(&name)
-            && let Some(floor) = peer.lowered_floor(sequence, advertised, now_ns)
-        {
-            let lowered = PeerModel::new(peer.status.clone(), floor);
-            let previous = Some(std::mem::replace(peer, lowered));
-            self.journal.push_back((self.transition, Change::Replaced { name, previous }));
-        }
         let peer = self.peers.entry(name).or_insert_with(|| {
             self.journal.push_back((self.transition, Change::Replaced { name, previous: None }));
             PeerModel::default()
@@ -252,17 +245,7 @@ impl Tables {
             (Some(Shown::Durable), _) | (None, Regime::Durable | Regime::Migrates) => Regime::Durable,
             (Some(Shown::Unproven), _) | (None, Regime::Unproven) => Regime::Unproven,
         };
-        let is_highest = sequence == peer.highest();
-        let is_unasked = advertised.is_none() && peer.status.regime == Regime::Durable;
-        let is_first_unasked = is_unasked && peer.status.unasked.is_none();
-        if is_unasked {
-            peer.status.unasked = Some(Unasked::at(now_ns, &self.limits));
-        } else if is_highest {
-            peer.status.unasked = None;
-        } else if let Some(unasked) = &mut peer.status.unasked {
-            unasked.highest_since = unasked.highest_since.max(sequence);
-        }
-        if is_highest || is_first_unasked {
+        if sequence == peer.highest() {
             self.mark_dirty(name);
         }
     }
@@ -290,7 +273,7 @@ impl Tables {
     /// Journals a peer and replaces it by one with the same status and no sequences. Creates a missing peer.
     fn discard_sequences(&mut self, name: RecordName, now_ns: u64) {
         let status = match self.peers.get(&name) {
-            Some(peer) => PeerStatus { unasked: None, ..peer.status.clone() },
+            Some(peer) => peer.status.clone(),
             None => PeerStatus { idle_since_ns: now_ns, ..PeerStatus::default() },
         };
         let previous = self.peers.insert(name, PeerModel::new(status, 0));
