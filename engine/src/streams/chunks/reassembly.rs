@@ -13,8 +13,8 @@
 //! only their tombstones.
 //!
 //! A node's tombstone is *provisional* until the message is admitted, and lets a retry through. The first chunk of a
-//! retry looks like a late duplicate, whose entry never completes. Such entries are *repeats*, and are dropped before
-//! a limit rejects a chunk of another message.
+//! retry looks like a late duplicate, whose entry never completes. Such entries are *repeats*, and are dropped only
+//! if a limit would reject a chunk of another message even after evicting departed peers.
 
 use super::{CHUNK_DATA_MAX_BYTES, CHUNKS_MAX, Chunk, Envelope, MESSAGE_MAX_BYTES, MessageKey};
 use crate::bugs::{Bug, Bugs};
@@ -410,17 +410,15 @@ impl Reassembly {
             return Err(Rejected::PeerFull { limit: limits.peer_cost_bytes });
         }
         let new_messages = usize::from(!peer_state.pending.contains_key(&key));
-        if !self.has_room_for(cost, new_messages) {
-            let with_repeats = self.peers.iter().filter(|(_, state)| state.may_have_repeats);
-            for other in Vec::from_iter(with_repeats.map(|(other, _)| *other)) {
-                self.drop_repeats(other, (other == peer).then_some(key));
-            }
-        }
         while !self.has_room_for(cost, new_messages) {
             let is_connected = self.connections.as_ref().is_some_and(|open| open.is_connected(&peer));
             if !is_connected || self.remove_departed(|_| true).is_none() {
-                return Err(Rejected::Full { limit: limits.cost_bytes });
+                self.drop_all_repeats(peer, key);
+                break;
             }
+        }
+        if !self.has_room_for(cost, new_messages) {
+            return Err(Rejected::Full { limit: limits.cost_bytes });
         }
         let mut peer_state = self.begin_entry(peer, envelope.issued.plus_ms(envelope.lifetime_ms));
         let outcome = self.store_chunk(&mut peer_state, envelope, cost);
@@ -431,6 +429,14 @@ impl Reassembly {
     const fn has_room_for(&self, chunk_cost: usize, new_messages: usize) -> bool {
         let charged_messages = (self.pending_messages + new_messages).saturating_sub(FREE_MESSAGES);
         self.cost_bytes + chunk_cost + charged_messages * MESSAGE_OVERHEAD_BYTES <= self.limits.cost_bytes
+    }
+
+    /// Drops the repeats of all peers, except that of the message `spared` from `peer`.
+    fn drop_all_repeats(&mut self, peer: Did, spared: MessageKey) {
+        let with_repeats = self.peers.iter().filter(|(_, state)| state.may_have_repeats);
+        for other in Vec::from_iter(with_repeats.map(|(other, _)| *other)) {
+            self.drop_repeats(other, (other == peer).then_some(spared));
+        }
     }
 
     /// Drops a peer's repeats, except that of the message `spared`.

@@ -36,8 +36,9 @@ use std::future::poll_fn;
 use std::sync::Mutex;
 use std::task::{Poll, Waker};
 
-/// A lane takes no further chunk while its unreleased reassembled messages have this many bytes. The transport
-/// cannot limit them, because it sees only the last frame of each.
+/// A lane takes no further chunk while its unreleased reassembled messages, apart from the longest, have this many
+/// bytes. The transport cannot limit them, because it sees only the last frame of each. The pause also stops the
+/// frames that the lane only forwards, so one message alone must not cause it.
 const REASSEMBLED_BACKLOG_BYTES: usize = 4 << 20;
 
 impl Node {
@@ -58,7 +59,7 @@ impl Node {
         let backlog = Mutex::new(Backlog {
             submitted: VecDeque::new(),
             closed: false,
-            reassembled_bytes: 0,
+            reassembled_lengths: VecDeque::new(),
             paused: None,
         });
         let lane = Lane { node: self, peer, transport, application, backlog };
@@ -82,9 +83,9 @@ struct Backlog<Tag> {
     submitted: VecDeque<Box<Submitted<Tag>>>,
     /// Whether the first stage has ended, so that nothing more will be submitted.
     closed: bool,
-    /// The length of the reassembled messages that are submitted and not yet released.
-    reassembled_bytes: usize,
-    /// The first stage, while it waits for `reassembled_bytes` to fall.
+    /// The lengths of the reassembled messages that are submitted and not yet released, oldest first.
+    reassembled_lengths: VecDeque<usize>,
+    /// The first stage, while it waits for one of those to be released.
     paused: Option<Waker>,
 }
 
@@ -106,12 +107,6 @@ struct Submitted<Tag> {
     /// `None` if an injected bug skipped admission.
     admission: Option<Admitting>,
     tombstone: Option<Box<Tombstone>>,
-}
-
-impl<Tag> Submitted<Tag> {
-    fn reassembled_bytes(&self) -> usize {
-        if self.tombstone.is_some() { self.message.payload().encoded().len() } else { 0 }
-    }
 }
 
 /// Whether this is a chunk of a lookup that a relay has split. The relay does not know where the lookup ends,
@@ -243,7 +238,9 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
     async fn wait_for_room(&self) {
         poll_fn(|context| {
             let mut backlog = locked(&self.backlog);
-            if backlog.reassembled_bytes < REASSEMBLED_BACKLOG_BYTES {
+            let total: usize = backlog.reassembled_lengths.iter().sum();
+            let longest = backlog.reassembled_lengths.iter().max().unwrap_or(&0);
+            if total - longest < REASSEMBLED_BACKLOG_BYTES {
                 return Poll::Ready(());
             }
             backlog.paused = Some(context.waker().clone());
@@ -324,18 +321,22 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
             if skips_admission { None } else { Some(self.node.streams.admit_here(&message, arrival)) };
         let submitted = Box::new(Submitted { tag, route, message, admission, tombstone });
         let mut backlog = locked(&self.backlog);
-        backlog.reassembled_bytes += submitted.reassembled_bytes();
+        if submitted.tombstone.is_some() {
+            backlog.reassembled_lengths.push_back(submitted.message.payload().encoded().len());
+        }
         backlog.submitted.push_back(submitted);
     }
 
     /// The second stage. It ends when the backlog is closed and empty.
     async fn dispatch_messages(&self) {
         while let Some(mut submitted) = poll_fn(|_| self.poll_backlog()).await {
-            let reassembled_bytes = submitted.reassembled_bytes();
+            let is_reassembled = submitted.tombstone.is_some();
             self.dispatch_if_admitted(&mut submitted).await;
             self.transport.release(submitted.tag);
             let mut backlog = locked(&self.backlog);
-            backlog.reassembled_bytes -= reassembled_bytes;
+            if is_reassembled {
+                backlog.reassembled_lengths.pop_front();
+            }
             if let Some(first_stage) = backlog.paused.take() {
                 first_stage.wake();
             }

@@ -79,10 +79,14 @@ impl Script {
 
     /// Runs a lane over `frames`, checks that each is released, and returns the log.
     async fn run(self, node: &Node, route: Route, frames: &[Bytes]) -> Vec<&'static str> {
+        self.run_from(origin().account(), node, route, frames).await
+    }
+
+    async fn run_from(self, peer: Did, node: &Node, route: Route, frames: &[Bytes]) -> Vec<&'static str> {
         for (index, bytes) in frames.iter().enumerate() {
             locked(&self.frames).push_back(Frame::new(bytes.clone(), route, index));
         }
-        node.run_lane(origin().account(), &self, &self).await;
+        node.run_lane(peer, &self, &self).await;
         let mut released = self.released.into_inner().unwrap();
         released.sort_unstable();
         assert_eq!(released, Vec::from_iter(0..frames.len()), "each frame is released once");
@@ -361,28 +365,73 @@ async fn a_late_chunk_keeps_out_no_other_peer() {
     let limits = ReassemblyLimits { cost_bytes: ROOM_FOR_ONE_BYTES, ..ReassemblyLimits::DEFAULT };
     let relay = boot(&TestMachine::new(), receiver()).await.with_reassembly_limits(limits);
     receive(&relay, Route::Forward, &[&frames, &frames[..1]].concat()).await;
-    let script = Script::default();
-    locked(&script.frames).extend(frames.into_iter().map(|bytes| Frame::new(bytes, Route::Forward, 0)));
-    relay.run_lane(third_party().account(), &script, &script).await;
-    assert_eq!(*locked(&script.log), ["forwarded"]);
+    let log = Script::default().run_from(third_party().account(), &relay, Route::Forward, &frames).await;
+    assert_eq!(log, ["forwarded"]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn long_messages_do_not_pile_up_behind_a_stalled_handler() {
+async fn the_chunks_of_departed_peers_are_evicted_before_a_retry() {
+    let machine = TestMachine::new();
+    let limits = ReassemblyLimits { cost_bytes: 2 * ROOM_FOR_ONE_BYTES, ..ReassemblyLimits::DEFAULT };
+    let node = boot(&machine, receiver()).await.with_reassembly_limits(limits);
+    let receive_from = async |peer, frames: &[Bytes]| {
+        Script::default().run_from(Did([peer; 20]), &node, Route::Local, frames).await
+    };
+    let mut senders = Vec::new();
+    for peer in [1, 2] {
+        let frames =
+            numbered_frames(peer.into(), MessageKind::Custom, receiver().account(), LONG_BYTES).await;
+        let connection = node.connect(Did([peer; 20])).unwrap();
+        machine.fail("rename", "", DiskErrorKind::Io);
+        assert_eq!(receive_from(peer, &frames).await, ["persistence"]);
+        senders.push((peer, frames, connection));
+    }
+    for stranger in 10..17 {
+        assert!(receive_from(stranger, &senders[0].1[..1]).await.is_empty());
+    }
+    let mut log = Vec::new();
+    for position in 0..4 {
+        for (peer, frames, _) in &senders {
+            log.extend(receive_from(*peer, &frames[position..=position]).await);
+        }
+    }
+    assert_eq!(log, ["dispatched"; 2]);
+}
+
+/// Sends messages of these lengths to a stalled handler, and then a frame to forward. Returns the number of
+/// messages that were reassembled during the stall, and whether the frame was forwarded during it.
+async fn behind_a_stalled_handler(lengths: &[usize]) -> (u64, bool) {
     let script = Script::default();
-    for sequence in 0..3 {
-        let frames = numbered_frames(sequence, MessageKind::Custom, receiver().account(), 2 << 20).await;
+    for (sequence, length) in (0..).zip(lengths) {
+        let frames = numbered_frames(sequence, MessageKind::Custom, receiver().account(), *length).await;
         locked(&script.frames).extend(frames.into_iter().map(|bytes| Frame::new(bytes, Route::Local, 0)));
     }
+    let relayed = application_frames(OTHER_DESTINATION, SHORT_BYTES).await.remove(0);
+    locked(&script.frames).push_back(Frame::new(relayed, Route::Forward, 0));
     let node = boot(&TestMachine::new(), receiver()).await;
     let stall = script.handler.lock().await;
     let end_stall = async {
         tokio::time::sleep(Duration::from_secs(1)).await;
-        assert_eq!(node.read_reassembly(|buffers| buffers.counters().completed), 2);
+        let completed = node.read_reassembly(|buffers| buffers.counters().completed);
+        let is_forwarded = !locked(&script.forwarded).is_empty();
         drop(stall);
+        (completed, is_forwarded)
     };
-    tokio::join!(node.run_lane(origin().account(), &script, &script), end_stall);
-    assert_eq!(*locked(&script.log), ["dispatched"; 3]);
+    let ((), during_stall) = tokio::join!(node.run_lane(origin().account(), &script, &script), end_stall);
+    assert_eq!(locked(&script.log).iter().filter(|entry| **entry == "dispatched").count(), lengths.len());
+    during_stall
+}
+
+#[tokio::test(start_paused = true)]
+async fn long_messages_do_not_pile_up_behind_a_stalled_handler() {
+    assert_eq!(behind_a_stalled_handler(&[2 << 20; 4]).await, (3, false));
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_single_long_message_keeps_a_lane_from_forwarding() {
+    let huge = 4 << 20;
+    assert_eq!(behind_a_stalled_handler(&[huge, huge]).await, (2, true));
+    assert_eq!(behind_a_stalled_handler(&[LONG_BYTES, huge, LONG_BYTES, LONG_BYTES]).await, (4, true));
 }
 
 #[tokio::test(start_paused = true)]

@@ -17,7 +17,8 @@ pub trait Transport: Sync {
     ///
     /// The node keeps receiving while earlier frames wait for the disk or the application. To bound memory,
     /// limit the number of frames that have not been [released](Self::release). A frame that completes a long
-    /// message holds all of it, so the node pauses at the next chunk while a lane holds 4 MiB of those.
+    /// message holds all of it, so the node pauses at the next chunk while a lane holds 4 MiB of those beside
+    /// its longest.
     fn receive(&self) -> impl Future<Output = Option<Frame<Self::Tag>>> + Send;
 
     /// Returns where a frame came from. Called immediately before admission.

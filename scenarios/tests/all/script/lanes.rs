@@ -46,3 +46,15 @@ fn a_search_from_zero_leaves_out_the_unlimited_buffer() {
     let text = Scripted::new(&link(1), &[BULK, CONTROL]).assert(line, exit::SUCCESS, "0 means no limit");
     assert!(text.starts_with("The highest links.send_buffer_bytes"), "{text}");
 }
+
+#[test]
+fn a_relay_forwards_while_its_handler_works_on_a_long_message() {
+    let entries = [
+        "do = 'stalled-handler', at_us = '1s', node = 1, lasts_us = '10s'",
+        "do = 'send', at_us = '1.1s', node = 0, to = 1, bytes = 4200000",
+        "do = 'send', at_us = '3s', node = 0, to = 1, bytes = 70000",
+        "do = 'send', at_us = '4s', node = 0, via = 1, to = 2",
+    ];
+    let line = "run test.toml --require max{to=2}<100ms";
+    Scripted::new("peers.chunk_bytes = 60000", &entries).assert(line, exit::SUCCESS, "3 delivered");
+}

@@ -62,7 +62,7 @@ struct PartialMessage {
     positions: SortedSet<u32>,
     /// The total length of their data.
     bytes: usize,
-    /// Whether the message had been complete before. It then gives way to any other message.
+    /// Whether the message had been complete before. It then gives way to a message that has no other room.
     is_repeat: bool,
 }
 
@@ -275,12 +275,12 @@ impl ReassemblyModel {
         }
         let is_started = self.model_of(peer).is_some_and(|model| model.partial.contains_key(&key));
         let new_entries = usize::from(!is_started);
-        if !self.has_room(cost, new_entries, &|_| true) {
-            self.evict_repeats((peer, key), &|_| true);
-        }
         let fits = self.has_room(cost, new_entries, &|_| true)
             || (self.connected.contains(&peer) && self.evict_departed_to_fit(cost, new_entries, actual));
         if !fits {
+            self.evict_repeats((peer, key), &|_| true);
+        }
+        if !self.has_room(cost, new_entries, &|_| true) {
             return "reassembly-full";
         }
         let mut model = self.take_peer(peer);

@@ -9,12 +9,19 @@ use groundhog_engine::streams::node::{ReceiveError, Step};
 use groundhog_engine::streams::record::Introducer;
 use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::streams::{AdmitError, Arrival};
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
+use std::sync::{MutexGuard, PoisonError};
 
-/// A lane reassembles nothing while its unreleased frames have completed this many bytes of messages.
-const MAX_REASSEMBLED_BYTES: u64 = 4 << 20;
+/// A lane reassembles nothing while its unreleased frames have completed this many bytes of messages, not
+/// counting the longest.
+const MAX_REASSEMBLED_BYTES: usize = 4 << 20;
 
 impl SimLane<'_> {
+    pub(super) fn reassembled_lengths(&self) -> MutexGuard<'_, BTreeMap<u64, usize>> {
+        self.reassembled_lengths.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Checks one step that the engine reports for a frame.
     pub(super) fn check_step(&self, frame: &mut TrackedFrame, step: &Step<'_>) {
         let process = self.process;
@@ -33,11 +40,12 @@ impl SimLane<'_> {
             self.check_misaddressed_admission(message, introducer);
         }
         if let Step::Chunk { result, .. } = *step {
+            let mut lengths = self.reassembled_lengths();
+            let longest = lengths.values().copied().max().unwrap_or(0);
+            let has_room = lengths.values().sum::<usize>() < MAX_REASSEMBLED_BYTES + longest;
             if let Ok(Reassembled::Complete(message)) = result {
-                frame.reassembled_bytes = message.len() as u64;
+                lengths.insert(frame.position, message.len());
             }
-            let held_bytes = self.reassembled_bytes.fetch_add(frame.reassembled_bytes, Ordering::Relaxed);
-            let has_room = held_bytes < MAX_REASSEMBLED_BYTES;
             process
                 .pipeline_auditor
                 .require(has_room, "a lane took a chunk while it held too many long messages");

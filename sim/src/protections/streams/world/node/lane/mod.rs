@@ -17,8 +17,9 @@ use groundhog_engine::streams::node::{Frame as EngineFrame, Route as EngineRoute
 use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::units::MonotonicNs;
 use smallvec::SmallVec;
-use std::sync::OnceLock;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Mutex, OnceLock};
 
 /// Runs the engine's receive pipeline for one peer and class until the node crashes.
 pub(super) async fn run(process: Arc<Process>, peer: NodeId, class: Class) {
@@ -31,7 +32,7 @@ pub(super) async fn run(process: Arc<Process>, peer: NodeId, class: Class) {
         must_receive_before_verdict: AtomicBool::new(false),
         received_frames: AtomicU64::new(0),
         last_ended_position: AtomicU64::new(0),
-        reassembled_bytes: AtomicU64::new(0),
+        reassembled_lengths: Mutex::default(),
     };
     process.engine.run_lane(account, &lane, &lane).await;
 }
@@ -50,8 +51,8 @@ struct SimLane<'a> {
     received_frames: AtomicU64,
     /// The position of the latest frame whose admission has ended.
     last_ended_position: AtomicU64,
-    /// The length of the messages that unreleased frames have completed.
-    reassembled_bytes: AtomicU64,
+    /// The length of each message that an unreleased frame has completed, by the frame's position.
+    reassembled_lengths: Mutex<BTreeMap<u64, usize>>,
 }
 
 /// What the simulator knows about a frame while the engine processes it.
@@ -64,8 +65,6 @@ struct TrackedFrame {
     deadline: OnceLock<MonotonicNs>,
     /// Set if it is the chunk that has completed a message.
     last_chunk: Option<Box<Envelope>>,
-    /// The length of that message, or 0.
-    reassembled_bytes: u64,
     /// Set when its admission starts.
     admission: Option<Admission>,
     /// The oracle's prediction. `None` if the run does not check `streams/verification`.
@@ -115,7 +114,6 @@ impl Transport for SimLane<'_> {
             position,
             deadline: OnceLock::new(),
             last_chunk: None,
-            reassembled_bytes: 0,
             admission: None,
             expected,
             forwarded: OnceLock::new(),
@@ -141,7 +139,7 @@ impl Transport for SimLane<'_> {
 
     fn release(&self, frame: TrackedFrame) {
         self.has_unreleased_rejection.store(false, Ordering::Relaxed);
-        self.reassembled_bytes.fetch_sub(frame.reassembled_bytes, Ordering::Relaxed);
+        self.reassembled_lengths().remove(&frame.position);
         if let Some(expected) = frame.expected {
             self.check_release(expected, frame.forwarded.get().map(|frames| frames.as_slice()));
         }
