@@ -5,7 +5,7 @@
 //! application calls [`Node::take_mail`]. Later passes fetch it again in the meantime, so the node remembers
 //! this *untaken* mail in memory, and dispatches it only once per boot.
 
-use super::mail_order::{Backlog, DecodedMail, decode_in_order};
+use super::mail_order::{Backlog, DecodedMail, DueMail, decode_in_order};
 use super::{Application, Node, ReceiveError, Step};
 use crate::bugs::Bug;
 use crate::commit::CommitError;
@@ -39,16 +39,20 @@ impl<Tag> Mail<Tag> {
     }
 }
 
-/// What a drain pass does after trying to deliver a mail.
+/// What a drain pass does after trying to admit a mail.
 enum Disposition {
-    /// Leaves it with its carriers, until it is taken or expires.
+    /// Leaves it with its carriers, until it is taken.
+    Admitted,
+    /// Leaves it with its carriers, until it expires.
     Keep,
     /// Deletes it, because it can never be delivered.
     Discard,
-    /// Tries it again at its stream's next turn, because later mail of the stream would be refused too.
+    /// Tries it again at its stream's next turn, because the next batch may succeed.
     Retry,
-    /// Leaves it for the next pass, because only this mail is not due or is too large.
+    /// Leaves it for the next pass, because only this mail is too large.
     SetAside,
+    /// Leaves it for the next pass, with the later mail of its stream, which would be refused too.
+    PauseStream,
     /// Leaves it for the next pass, with all other new mail, which would be refused too.
     PauseAll,
 }
@@ -59,8 +63,8 @@ impl Node {
     /// Call it as soon as the node has opened, and then periodically. An origin's newer messages move its window,
     /// which refuses mail that they have overtaken by 32.
     ///
-    /// After a temporary refusal, such as the quota or a failed write, the mail is tried again in place of each
-    /// later mail of its stream. If custody is full, all new mail waits for the next call.
+    /// After a failed write, the mail is tried again in place of each later mail of its stream. At a limit such as
+    /// the message quota, the stream waits for the next call. If custody is full, all new mail does.
     ///
     /// Dispatched mail stays in custody and is dispatched again after a restart. The application must
     /// therefore act on it only after [`Node::take_mail`] has succeeded.
@@ -78,30 +82,30 @@ impl Node {
         }
         let mut backlogs: BTreeMap<_, Backlog<Tag>> = BTreeMap::new();
         let mut are_all_paused = false;
-        for mut mail in decode_in_order(inbox) {
+        for mail in decode_in_order(inbox) {
             if locked(&self.untaken_mail).contains_key(&mail.digest) {
                 continue;
             }
             let backlog = backlogs.entry(mail.claimed_origin()).or_default();
-            // Mail in custody never waits. It moves no window, and only taking it makes room for the rest.
-            if (are_all_paused || !backlog.is_empty()) && self.streams.has_in_custody(&mail.digest) {
-                if let Disposition::Discard = self.deliver_mail(&mut mail, application).await {
-                    discard(mail.tag);
-                }
+            if (are_all_paused || backlog.is_paused) && !self.streams.has_in_custody(&mail.digest) {
                 continue;
             }
-            backlog.due.push_back(mail);
-            while !are_all_paused && let Some(mut mail) = backlog.next() {
+            let mut out_of_order = self.sort_mail(mail, backlog, application, &mut discard).await;
+            while let Some(mut mail) =
+                out_of_order.take().or_else(|| if are_all_paused { None } else { backlog.next() })
+            {
                 match self.deliver_mail(&mut mail, application).await {
-                    Disposition::Keep => backlog.forget_overtaken_by(&mail),
+                    Disposition::Admitted => backlog.note_admitted(&mail),
+                    Disposition::Keep => {}
                     Disposition::Discard => discard(mail.tag),
-                    Disposition::Retry | Disposition::SetAside
+                    Disposition::Retry | Disposition::SetAside | Disposition::PauseStream
                         if self.is_injected(Bug::DrainPassesRefusedMail) => {}
                     Disposition::Retry => {
-                        backlog.due.push_front(mail);
+                        backlog.insert(mail);
                         break;
                     }
-                    Disposition::SetAside => backlog.set_aside(&mail),
+                    Disposition::SetAside => _ = backlog.set_aside.insert(mail.sequence()),
+                    Disposition::PauseStream => backlog.is_paused = true,
                     Disposition::PauseAll => are_all_paused = true,
                 }
             }
@@ -128,47 +132,66 @@ impl Node {
         scopeguard::guard(digest, |digest| _ = locked(&self.untaken_mail).remove(&digest))
     }
 
-    /// Verifies, admits and dispatches one mail.
-    async fn deliver_mail<Tag>(
+    /// Verifies a mail and adds it to its stream's backlog. Returns it instead if it cannot move the window, and so
+    /// need not wait. That includes mail in custody, which must be taken to make room for the rest.
+    async fn sort_mail<Tag>(
         &self,
-        DecodedMail { held, tag, .. }: &mut DecodedMail<Tag>,
+        DecodedMail { held, mut tag, .. }: DecodedMail<Tag>,
+        backlog: &mut Backlog<Tag>,
         application: &impl Application<Tag>,
-    ) -> Disposition {
-        let message = match self.verify_mail(held.clone(), self.streams.host.wall_now()).await {
-            Ok(message) => message,
+        discard: &mut impl FnMut(Tag),
+    ) -> Option<DueMail<Tag>> {
+        match self.verify_mail(held.clone(), self.streams.host.wall_now()).await {
+            Ok(message) if self.can_move_window(&message) => backlog.insert(DueMail { message, tag }),
+            Ok(message) => return Some(DueMail { message, tag }),
             // The holder's clock is ahead of ours, so a later pass may succeed. Only mail that can be admitted
             // then may hold up its stream, because anyone can claim an origin, or wrap a message that it has seen.
             Err(ReceiveError::Mail(WitnessError::HeldAhead { held: held_at, .. })) => {
-                return match self.verify_mail(held.clone(), held_at).await {
-                    Ok(message) if self.streams.fits_window(&message) => Disposition::SetAside,
-                    _ => Disposition::Keep,
-                };
+                if let Ok(message) = self.verify_mail(held, held_at).await
+                    && self.streams.fits_window(&message)
+                {
+                    backlog.set_aside.insert(message.transaction().sequence);
+                }
             }
             Err(error) => {
-                application.observe(tag, Step::Rejected(&error));
-                return Disposition::Discard;
+                application.observe(&mut tag, Step::Rejected(&error));
+                discard(tag);
             }
-        };
+        }
+        None
+    }
+
+    fn can_move_window(&self, mail: &Verified) -> bool {
+        let is_spent = self.streams.host.wall_now() > spent(mail.transaction());
+        !is_spent && !self.exceeds_byte_burst(mail) && self.streams.fits_window(mail)
+    }
+
+    /// Admits and dispatches one mail.
+    async fn deliver_mail<Tag>(
+        &self,
+        DueMail { message, tag }: &mut DueMail<Tag>,
+        application: &impl Application<Tag>,
+    ) -> Disposition {
         let introducer = Introducer::Inbox;
         // `connected` is false because mail comes from the inbox, and not over an open connection.
-        application.observe(tag, Step::Admitting { message: &message, introducer, connected: false });
+        application.observe(tag, Step::Admitting { message, introducer, connected: false });
         // The witness key signs the evidence if the mail is a fork.
         let admission =
-            self.streams.admit(&message, Arrival { introducer, link: None, witness: &(self.signer)() });
+            self.streams.admit(message, Arrival { introducer, link: None, witness: &(self.signer)() });
         // The name of the stream's record, which is needed only to report the result.
         let record = admission.record();
         let result = admission.await;
-        application.observe(tag, Step::Answered { message: &message, record, result: &result });
+        application.observe(tag, Step::Answered { message, record, result: &result });
         match result {
             Ok(verdict) => {
                 // `drain_inbox` checked for untaken mail by the carrier's digest, which may be wrong, so
                 // check again by the verified one.
-                if self.record_untaken(&message) {
+                if self.record_untaken(message) {
                     let if_cancelled = self.forget_untaken_on_drop(*message.digest());
-                    application.dispatch(tag, &message, verdict).await;
+                    application.dispatch(tag, message, verdict).await;
                     ScopeGuard::into_inner(if_cancelled);
                 }
-                Disposition::Keep
+                Disposition::Admitted
             }
             Err(AdmitError::Replay { .. } | AdmitError::Fork { .. } | AdmitError::Stale { .. }) => {
                 Disposition::Discard
@@ -184,11 +207,12 @@ impl Node {
             }
             // Waiting would not help these, so they must not hold up their stream.
             Err(AdmitError::Spent { .. }) => Disposition::Keep,
-            Err(_) if self.exceeds_byte_burst(&message) => Disposition::Keep,
+            Err(_) if self.exceeds_byte_burst(message) => Disposition::Keep,
             Err(AdmitError::Refused(Refusal::Quota(QuotaError::ByteRateExhausted { .. }))) => {
                 Disposition::SetAside
             }
-            Err(_) => Disposition::Retry,
+            Err(AdmitError::Refused(Refusal::Commit(_))) => Disposition::Retry,
+            Err(_) => Disposition::PauseStream,
         }
     }
 

@@ -1,6 +1,6 @@
 //! Tests that a drain pass loses no mail by the order in which it admits it.
 
-use super::{Application, Mail, Node};
+use super::{Application, Mail, Node, Step};
 use crate::bugs::Bugs;
 use crate::host::disk::{DiskErrorKind, DiskPath};
 use crate::host::test_machine::TestMachine;
@@ -22,12 +22,30 @@ const FAR: u64 = 32;
 
 const AHEAD: WallMs = NOW.plus_ms(CLOCK_TOLERANCE_MS + 1);
 
+/// The sequences that a pass has dispatched, and those that admission has refused.
 #[derive(Default)]
-struct Dispatched(Mutex<Vec<u64>>);
+struct Pass {
+    dispatched: Mutex<Vec<u64>>,
+    refused: Mutex<Vec<u64>>,
+}
 
-impl Application<()> for Dispatched {
+impl Application<()> for Pass {
     async fn dispatch(&self, (): &(), mail: &Verified, _: VerdictKind) {
-        locked(&self.0).push(mail.transaction().sequence.0);
+        locked(&self.dispatched).push(mail.transaction().sequence.0);
+    }
+
+    fn observe(&self, (): &mut (), step: Step<'_>) {
+        if let Step::Answered { message, result: Err(_), .. } = step {
+            locked(&self.refused).push(message.transaction().sequence.0);
+        }
+    }
+}
+
+impl Pass {
+    async fn run(node: &Node, inbox: impl IntoIterator<Item = Mail<()>>) -> Self {
+        let pass = Self::default();
+        node.drain_inbox(Vec::from_iter(inbox), &pass, drop).await;
+        pass
     }
 }
 
@@ -53,15 +71,23 @@ fn mail(sequence: u64) -> Mail<()> {
     held_mail(&signer(1, 2), sequence, NOW, NETWORK)
 }
 
+fn mail_ahead(sequence: u64) -> Mail<()> {
+    held_mail(&signer(1, 2), sequence, AHEAD, NETWORK)
+}
+
+fn forged_mail(sequence: u64, at: WallMs) -> Mail<()> {
+    held_mail(&signer(1, 2), sequence, at, NetworkId(!NETWORK.0))
+}
+
 fn other_mail(sequence: u64) -> Mail<()> {
     held_mail(&signer(7, 8), sequence, NOW, NETWORK)
 }
 
 /// Returns the sequences that one pass dispatches.
 async fn drain(node: &Node, inbox: impl IntoIterator<Item = Mail<()>>) -> Vec<u64> {
-    let dispatched = Dispatched::default();
-    node.drain_inbox(Vec::from_iter(inbox), &dispatched, |()| panic!("mail is discarded")).await;
-    dispatched.0.into_inner().unwrap()
+    let pass = Pass::default();
+    node.drain_inbox(Vec::from_iter(inbox), &pass, |()| panic!("mail is discarded")).await;
+    pass.dispatched.into_inner().unwrap()
 }
 
 #[tokio::test]
@@ -105,20 +131,79 @@ async fn the_custody_limit_of_one_stream_does_not_pause_the_others() {
     machine.set_wall(NOW);
     let streams = Streams::open_tuned(&machine.host(), DiskPath::new("data/store"), config, tuning).await;
     let node = Node::new(streams.unwrap(), receiver);
-    assert_eq!(drain(&node, (0..=64).map(mail).chain([other_mail(99)])).await.last(), Some(&99));
+    let pass = Pass::run(&node, (0..128).map(mail).chain([other_mail(999)])).await;
+    assert_eq!(locked(&pass.dispatched).last(), Some(&999));
+    assert_eq!(*locked(&pass.refused), [64], "the stream is tried once");
+}
+
+#[tokio::test]
+async fn the_message_quota_refuses_a_stream_once_in_a_pass() {
+    let quota = QuotaConfig::new([LaneQuota { message_burst: 2, ..LaneQuota::DEFAULT }; 4]).unwrap();
+    let node = boot(&TestMachine::new(), Some(quota)).await;
+    let pass = Pass::run(&node, (0..64).map(mail).chain([other_mail(99)])).await;
+    assert_eq!(*locked(&pass.dispatched), [0, 1, 99]);
+    assert_eq!(*locked(&pass.refused), [2]);
+}
+
+/// Returns the number of mails that arrive if 20 are held ahead, and 64 is ready and has these 20 followers.
+async fn arrivals_with_followers(follower: fn(u64) -> Mail<()>) -> usize {
+    let machine = TestMachine::new();
+    let node = boot(&machine, None).await;
+    let inbox = || (0..20).map(mail_ahead).chain([mail(64)]).chain((65..85).map(follower));
+    let first = Pass::run(&node, inbox()).await;
+    machine.set_wall(AHEAD);
+    let second = Pass::run(&node, inbox()).await;
+    [first, second].iter().map(|pass| locked(&pass.dispatched).len()).sum()
+}
+
+#[tokio::test]
+async fn forged_followers_make_no_mail_stale() {
+    assert_eq!(arrivals_with_followers(|sequence| forged_mail(sequence, NOW)).await, 21);
+    assert_eq!(arrivals_with_followers(|sequence| forged_mail(sequence, AHEAD)).await, 21);
+}
+
+#[tokio::test]
+async fn followers_that_must_wait_anyway_make_no_mail_stale() {
+    assert_eq!(arrivals_with_followers(mail_ahead).await, 41);
+}
+
+#[tokio::test]
+async fn copies_of_one_follower_count_once() {
+    assert_eq!(arrivals_with_followers(|_| mail(65)).await, 22);
+}
+
+#[tokio::test]
+async fn ready_mail_goes_on_if_it_outnumbers_the_earlier_mail_that_waits() {
+    let node = boot(&TestMachine::new(), None).await;
+    let inbox = [mail_ahead(0), mail(FAR), mail_ahead(FAR + 1), mail_ahead(FAR + 2), mail(FAR + 3)];
+    assert_eq!(drain(&node, inbox).await, [FAR, FAR + 3]);
+}
+
+#[tokio::test]
+async fn copies_that_a_stranger_holds_ahead_do_not_hold_up_their_originals() {
+    let node = boot(&TestMachine::new(), None).await;
+    assert_eq!(drain(&node, [mail_ahead(0), mail(0), mail(FAR)]).await, [0, FAR]);
+}
+
+#[tokio::test]
+async fn a_carrier_cannot_reorder_mail_with_the_digest_of_one_in_custody() {
+    let machine = TestMachine::new();
+    drain(&boot(&machine, None).await, [mail(0)]).await;
+    let node = boot(&machine, None).await;
+    let mislabelled = Mail { digest: mail(0).digest, ..mail(FAR + 1) };
+    assert!(drain(&node, [mail_ahead(1), mislabelled]).await.is_empty());
 }
 
 #[tokio::test]
 async fn mail_that_is_held_ahead_may_hold_up_as_much_mail_unless_it_is_forged() {
     let machine = TestMachine::new();
     let node = boot(&machine, None).await;
-    let inbox = |network| [held_mail(&signer(1, 2), 0, AHEAD, network), mail(FAR)];
-    assert!(drain(&node, inbox(NETWORK)).await.is_empty());
+    assert!(drain(&node, [mail_ahead(0), mail(FAR)]).await.is_empty());
     machine.set_wall(AHEAD);
-    assert_eq!(drain(&node, inbox(NETWORK)).await, [0, FAR]);
+    assert_eq!(drain(&node, [mail_ahead(0), mail(FAR)]).await, [0, FAR]);
 
     let node = boot(&TestMachine::new(), None).await;
-    assert_eq!(drain(&node, inbox(NetworkId(!NETWORK.0))).await, [FAR]);
+    assert_eq!(drain(&node, [forged_mail(0, AHEAD), mail(FAR)]).await, [FAR]);
 }
 
 #[tokio::test]

@@ -6,6 +6,7 @@ mod excuses;
 mod guard_records;
 mod lanes;
 mod large;
+mod mail;
 mod measured;
 mod node_state;
 mod random;

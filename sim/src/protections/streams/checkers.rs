@@ -122,8 +122,9 @@ impl ledger::Monitor for StreamsMonitor {
             *self.model.lacks_slot.at(node) = *lacks_slot;
         } else if let Some(pass) = value.downcast_ref() {
             match pass {
-                DrainPass::Began { fetched } => {
+                DrainPass::Began { fetched, ahead } => {
                     self.model.fetched_mail.at(node).clone_from(fetched);
+                    self.model.mail_ahead.at(node).clone_from(ahead);
                     // This pass may admit what the previous one has left.
                     self.model.waiting_mail.at(node).clear();
                 }

@@ -2,7 +2,8 @@
 //!
 //! The simulated node notes what happens to each mail of a pass in a [`DrainedMail`]. [`check_pass`] then
 //! checks that the pass had a reason for every mail that it skipped or deleted. A pass must never risk many mails
-//! to save one, so each refusal and each mail that is not due lets at most one more mail of its stream wait.
+//! to save one, so unless a limit refuses a whole stream, each refusal and each mail that is not due lets at most one
+//! more mail of its stream wait.
 
 use super::Auditor;
 use super::verification::mail::is_held_ahead;
@@ -12,9 +13,10 @@ use bytes::Bytes;
 use groundhog_engine::commit::CommitError;
 use groundhog_engine::identity::signing::PublicKey;
 use groundhog_engine::streams::node::Step;
+use groundhog_engine::streams::quota::QuotaError;
 use groundhog_engine::streams::{AdmitError, Refusal};
 use groundhog_engine::units::WallMs;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The result of a pass's attempt to deliver one mail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,8 +25,12 @@ enum Attempt {
     NotTried,
     /// It was delivered, or is spent.
     Keep,
-    /// A later pass may deliver it.
-    Refused,
+    /// Its commit failed, so another attempt may deliver it.
+    Failed,
+    /// It exceeds the byte quota, which smaller mail may not.
+    TooLarge,
+    /// Any other new mail of its stream would be refused too.
+    StreamRefused,
     /// It can never be delivered.
     Delete,
     /// Any other new mail would be refused too.
@@ -40,13 +46,22 @@ pub struct DrainedMail {
     awaits_application: bool,
     /// The latest one.
     attempt: Attempt,
+    /// The refusals that did not concern its whole stream.
     refusals: usize,
+    is_retried_in_vain: bool,
     pub is_deleted: bool,
 }
 
 impl DrainedMail {
     pub const fn new(bytes: Bytes, awaits_application: bool) -> Self {
-        Self { bytes, awaits_application, attempt: Attempt::NotTried, refusals: 0, is_deleted: false }
+        Self {
+            bytes,
+            awaits_application,
+            attempt: Attempt::NotTried,
+            refusals: 0,
+            is_retried_in_vain: false,
+            is_deleted: false,
+        }
     }
 
     /// A mail is not due while it awaits the application, or while its hold time is too far ahead of the node's
@@ -59,14 +74,19 @@ impl DrainedMail {
         self.attempt == Attempt::NotTried && !self.awaits_application
     }
 
-    fn origin(&self) -> Option<PublicKey> {
+    fn origin_and_sequence(&self) -> Option<(PublicKey, u64)> {
         let (payload, _) = WirePayload::decode(&WireMail::decode(&self.bytes)?.payload)?;
-        Some(payload.transaction.seal.delegation.delegator)
+        Some((payload.transaction.seal.delegation.delegator, payload.transaction.sequence))
+    }
+
+    fn origin(&self) -> Option<PublicKey> {
+        self.origin_and_sequence().map(|(origin, _)| origin)
     }
 
     /// Records the result of a step that the engine reports for this mail. Custody that is full below the node's
     /// `custody_limit` is that of one stream.
     pub fn note(&mut self, step: &Step<'_>, custody_limit: usize) {
+        self.is_retried_in_vain |= matches!(self.attempt, Attempt::TooLarge | Attempt::StreamRefused);
         self.attempt = match step {
             // The mail has failed verification.
             Step::Rejected(_) => Attempt::Delete,
@@ -82,11 +102,15 @@ impl DrainedMail {
                     Attempt::Unscheduled
                 }
                 AdmitError::Spent { .. } => Attempt::Keep,
-                _ => Attempt::Refused,
+                AdmitError::Refused(Refusal::Commit(_)) => Attempt::Failed,
+                AdmitError::Refused(Refusal::Quota(QuotaError::ByteRateExhausted { .. })) => {
+                    Attempt::TooLarge
+                }
+                _ => Attempt::StreamRefused,
             },
             _ => Attempt::Keep,
         };
-        self.refusals += usize::from(self.attempt == Attempt::Refused);
+        self.refusals += usize::from(matches!(self.attempt, Attempt::Failed | Attempt::TooLarge));
     }
 }
 
@@ -99,6 +123,7 @@ pub fn check_pass(
 ) -> Vec<Option<Wait>> {
     for mail in mails {
         auditor.require_deletion("a mail", mail.is_deleted, mail.attempt == Attempt::Delete);
+        auditor.require(!mail.is_retried_in_vain, "a pass tried a mail again that a limit had refused");
     }
     let count = |attempt| mails.iter().filter(|mail| mail.attempt == attempt).count();
     let is_going_down = count(Attempt::Unscheduled) > 0;
@@ -108,7 +133,9 @@ pub fn check_pass(
     let neglected = if is_node_full { Vec::new() } else { neglected_origins(mails, clock_at_start) };
     auditor.require(neglected.is_empty(), "the node left more mail of a stream waiting than it had to");
     let wait_of = |mail: &&DrainedMail| match mail.attempt {
-        Attempt::Refused | Attempt::CustodyFull => Some(Wait::Refused),
+        Attempt::Failed | Attempt::TooLarge | Attempt::StreamRefused | Attempt::CustodyFull => {
+            Some(Wait::Refused)
+        }
         _ if !mail.is_skipped_although_due(clock_at_start) => None,
         _ if !neglected.is_empty() && neglected.contains(&mail.origin()) => Some(Wait::Neglected),
         _ => Some(Wait::Behind),
@@ -116,16 +143,21 @@ pub fn check_pass(
     mails.iter().map(wait_of).collect()
 }
 
-/// The origins that have more skipped mail than reasons to skip one.
+/// The origins that have more skipped mail than reasons to skip one. Copies of a sequence count once.
 fn neglected_origins(mails: &[&DrainedMail], clock_at_start: Option<WallMs>) -> Vec<Option<PublicKey>> {
     let mut skipped = BTreeMap::<_, usize>::new();
     let mut reasons = BTreeMap::<_, usize>::new();
+    let mut counted = BTreeSet::new();
     for mail in mails.iter().filter(|mail| mail.is_skipped() || mail.refusals > 0) {
         if mail.is_skipped_although_due(clock_at_start) {
-            *skipped.entry(mail.origin()).or_default() += 1;
+            let is_copy = mail.origin_and_sequence().is_some_and(|claim| !counted.insert(claim));
+            *skipped.entry(mail.origin()).or_default() += usize::from(!is_copy);
         } else {
             *reasons.entry(mail.origin()).or_default() += mail.refusals.max(1);
         }
+    }
+    for mail in mails.iter().filter(|mail| mail.attempt == Attempt::StreamRefused) {
+        skipped.remove(&mail.origin());
     }
     skipped.retain(|origin, skipped| *skipped > reasons.get(origin).copied().unwrap_or(0));
     skipped.into_keys().collect()
@@ -139,7 +171,7 @@ mod tests {
 
     /// A mail that the pass has left in the inbox. All these belong to one stream.
     fn left(attempt: Attempt) -> DrainedMail {
-        let refusals = usize::from(attempt == Attempt::Refused);
+        let refusals = usize::from(attempt == Attempt::Failed);
         DrainedMail { attempt, refusals, ..DrainedMail::new(Bytes::new(), false) }
     }
 
@@ -157,16 +189,28 @@ mod tests {
     fn a_refusal_lets_one_more_mail_wait_and_full_custody_all() {
         let skipped = || left(Attempt::NotTried);
         assert!(is_violation(&[skipped()]));
-        assert!(!is_violation(&[left(Attempt::Refused), skipped()]));
-        assert!(is_violation(&[left(Attempt::Refused), skipped(), skipped()]));
+        assert!(!is_violation(&[left(Attempt::Failed), skipped()]));
+        assert!(is_violation(&[left(Attempt::Failed), skipped(), skipped()]));
         assert!(!is_violation(&[left(Attempt::CustodyFull), skipped(), skipped()]));
         assert!(is_violation(&[left(Attempt::CustodyFull), left(Attempt::CustodyFull)]));
     }
 
     #[test]
+    fn a_limit_lets_its_stream_wait_and_is_not_tried_again() {
+        let skipped = || left(Attempt::NotTried);
+        assert!(!is_violation(&[left(Attempt::StreamRefused), skipped(), skipped()]));
+        assert!(is_violation(&[left(Attempt::TooLarge), skipped(), skipped()]));
+        for (attempt, may_retry) in [(Attempt::Failed, true), (Attempt::StreamRefused, false)] {
+            let mut retried = left(attempt);
+            retried.note(&Step::TimedOut, 1);
+            assert_eq!(is_violation(&[retried]), !may_retry);
+        }
+    }
+
+    #[test]
     fn mail_is_deleted_exactly_if_it_can_never_be_delivered() {
-        assert!(!is_violation(&[deleted(Attempt::Delete), left(Attempt::Refused)]));
-        assert!(is_violation(&[deleted(Attempt::Refused)]));
+        assert!(!is_violation(&[deleted(Attempt::Delete), left(Attempt::Failed)]));
+        assert!(is_violation(&[deleted(Attempt::Failed)]));
         assert!(is_violation(&[left(Attempt::Delete)]));
     }
 }

@@ -37,6 +37,7 @@ use super::{Burst, Route};
 use crate::plan::Fault;
 use batches::Batches;
 use deliveries::Deliveries;
+use groundhog_engine::units::WallMs;
 use interning::Interner;
 use lifespan::Lifespans;
 use prelude::*;
@@ -57,8 +58,8 @@ pub(crate) struct LacksSlot(pub bool);
 
 /// What a node's drain pass was given, and what it left. The world passes it to the model without an event.
 pub(crate) enum DrainPass {
-    /// `fetched` has the mail that is due by the node's clock.
-    Began { fetched: Vec<Transaction> },
+    /// `fetched` has the mail that is due by the node's clock, and `ahead` the other valid mail with its hold times.
+    Began { fetched: Vec<Transaction>, ahead: Vec<(Transaction, WallMs)> },
     /// `waiting` has the digests of the due mail that a later pass may deliver.
     Ended { waiting: Vec<([u8; 32], Wait)> },
 }
@@ -68,7 +69,7 @@ pub(crate) enum DrainPass {
 pub(crate) enum Wait {
     /// A limit or a failed batch refused it.
     Refused,
-    /// It was not tried, but custody was full, or as much mail of its stream was refused or not due.
+    /// It was not tried, but custody was full, a limit refused its stream, or as much mail of its stream was refused or not due.
     Behind,
     /// It was not tried although the node had room for it.
     Neglected,
@@ -120,6 +121,7 @@ pub struct SharedModel {
     pub(super) lacks_slot: PerNode<bool>,
     /// The mail of each node's latest [`DrainPass::Began`].
     pub(super) fetched_mail: PerNode<Vec<Transaction>>,
+    pub(super) mail_ahead: PerNode<Vec<(Transaction, WallMs)>>,
     /// The mail of each node's latest [`DrainPass::Ended`], until the next pass begins.
     pub(super) waiting_mail: PerNode<Vec<([u8; 32], Wait)>>,
     /// Bounds on the growth of each node's store.
@@ -159,6 +161,7 @@ impl SharedModel {
             due_charges: PerNode::default(),
             lacks_slot: PerNode::default(),
             fetched_mail: PerNode::default(),
+            mail_ahead: PerNode::default(),
             waiting_mail: PerNode::default(),
             budget: StoreBudget::default(),
             signers: Signers::default(),

@@ -22,6 +22,11 @@ pub fn is_held_ahead(bytes: &Bytes, now: WallMs) -> bool {
     WireMail::decode(bytes).is_some_and(|mail| is_ahead(mail.held_at_ms, now.0))
 }
 
+/// The hold time of a mail that can be decoded.
+pub(crate) fn held_at(bytes: &Bytes) -> Option<WallMs> {
+    WireMail::decode(bytes).map(|mail| WallMs(mail.held_at_ms))
+}
+
 impl Oracle {
     /// Whether the mail can be delivered now or later.
     pub fn is_valid_mail(&mut self, bytes: &Bytes) -> bool {

@@ -326,6 +326,9 @@ impl Monitor for Honest {
             Observed::Answered { message, node, transaction, passage, answer, .. } => {
                 self.admitted = None;
                 self.note_refusal(node, &transaction, passage, answer, now);
+                if passage.is_from_inbox() {
+                    self.overtaking.mail_answered(node, &transaction, answer, now);
+                }
                 if !passage.is_from_inbox() {
                     self.end_admission(node, Some(answer), now, findings);
                 }

@@ -22,6 +22,8 @@ pub(super) enum NecessaryLoss {
     Overtaken,
     /// A whole window overtook it while a limit or a failing disk kept it waiting as mail.
     NoRoom,
+    /// It was held ahead of the clock, and a drain pass gave it up for more mail that was due.
+    Outnumbered,
     /// A fault made its sender sign the sequence twice.
     ReusedSequence,
 }
@@ -39,6 +41,7 @@ impl NecessaryLoss {
             Self::LostByCarriers => "lost-at-carriers",
             Self::Overtaken => "overtaken",
             Self::NoRoom => "overtaken-without-room",
+            Self::Outnumbered => "outnumbered",
             Self::ReusedSequence => "reused-sequence",
         }
     }

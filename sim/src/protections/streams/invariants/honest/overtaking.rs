@@ -2,13 +2,16 @@
 //!
 //! A window must follow every authentic transaction, so that makes the transaction stale. An order that the
 //! protection chose does not count: a lane must keep its originals in order, and a drain pass the mail that it fetched.
-//! Nor does it count if a pass has left the mail waiting although the node had room for it.
+//! Nor does it count if a pass has left the mail waiting although the node had room for it. A pass may give up
+//! mail that is held ahead of the clock only for more mail that is due, which is a loss of its own.
 
 use super::NecessaryLoss;
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::model::Wait;
+use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
 use crate::protections::streams::model::reference_custody::RecordState;
 use crate::protections::streams::model::stored_records::WINDOW_SLOTS;
+use crate::sorted::SortedSet;
 
 /// The highest sequences of one stream that have arrived at one node.
 #[derive(Default)]
@@ -16,6 +19,8 @@ struct Highest {
     by_any_route: u64,
     /// Of the transactions whose first arrival was not [honest](Passage::honest).
     by_detour: u64,
+    /// Of the direct transactions, and of the mail that was admitted.
+    unrefused: u64,
 }
 
 #[derive(Default)]
@@ -31,12 +36,15 @@ struct Arrivals {
     had_no_room: bool,
     /// Whether it exceeded the byte quota. Smaller mail need not wait for it then.
     was_too_large: bool,
+    is_outnumbered: bool,
 }
 
 #[derive(Default)]
 pub(super) struct Overtaking {
     highest: DenseMap<RecordNumber, Highest>,
     arrivals: DenseMap<TransactionNumber, Arrivals>,
+    /// The mail that each node's latest mail has passed over, unless a limit refuses that one.
+    newly_passed: PerNode<Vec<TransactionNumber>>,
 }
 
 const fn is_window_ahead(sequence: u64, of: &Transaction) -> bool {
@@ -52,6 +60,9 @@ impl Overtaking {
     pub fn arrived(&mut self, node: NodeId, transaction: &Transaction, passage: Passage, now: &Now<'_>) {
         let sequence = transaction.sequence.0;
         let highest = self.highest.at(now.record());
+        if passage.is_from_inbox() {
+            self.newly_passed.at(node).clear();
+        }
         let has_waiting_mail = now.waiting_mail.get(node).is_some_and(|waiting| !waiting.is_empty());
         if passage.is_from_inbox() || has_waiting_mail {
             for mail in now.fetched_mail.get(node).into_iter().flatten() {
@@ -60,6 +71,9 @@ impl Overtaking {
                     let number = now.numbers.transaction_with_digest(node, &mail.digest);
                     let number = number.expect("holding a mail numbers it");
                     let overtaken = self.arrivals.at(number);
+                    if passage.is_from_inbox() && !overtaken.is_passed_over {
+                        self.newly_passed.at(node).push(number);
+                    }
                     let is_passed = match custody_of(node, number, now) {
                         Some(RecordState::Kept) => &mut overtaken.is_passed_in_custody,
                         _ => &mut overtaken.is_passed_over,
@@ -82,8 +96,63 @@ impl Overtaking {
         if !passage.honest && !arrivals.has_arrived {
             highest.by_detour = highest.by_detour.max(sequence);
         }
+        if !passage.is_from_inbox() {
+            highest.unrefused = highest.unrefused.max(sequence);
+        }
         highest.by_any_route = highest.by_any_route.max(sequence);
         arrivals.has_arrived = true;
+    }
+
+    pub fn mail_answered(&mut self, node: NodeId, mail: &Transaction, answer: Answer, now: &Now<'_>) {
+        if answer.dispatches() {
+            self.judge_mail_ahead(node, mail, now);
+        } else if let Answer::Refused(_) = answer {
+            for number in self.newly_passed.at(node).drain(..) {
+                self.arrivals.at(number).is_passed_over = false;
+            }
+        }
+    }
+
+    /// Judges the choice of a pass that has admitted `admitted` while earlier mail was held ahead of the clock.
+    fn judge_mail_ahead(&mut self, node: NodeId, admitted: &Transaction, now: &Now<'_>) {
+        let highest = self.highest.at(now.record());
+        let previous = highest.unrefused;
+        highest.unrefused = previous.max(admitted.sequence.0);
+        let Some(ahead) = now.mail_ahead.get(node).filter(|ahead| !ahead.is_empty()) else { return };
+        let mut made_stale = Vec::new();
+        let mut due = Vec::from_iter(now.fetched_mail.get(node).into_iter().flatten());
+        // The clock advances during a pass, so mail that is due by now counts in its favour.
+        let latest_due = now.view.wall_clock(node, now.at).map(|clock| clock.plus_ms(CLOCK_TOLERANCE_MS));
+        let mut protected = SortedSet::new();
+        for (mail, held) in ahead {
+            let is_due = latest_due.is_some_and(|latest| *held <= latest);
+            if is_due {
+                due.push(mail);
+            }
+            let is_earlier = mail.stream == admitted.stream && mail.sequence < admitted.sequence;
+            if !is_earlier || is_window_ahead(previous, mail) {
+                continue;
+            }
+            let number = now.numbers.transaction_with_digest(node, &mail.digest);
+            let number = number.expect("holding a mail numbers it");
+            if self.arrivals.at(number).has_arrived {
+                continue;
+            }
+            if !is_due {
+                protected.insert(mail.sequence);
+            }
+            if is_window_ahead(admitted.sequence.0, mail) {
+                made_stale.push(number);
+            }
+        }
+        let is_ready =
+            |mail: &&Transaction| mail.stream == admitted.stream && mail.sequence >= admitted.sequence;
+        let ready = SortedSet::from_iter(due.into_iter().filter(is_ready).map(|mail| mail.sequence));
+        for number in made_stale {
+            let given_up = self.arrivals.at(number);
+            given_up.is_outnumbered = ready.len() > protected.len();
+            given_up.is_passed_over |= !given_up.is_outnumbered;
+        }
     }
 
     pub fn exceeded_byte_quota(&mut self, number: TransactionNumber) {
@@ -105,6 +174,9 @@ impl Overtaking {
             arrivals.is_passed_in_custody && custody_of(node, number, now) != Some(RecordState::Gone);
         if !is_overtaken || arrivals.is_passed_over || is_owed_by_custody {
             return None;
+        }
+        if arrivals.is_outnumbered {
+            return Some(NecessaryLoss::Outnumbered);
         }
         Some(if arrivals.had_no_room { NecessaryLoss::NoRoom } else { NecessaryLoss::Overtaken })
     }

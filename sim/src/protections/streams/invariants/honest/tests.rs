@@ -8,6 +8,7 @@ use crate::protections::streams::invariants::fake::{
 use crate::protections::streams::model::DrainPass;
 use Step::*;
 use VerdictKind::{Advance, Fork, Replay, Stale};
+use groundhog_engine::units::WallMs;
 
 const INBOX: Passage = Passage::FROM_INBOX;
 const HELD: MailStep = MailStep::Held { owner: NodeId(0), copies: 3, asked: 3 };
@@ -27,6 +28,10 @@ enum Step {
     Abandon,
     Mail(MailStep),
     Fetch,
+    /// It is fetched while it is held ahead of the clock, with these mails that are due.
+    FetchAheadOf(&'static [u8]),
+    /// A mail arrives and gets this answer.
+    AnswerMail(u8, Answer),
     Leave(Wait),
     /// The record with this transaction replaces the old one.
     Rename,
@@ -64,7 +69,21 @@ fn apply(ledger: &mut Ledger, step: Step) {
         DropAtMailbox => Observed::Link { node, life, event: LinkEvent::Dropped { message } },
         Abandon => Observed::AdmissionAbandoned { message, node, life, transaction },
         Mail(step) => Observed::Mail { message, node, life, transaction, step },
-        Fetch => return ledger.observe(RECEIVER, &DrainPass::Began { fetched: vec![transaction] }),
+        Fetch => {
+            return ledger
+                .observe(RECEIVER, &DrainPass::Began { fetched: vec![transaction], ahead: Vec::new() });
+        }
+        FetchAheadOf(due) => {
+            let fetched = due.iter().copied().map(numbered).collect();
+            let ahead = vec![(transaction, WallMs(u64::MAX))];
+            return ledger.observe(RECEIVER, &DrainPass::Began { fetched, ahead });
+        }
+        AnswerMail(sequence, answer) => {
+            apply(ledger, Arrive(sequence, INBOX));
+            let transaction = numbered(sequence);
+            let record = record_of(&transaction);
+            Observed::Answered { message: None, node, life, transaction, record, passage: INBOX, answer }
+        }
         Leave(wait) => {
             return ledger.observe(RECEIVER, &DrainPass::Ended { waiting: vec![(transaction.digest, wait)] });
         }
@@ -93,6 +112,7 @@ fn holds(steps: &[Step]) -> bool {
     ledger.finish().is_empty()
 }
 
+const ADMIT_32: Step = AnswerMail(32, Answer::Verdict(Advance));
 const RETRY_IS_REPLAY: Step = Refuse(RETRANSMITTED, Replay);
 
 #[test]
@@ -190,4 +210,22 @@ fn only_mail_that_is_too_large_may_be_passed_over() {
         holds(&[&refused[..], &[Arrive(32, INBOX), Refuse(INBOX, Stale)]].concat())
     };
     assert!(passed_over("byte-rate-exhausted") && !passed_over("message-rate-exhausted"));
+}
+
+#[test]
+fn mail_that_is_held_ahead_may_be_given_up_only_for_more_mail() {
+    let after =
+        |due, overtaking| holds(&[Mail(HELD), FetchAheadOf(due), overtaking, Fetch, Refuse(INBOX, Stale)]);
+    assert!(after(&[32, 33], ADMIT_32));
+    assert!(after(&[32], Arrive(33, HONEST)));
+    assert!(!after(&[32], ADMIT_32));
+    assert!(!after(&[1, 32, 32], ADMIT_32));
+}
+
+#[test]
+fn mail_that_a_limit_refuses_passes_over_nothing() {
+    let too_large = AnswerMail(32, Answer::Refused("byte-rate-exhausted"));
+    let overtaken = [Leave(Wait::Behind), Arrive(33, HONEST), Refuse(INBOX, Stale)];
+    assert!(holds(&[&[Mail(HELD), Fetch, too_large], &overtaken[..]].concat()));
+    assert!(!holds(&[&[Mail(HELD), Fetch, ADMIT_32], &overtaken[..]].concat()));
 }

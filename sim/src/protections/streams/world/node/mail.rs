@@ -11,7 +11,7 @@
 use super::Process;
 use super::events::Admission;
 use crate::plan::Dice;
-use crate::protections::streams::conformance::verification::mail::is_held_ahead;
+use crate::protections::streams::conformance::verification::mail::{held_at, is_held_ahead};
 use crate::protections::streams::event::transaction::{MailStep, Passage, Transaction};
 use crate::protections::streams::metrics::NO_LATENCY;
 use crate::protections::streams::model::DrainPass;
@@ -60,12 +60,17 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
         let mails = process.if_alive(|world| world.read_inbox(node)).unwrap_or_default();
         let has_mail = !mails.is_empty();
         if has_mail {
-            process.if_alive(|world| {
-                let now = world.wall_now(node);
-                let due = mails.iter().filter(|(_, bytes)| !is_held_ahead(bytes, now));
-                let fetched = due.map(|(mail_id, _)| mail_id.transaction).collect();
-                world.observe(node, &DrainPass::Began { fetched });
-            });
+            let now = process.with_world(|world| world.wall_now(node));
+            let mut fetched = Vec::new();
+            let mut ahead = Vec::new();
+            for (mail_id, bytes) in &mails {
+                if !is_held_ahead(bytes, now) {
+                    fetched.push(mail_id.transaction);
+                } else if process.oracle().is_valid_mail(bytes) {
+                    ahead.extend(held_at(bytes).map(|held| (mail_id.transaction, held)));
+                }
+            }
+            process.if_alive(|world| world.observe(node, &DrainPass::Began { fetched, ahead }));
         }
         let inbox =
             mails.into_iter().map(|(mail_id, bytes)| (mail_id.transaction.digest, bytes, mail_id)).collect();
