@@ -33,10 +33,11 @@ pub(crate) fn histograms(report: &Report<'_>) -> Vec<(String, String)> {
             for NamedHistogram { name, histogram } in &series {
                 files.push((format!("{prefix}{id}-{name}.hgrm"), percentile_distribution(histogram)));
             }
-            if let Some(first) = series.first() {
-                let all_classes = merge_corrected(latencies.values(), first.histogram.sigfig());
+            if !series.is_empty() {
+                let mut all_classes = Latency::default();
+                latencies.values().for_each(|class| all_classes.add(class));
                 let simulated_ns = scenario.totals.covered_ns;
-                let log = interval_log(&all_classes, &series, simulated_ns);
+                let log = interval_log(&all_classes.from_intended, &series, simulated_ns);
                 files.push((format!("{prefix}{id}.hlog"), log));
             }
         }
@@ -58,18 +59,6 @@ fn non_empty_series<'t>(classes: impl Iterator<Item = (&'t str, &'t Latency)>) -
     }
     series.retain(|named| !named.histogram.is_empty());
     series
-}
-
-/// Adds up the corrected latencies of several message classes.
-fn merge_corrected<'t>(
-    latencies: impl Iterator<Item = &'t Latency>,
-    significant_digits: u8,
-) -> Histogram<u64> {
-    let mut merged = Histogram::new(significant_digits).expect("a histogram has this precision");
-    for latency in latencies {
-        merged.add(&latency.from_intended).expect("the histogram resizes itself");
-    }
-    merged
 }
 
 /// Formats a log with one interval that spans all runs. It has a tagged line for each of `series`, and an

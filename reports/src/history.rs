@@ -95,6 +95,11 @@ impl NightlyRun {
         self.failures.iter().find(|failure| failure.what == name)
     }
 
+    /// The value that this run recorded for a metric of a scenario.
+    pub(crate) fn value(&self, scenario: &str, metric: &str) -> Option<u64> {
+        self.scenarios.get(scenario)?.figures.get(metric).copied()
+    }
+
     /// The abbreviated commit id.
     pub fn short_commit(&self) -> &str {
         const SHORT_ID_LENGTH: usize = 10;

@@ -2,12 +2,7 @@
 
 use crate::format::counted;
 use crate::totals::Totals;
-use groundhog_sim::figures::Shape;
-use groundhog_sim::metrics::{Gauge, REFUSED_MESSAGES};
 use groundhog_sim::protection::LimitRefusal;
-
-/// The metrics that count every refused attempt by reason, for streams and for programs.
-const REFUSED_ATTEMPTS: [&str; 2] = ["refusals", "refused"];
 
 /// What a limit has refused.
 #[derive(Clone, Copy)]
@@ -20,24 +15,18 @@ pub(crate) enum Refused {
 /// The limit that cost the most messages, or else the one that refused the most attempts.
 pub(crate) fn refusing(totals: &Totals) -> Option<(LimitRefusal<u64>, Refused)> {
     let mut limits = totals.protection()?.all_limits();
-    let use_of = |gauge: Gauge| match totals.figures.get(gauge.id())?.figure.shape {
-        Shape::Limit { used, .. } => Some(used),
-        _ => None,
-    };
-    let count = |id: &str, reason: &str| match &totals.figures.get(id)?.figure.shape {
-        Shape::Counts(counts) => counts.get(reason).copied(),
-        _ => None,
-    };
-    let messages = |reason: &str| {
-        count(REFUSED_MESSAGES, reason).or_else(|| totals.losses.get(reason).copied()).unwrap_or(0)
+    let measured = totals.measurements();
+    let use_of = |gauge| measured.use_of(gauge);
+    let messages = |reason: &str| match measured.refused.of(reason) {
+        0 => totals.losses.get(reason).copied().unwrap_or(0),
+        refused => refused,
     };
     if let Some(refusal) = LimitRefusal::find(limits.clone(), messages, use_of) {
         return Some((refusal, Refused::Messages));
     }
     // A lifetime refuses replays by design, so only limits with a gauge count.
     limits.retain(|limit| !limit.facts.gauges.is_empty());
-    let attempts =
-        |reason: &str| REFUSED_ATTEMPTS.iter().filter_map(|id| count(id, reason)).max().unwrap_or(0);
+    let attempts = |reason: &str| measured.refusals.of(reason).max(measured.refused_packets.of(reason));
     Some((LimitRefusal::find(limits, attempts, use_of)?, Refused::Attempts))
 }
 

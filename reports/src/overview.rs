@@ -8,11 +8,10 @@ use crate::limits;
 use crate::report::ScenarioFacts;
 use crate::sizing::Unit;
 use crate::totals::{CUSTODY_STALLS, Totals, tested};
-use groundhog_sim::cases::{CHECKED, SKIPPED};
 use groundhog_sim::figures::{Cell, Figure, LimitUse, Shape};
 use groundhog_sim::ledger::loss::LossCause;
 use groundhog_sim::metrics::{
-    BACKLOG, DEVICE_BACKLOG, OTHER_CAUSES, PEAK_BACKLOG, REASONS, REFUSED_MESSAGES, SETTING, STEADY_LATENCY,
+    BACKLOG, Counts, DEVICE_BACKLOG, Measurements, PEAK_BACKLOG, REFUSED_MESSAGES, SETTING, STEADY_LATENCY,
     THROUGHPUT,
 };
 use groundhog_sim::plan::Plan;
@@ -20,20 +19,17 @@ use groundhog_sim::protection;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// The metric for the time that the replicas of a shared server took to accept a message again.
-const RECONNECTION: &str = "reconnection";
-
 const REFUSED: &str = "refused";
 const AT_A_LIMIT: &str = "at a limit";
 const PEAK_USE: &str = "peak use";
 const CHANGED_LIMITS: &str = "changed limits";
 
 /// Whether a metric needs no table of its own, because these lines show it or only `size` reads it.
-pub(crate) fn covers_metric(id: &str, figure: &Figure) -> bool {
-    match &figure.shape {
-        // A third-party metric may have the same id, so also look for a count that the built-in one has.
-        Shape::Counts(counts) if id == THROUGHPUT => counts.contains_key("window-us"),
-        Shape::Counts(counts) if id == BACKLOG => counts.contains_key("at-end"),
+pub(crate) fn covers_metric(measured: &Measurements<'_>, id: &str, figure: &Figure) -> bool {
+    match id {
+        // A third-party metric may have one of these ids.
+        THROUGHPUT => measured.throughput.is_some(),
+        BACKLOG => measured.final_backlog.is_some(),
         _ => figure.unit == SETTING || [PEAK_BACKLOG, DEVICE_BACKLOG, REFUSED_MESSAGES].contains(&id),
     }
 }
@@ -53,10 +49,12 @@ pub(crate) fn period_lines(totals: &Totals, omitted: Option<&str>) -> Vec<(Strin
             continue;
         };
         let label = &longest.label;
-        let length = format_period(longest.length_ns());
+        let estimate = totals.measurements().estimate(&format!("{id}.longest"), longest.length_ns());
+        let length = estimate.describe(format_period);
+        let up_to = if estimate.is_lower_bound { "" } else { "up to " };
         let text = match total.seed {
             Some(seed) if totals.seeds > 1 => format!("the longest lasted {length} (seed {seed}): {label}"),
-            _ => format!("{}, lasting up to {length}: {label}", count(spans.len() as u64)),
+            _ => format!("{}, lasting {up_to}{length}: {label}", count(spans.len() as u64)),
         };
         lines.push((id.replace('-', " "), text));
     }
@@ -73,9 +71,11 @@ const CHECKS_OF_LOSSES: [(&str, &str); 5] = [
 ];
 
 /// What held in a run that has passed, and what was checked about its losses. It continues a sentence.
-pub(crate) fn explain_pass(plan: &Plan, totals: &Totals, has_seen_every_recovery: bool) -> String {
+pub(crate) fn explain_pass(plan: &Plan, totals: &Totals) -> String {
+    let measured = totals.measurements();
     // Only a built-in protection is known to report every act.
-    let has_acted_once = plan.protection.can_check_rest() && totals.intended > 0 && totals.duplicates() == 0;
+    let has_acted_once =
+        plan.protection.can_check_rest() && totals.intended > 0 && measured.duplicates() == 0;
     let mut text = if !totals.deviations.is_empty() {
         "every invariant held, apart from the excused violations below".to_owned()
     } else if has_acted_once {
@@ -83,15 +83,15 @@ pub(crate) fn explain_pass(plan: &Plan, totals: &Totals, has_seen_every_recovery
     } else {
         "every invariant held".to_owned()
     };
-    let is_checked =
-        |id| named_count(totals, CHECKED, id) > Some(0) && named_count(totals, SKIPPED, id) <= Some(0);
+    let is_checked = |id| measured.checked.of(id) > 0 && measured.skipped.of(id) == 0;
+    let has_seen_every_recovery = measured.recoveries().all(|(_, recovery)| !recovery.is_lower_bound);
     let has_recovered =
         is_checked("recovery/ready") && is_checked("recovery/delivers") && has_seen_every_recovery;
     if !totals.faults.is_empty() && has_recovered {
         text += ", and every node recovered";
     }
     if totals.dispatched < totals.intended {
-        let check = CHECKS_OF_LOSSES.iter().find(|(id, _)| named_count(totals, CHECKED, id) > Some(0));
+        let check = CHECKS_OF_LOSSES.iter().find(|(id, _)| measured.checked.of(id) > 0);
         text += "; ";
         text += check.map_or("it was not checked whether the losses were necessary", |(_, result)| result);
     }
@@ -105,12 +105,9 @@ pub(crate) fn undelivered(totals: &Totals) -> BTreeMap<&'static str, u64> {
 
 /// Like [`undelivered`], by the finer reasons that the rest of a report uses, if the runs have recorded them all.
 pub(crate) fn undelivered_by_reason(totals: &Totals) -> BTreeMap<&'static str, u64> {
-    let is_complete =
-        |reasons: &&BTreeMap<_, u64>| reasons.values().sum::<u64>() == totals.losses.values().sum::<u64>();
-    without_unsent(
-        totals,
-        metric_counts(totals, REASONS).filter(is_complete).unwrap_or(&totals.losses).clone(),
-    )
+    let reasons = totals.measurements().undelivered_by_reason;
+    let is_complete = reasons.total() == totals.losses.values().sum::<u64>();
+    without_unsent(totals, if is_complete { reasons.iter().collect() } else { totals.losses.clone() })
 }
 
 fn without_unsent(totals: &Totals, mut losses: BTreeMap<&'static str, u64>) -> BTreeMap<&'static str, u64> {
@@ -133,16 +130,19 @@ pub(crate) fn load_lines(totals: &Totals) -> Vec<(&'static str, String)> {
 
 /// Like [`load_lines`], but only with the limits of which at least `min_percent` was used.
 pub(crate) fn load_lines_with_limits_from(totals: &Totals, min_percent: u8) -> Vec<(&'static str, String)> {
+    let measured = &totals.measurements();
+    // A third-party protection may have metrics with the same ids.
+    let external = Some(measured).filter(|_| tested(totals).is_external());
     let lines = [
-        (THROUGHPUT, throughput(totals)),
-        (REFUSED, counts_by_frequency(totals, REFUSED_MESSAGES)),
+        (THROUGHPUT, throughput(measured, totals.seeds)),
+        (REFUSED, counts_by_frequency(measured.refused.iter())),
         (AT_A_LIMIT, limits::describe_refusal(totals)),
-        ("delegations", expired_delegations(totals)),
-        (BACKLOG, backlog(totals)),
-        (RECONNECTION, reconnection(totals)),
-        ("redeliveries", redeliveries(totals)),
-        ("timeouts", timeouts(totals)),
-        ("exits", exits(totals)),
+        ("delegations", expired_delegations(measured)),
+        (BACKLOG, backlog(measured, totals.seeds)),
+        ("reconnection", measured.reconnection.map(reconnection)),
+        ("redeliveries", external.and_then(|measured| redeliveries(measured.redeliveries))),
+        ("timeouts", external.and_then(|measured| timeouts(measured.timeouts))),
+        ("exits", external.and_then(|measured| exits(measured.exits))),
         (PEAK_USE, peak_use(totals, min_percent)),
         (CHANGED_LIMITS, changed_limits(totals)),
         ("excused", excused([totals])),
@@ -154,7 +154,9 @@ pub(crate) fn load_lines_with_limits_from(totals: &Totals, min_percent: u8) -> V
 pub(crate) fn is_essential(totals: &Totals, label: &str) -> bool {
     match label {
         // Steady traffic is run to measure these.
-        THROUGHPUT | BACKLOG | REFUSED | AT_A_LIMIT | PEAK_USE => has_steady_traffic(totals),
+        THROUGHPUT | BACKLOG | REFUSED | AT_A_LIMIT | PEAK_USE => {
+            totals.measurements().steady_latency.is_some()
+        }
         CHANGED_LIMITS => false,
         _ => true,
     }
@@ -173,19 +175,16 @@ fn excused<'t>(scenarios: impl IntoIterator<Item = &'t Totals>) -> Option<String
         *counts.entry(used.deviation).or_default() += used.times;
     }
     let total = counted(counts.values().sum(), "violation");
-    let mut counts = Vec::from_iter(counts);
-    counts.sort_by_key(|(_, times)| Reverse(*times));
-    let by_deviation =
-        comma_separated(counts.iter().map(|(id, times)| format!("{id} {}", count(*times))).collect())?;
-    Some(format!("{total}: {by_deviation}"))
+    Some(format!("{total}: {}", counts_by_frequency(counts)?))
 }
 
 /// Describes the messages that the latency metric `id` excludes.
 pub(crate) fn excluded_messages_note(totals: &Totals, id: &str) -> Option<String> {
-    let (offered, delivered) = match id {
-        "latency" => (totals.intended.saturating_sub(unsent(totals)), totals.dispatched),
+    let measured = totals.measurements();
+    let (by_class, offered, delivered) = match id {
+        "latency" => (measured.latency?, totals.intended.saturating_sub(unsent(totals)), totals.dispatched),
         STEADY_LATENCY => {
-            (named_count(totals, THROUGHPUT, "offered")?, named_count(totals, THROUGHPUT, "delivered")?)
+            (measured.steady_latency?, measured.throughput?.offered, measured.throughput?.delivered)
         }
         _ => return None,
     };
@@ -194,7 +193,6 @@ pub(crate) fn excluded_messages_note(totals: &Totals, id: &str) -> Option<String
         let undelivered = counted(offered - delivered, "undelivered message");
         sentences.push(format!("Excludes {undelivered} of {}.", count(offered)));
     }
-    let Shape::Latency(by_class) = &totals.figures.get(id)?.figure.shape else { return None };
     let samples: u64 = by_class.values().map(|latency| latency.from_intended.len()).sum();
     if delivered > samples {
         sentences
@@ -206,17 +204,6 @@ pub(crate) fn excluded_messages_note(totals: &Totals, id: &str) -> Option<String
 pub(crate) fn capitalised(label: &str) -> String {
     let mut letters = label.chars();
     letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
-}
-
-/// The named counts of the metric `id`, if it consists of counts.
-fn metric_counts<'t>(totals: &'t Totals, id: &str) -> Option<&'t BTreeMap<&'static str, u64>> {
-    let Shape::Counts(counts) = &totals.figures.get(id)?.figure.shape else { return None };
-    Some(counts)
-}
-
-/// The count called `name` in the metric `id`.
-pub(crate) fn named_count(totals: &Totals, id: &str, name: &str) -> Option<u64> {
-    metric_counts(totals, id)?.get(name).copied()
 }
 
 /// The `LimitUse` in the first cell of each row of a table. It holds the peak use in `most`, and the `limit`.
@@ -237,83 +224,68 @@ pub(crate) fn format_period(ns: u64) -> String {
     if ns < DAY_NS { duration(ns) } else { format!("{:.2} days", ns as f64 / DAY_NS as f64) }
 }
 
-/// Whether the scenario has a `[traffic]` section. Only then do its runs report a steady latency.
-fn has_steady_traffic(totals: &Totals) -> bool {
-    totals.figures.contains_key(STEADY_LATENCY)
-}
-
-pub(crate) fn per_second(messages: u64, window_us: u64) -> String {
-    Unit::PerSecond.format(messages as f64 * 1e6 / window_us as f64)
+pub(crate) fn per_second(rate: f64) -> String {
+    Unit::PerSecond.format(rate)
 }
 
 /// The offered and the delivered rate during the measurement window.
-fn throughput(totals: &Totals) -> Option<String> {
-    let window_us = named_count(totals, THROUGHPUT, "window-us").filter(|us| *us > 0)?;
-    let offered = per_second(named_count(totals, THROUGHPUT, "offered")?, window_us);
-    // A rate needs the deliveries that happened inside the window, which the metric calls `completed`. Its
-    // `delivered` count would also include messages that were offered in the window and arrived after it.
-    let delivered = per_second(named_count(totals, THROUGHPUT, "completed")?, window_us);
-    // The counts, including the length of the window, are sums over all seeds.
-    let window_per_seed_us = window_us / totals.seeds.max(1);
-    let window = format_period(window_per_seed_us.saturating_mul(1_000));
-    let when = if has_steady_traffic(totals) { "after the warm-up" } else { "of activity" };
+fn throughput(measured: &Measurements<'_>, seeds: u64) -> Option<String> {
+    let throughput = measured.throughput?;
+    let [offered, delivered] = throughput.rates()?.map(per_second);
+    let window = format_period((throughput.window_us / seeds.max(1)).saturating_mul(1_000));
+    let when = if measured.steady_latency.is_some() { "after the warm-up" } else { "of activity" };
     Some(format!("{offered} offered, {delivered} delivered, in {window} {when}"))
 }
 
 /// Explains the delegations that expired without a fault.
-fn expired_delegations(totals: &Totals) -> Option<String> {
-    named_count(totals, OTHER_CAUSES, "delegation-expired")?;
+fn expired_delegations(measured: &Measurements<'_>) -> Option<String> {
     let advice = "are a minute old when a run starts; to keep them valid, raise config.delegation_lifetime_ms \
                   above that minute plus the length of the run";
-    Some(advice.to_owned())
+    (measured.other_causes.of("delegation-expired") > 0).then(|| advice.to_owned())
 }
 
-/// The counts of messages by reason in the metric `id`, most frequent first.
-pub(crate) fn counts_by_frequency(totals: &Totals, id: &str) -> Option<String> {
-    let mut reasons: Vec<_> = metric_counts(totals, id)?.iter().collect();
-    reasons.sort_by_key(|(_, messages)| Reverse(**messages));
-    let reasons = reasons.iter().map(|(reason, messages)| format!("{reason} {}", count(**messages)));
-    comma_separated(reasons.collect())
+/// Each name with its count, most frequent first.
+pub(crate) fn counts_by_frequency<'n>(counts: impl IntoIterator<Item = (&'n str, u64)>) -> Option<String> {
+    let mut counts = Vec::from_iter(counts);
+    counts.sort_by_key(|(_, number)| Reverse(*number));
+    comma_separated(counts.iter().map(|(name, number)| format!("{name} {}", count(*number))).collect())
 }
 
-fn reconnection(totals: &Totals) -> Option<String> {
-    let Shape::Limit { used, .. } = totals.figures.get(RECONNECTION)?.figure.shape else { return None };
+fn reconnection(used: LimitUse) -> String {
     let [longest, limit] = [used.most, used.limit].map(|ms| duration(ms.saturating_mul(1_000_000)));
-    Some(format!("up to {longest} after the faults; the limit is {limit}"))
+    format!("up to {longest} after the faults; the limit is {limit}")
 }
 
 /// The events that a sender without retries has not had acknowledged.
-fn redeliveries(totals: &Totals) -> Option<String> {
-    let counts = metric_counts(totals, "redeliveries").filter(|_| tested(totals).is_external())?;
-    let events = counted(counts.values().sum(), "event");
-    let without_effect = count(counts.get("without-effect").copied().unwrap_or(0));
-    Some(format!("{events} would need a manual redelivery; {without_effect} of them had no effect"))
+fn redeliveries(counts: Counts<'_>) -> Option<String> {
+    let events = counted(counts.total(), "event");
+    let without_effect = count(counts.of("without-effect"));
+    counts
+        .is_measured()
+        .then(|| format!("{events} would need a manual redelivery; {without_effect} of them had no effect"))
 }
 
-fn timeouts(totals: &Totals) -> Option<String> {
-    let counts = metric_counts(totals, "timeouts").filter(|_| tested(totals).is_external())?;
-    Some(format!("{} got no answer within the sender's timeout", counted(counts.values().sum(), "request")))
+fn timeouts(counts: Counts<'_>) -> Option<String> {
+    let requests = counted(counts.total(), "request");
+    counts.is_measured().then(|| format!("{requests} got no answer within the sender's timeout"))
 }
 
 /// The exits of an external program that violate no invariant.
-fn exits(totals: &Totals) -> Option<String> {
-    let counts = metric_counts(totals, "exits").filter(|_| tested(totals).is_external())?;
+fn exits(counts: Counts<'_>) -> Option<String> {
     let occasions = [
         ("after-disk-error", "after a disk error"),
         ("at-malformed-signature", "at a missing or malformed signature, which anyone can send"),
     ];
-    let describe = |(id, occasion)| Some(format!("{} {occasion}", count(*counts.get(id)?)));
-    comma_separated(occasions.into_iter().filter_map(describe).collect())
+    let occurred = occasions.into_iter().filter(|(id, _)| counts.of(id) > 0);
+    comma_separated(occurred.map(|(id, occasion)| format!("{} {occasion}", count(counts.of(id)))).collect())
 }
 
 /// The peak and the final number of messages in flight.
-fn backlog(totals: &Totals) -> Option<String> {
-    let peak = limit_cells(&totals.figures.get(PEAK_BACKLOG)?.figure).first()?.most;
-    let at_end_of_all_seeds = named_count(totals, BACKLOG, "at-end")?;
-    let at_end = at_end_of_all_seeds.div_ceil(totals.seeds.max(1));
-    let average = if totals.seeds > 1 { " on average" } else { "" };
-    let end = if has_steady_traffic(totals) { "when the traffic ended" } else { "at the end" };
-    Some(format!("up to {}, {}{average} {end}", counted(peak, "message"), count(at_end)))
+fn backlog(measured: &Measurements<'_>, seeds: u64) -> Option<String> {
+    let at_end = measured.final_backlog?.div_ceil(seeds.max(1));
+    let average = if seeds > 1 { " on average" } else { "" };
+    let end = if measured.steady_latency.is_some() { "when the traffic ended" } else { "at the end" };
+    Some(format!("up to {}, {}{average} {end}", counted(measured.peak_backlog?, "message"), count(at_end)))
 }
 
 /// Every limit that was used, to at least `min_percent`, as `id peak/limit`, the fullest first.

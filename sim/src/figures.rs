@@ -129,6 +129,16 @@ impl Figure {
     }
 }
 
+impl Shape {
+    /// The sum of a column, if this is a table that has it. `row` selects a single row.
+    pub(crate) fn column_sum(&self, column: &str, row: Option<u64>) -> Option<u64> {
+        let Self::Table { columns, rows } = self else { return None };
+        let index = columns.iter().position(|name| *name == column)?;
+        let selected_rows = rows.iter().filter(|(key, _)| row.is_none_or(|row| row == **key));
+        Some(selected_rows.filter_map(|(_, cells)| cells.get(index)).map(Cell::number).sum())
+    }
+}
+
 impl Span {
     /// The duration in nanoseconds.
     pub const fn length_ns(&self) -> u64 {
@@ -204,7 +214,8 @@ impl Cell {
     }
 
     /// The count, the peak use or the duration in nanoseconds.
-    pub(crate) const fn number(&self) -> u64 {
+    #[doc(hidden)]
+    pub const fn number(&self) -> u64 {
         match *self {
             Self::Count(number)
             | Self::Limit(LimitUse { most: number, .. })

@@ -1,10 +1,9 @@
 //! The result of a run: violations, message counts and metrics.
 
-use crate::figures::{ByName, Figure, Shape};
+use crate::figures::{ByName, Figure};
 use crate::units::{FaultId, Life, NodeId, SimTime};
 use crate::words::count;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -153,73 +152,5 @@ impl Outcome {
     /// Whether the run completed without a violation.
     pub fn has_passed(&self) -> bool {
         self.violations.is_empty() && self.cut.is_none()
-    }
-
-    /// The count, series total or column total called `name` in a metric. Returns 0 if there is none.
-    pub fn counted(&self, figure: &str, name: &str) -> u64 {
-        self.counted_in(figure, None, name)
-    }
-
-    /// Like [`counted`](Self::counted), optionally restricted to one row of a table.
-    pub fn counted_in(&self, figure: &str, row: Option<u64>, name: &str) -> u64 {
-        match self.figures.get(figure).map(|figure| &figure.shape) {
-            Some(Shape::Counts(counts)) => counts.get(name).copied().unwrap_or(0),
-            Some(Shape::Rates(series)) => series.get(name).map_or(0, |counts| counts.iter().sum()),
-            Some(Shape::Table { columns, rows }) => {
-                let Some(column) = columns.iter().position(|column| *column == name) else { return 0 };
-                let selected_rows = rows.iter().filter(|(key, _)| row.is_none_or(|row| row == **key));
-                selected_rows.filter_map(|(_, cells)| cells.get(column)).map(|cell| cell.number()).sum()
-            }
-            _ => 0,
-        }
-    }
-
-    /// Flattens the outcome into named values, for comparing runs. Omits the fingerprint and checkpoints.
-    pub fn values(&self) -> BTreeMap<String, String> {
-        let mut values = BTreeMap::new();
-        flatten(
-            String::new(),
-            serde_json::to_value(self).expect("an outcome serializes to JSON"),
-            &mut values,
-        );
-        values
-    }
-}
-
-/// Adds each leaf of `value` to `values`, named by the fields and indices on its path, separated by spaces.
-/// An empty object or array is a leaf.
-fn flatten(path: String, value: Value, values: &mut BTreeMap<String, String>) {
-    let child_path = |part: &dyn std::fmt::Display| format!("{path} {part}").trim_start().to_owned();
-    match value {
-        Value::Object(fields) if !fields.is_empty() => {
-            for (field, value) in fields {
-                flatten(child_path(&field), value, values);
-            }
-        }
-        Value::Array(items) if !items.is_empty() => {
-            for (index, item) in items.into_iter().enumerate() {
-                flatten(child_path(&index), item, values);
-            }
-        }
-        Value::String(text) => {
-            values.insert(path, text);
-        }
-        other => {
-            values.insert(path, other.to_string());
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn values_are_named_by_their_path_and_empty_containers_are_kept() {
-        let value = serde_json::json!({"a": {"b": [1, {"c": "x"}], "d": []}, "e": null});
-        let mut values = BTreeMap::new();
-        flatten(String::new(), value, &mut values);
-        let values: Vec<_> = values.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
-        assert_eq!(values, [("a b 0", "1"), ("a b 1 c", "x"), ("a d", "[]"), ("e", "null")]);
     }
 }

@@ -14,7 +14,7 @@ use crate::executor::{Runtime, progress};
 use crate::invariants::of_world::{DELIVERS, LASTING, READY};
 use crate::invariants::{Explanation, InvariantKind, InvariantSelection};
 use crate::ledger::LedgerOptions;
-use crate::metrics::{ENDED_EARLY, MessageLog, Tolerance, UnseenRecovery, adopt_recoveries};
+use crate::metrics::{MessageLog, Tolerance, UnseenRecovery, adopt_recoveries};
 use crate::outcome::{Cut, Outcome, Violation};
 use crate::plan::{Plan, PlanError};
 use crate::units::{NodeId, SimTime};
@@ -105,7 +105,7 @@ pub fn run_recorded(
 /// Like [`run`], but ends the run once it has lost more messages than `tolerance` allows. That moment depends only
 /// on the plan.
 ///
-/// The outcome of such a run has the metric [`ENDED_EARLY`] instead of a [`Cut`]. It has the
+/// The outcome of such a run has no [`Cut`], but its measurements say when it ended. It has the
 /// violations so far, but the checks for the end of a run are skipped.
 ///
 /// # Errors
@@ -113,7 +113,7 @@ pub fn run_recorded(
 #[doc(hidden)]
 pub fn run_within(plan: &Plan, options: RunOptions, tolerance: Tolerance) -> Result<Outcome, RunError> {
     let mut outcome = run_with(plan, options, Inquiry::Losses(tolerance), Logs::Ignored)?.outcome;
-    if outcome.figures.contains_key(ENDED_EARLY) {
+    if outcome.measurements().ended_early_after_us.is_some() {
         outcome.cut = None;
     }
     Ok(outcome)

@@ -1,8 +1,8 @@
 //! Selects the rows of a comparison that fit on one screen: delivery first, and then one row for each large change.
 
-use super::key::{Breakdown, DELIVERED_KEY, OFFERED_KEY};
 use super::render::relative_change;
 use super::{Comparison, Measured, Pair, ScenarioPair};
+use crate::compat::metric_key::Breakdown;
 use crate::format::{count, percentage};
 use serde_json::Value;
 use std::cmp::Reverse;
@@ -43,14 +43,14 @@ impl Comparison<'_> {
 
 /// The share of the messages of all `scenarios` that each side delivered.
 pub(super) fn delivery_row(scenarios: &[&ScenarioPair<'_>]) -> Option<Vec<String>> {
-    let totals = |key: &str| {
-        let add = |total: u64, side: &Measured| total.checked_add(side.number(key)?);
+    let totals = |messages: fn(&Measured) -> Option<u64>| {
+        let add = |total: u64, side: &Measured| total.checked_add(messages(side)?);
         scenarios.iter().try_fold([0, 0], |[before, after], pair| {
             Some([add(before, pair.before)?, add(after, pair.after)?])
         })
     };
-    let delivered = totals(DELIVERED_KEY)?;
-    let offered = totals(OFFERED_KEY)?;
+    let delivered = totals(Measured::delivered)?;
+    let offered = totals(Measured::offered)?;
     let [before, after] = [0, 1].map(|side| {
         let share = percentage(delivered[side], offered[side]);
         if offered[0] == offered[1] { share } else { format!("{share} of {}", count(offered[side])) }
@@ -126,8 +126,16 @@ impl<'a> ScenarioPair<'a> {
 }
 
 impl Pair<'_> {
-    /// Like [`as_integers`](Self::as_integers), with zero for a count that a summary omits.
+    /// Like [`as_integers`](Self::as_integers), with zero for a count that a summary omits. Of estimates, these are the
+    /// nearest values that they allow, and there are none if they overlap.
     pub(super) fn counts(&self) -> Option<(u64, u64)> {
+        if let Some(estimates) = self.estimates {
+            return match estimates.map(|estimate| estimate.bounds()) {
+                [(_, Some(before)), (after, _)] if before < after => Some((before, after)),
+                [(before, _), (_, Some(after))] if after < before => Some((before, after)),
+                _ => None,
+            };
+        }
         let key = self.key();
         let as_integer = |value: &Value| match value {
             Value::Null if key.is_omitted_when_zero() || key.harm().is_some() => Some(0),

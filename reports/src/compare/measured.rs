@@ -1,12 +1,7 @@
 //! Loads the metrics to compare from a run's folder or from a baseline.
-//!
-//! The nested JSON of a run's summary is flattened into one map, `Measured::figures`. Each key is the path of
-//! a value, joined with spaces, such as `latency control p99_ns`. The map has every value except real time
-//! and derived values, so it holds more than the summary's own field named `figures`. A baseline keeps a
-//! subset.
 
-use super::key::{MetricKey, UNCORRECTED};
 use super::side::histogram_log;
+use crate::compat::metric_key::MetricKey;
 use crate::compat::summary_format_1;
 use crate::folder::{CHECKPOINTS, PLAN, SUMMARY};
 use crate::histograms::read_interval_log;
@@ -14,7 +9,6 @@ use crate::input::{has_extension, locate, read_text};
 use crate::summary::FORMAT;
 use crate::totals::Totals;
 use groundhog_sim::figures::Shape;
-use groundhog_sim::metrics::EFFECT_PREFIX;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
@@ -59,18 +53,6 @@ fn read_error(path: &Path) -> impl Fn(io::Error) -> CompareError {
     let hint = "expected a baseline or a folder written by `groundhog run --out DIR`";
     move |error| CompareError(path.to_owned(), format!("{error}; {hint}"))
 }
-
-/// Summary fields that are not compared as plain metrics.
-const NON_METRIC_FIELDS: [&[&str]; 4] = [
-    // The header and verdict of the summary.
-    &["format", "kind", "groundhog", "real_ms", "failures", "verdict", "exit_code"],
-    // The identity of a single run, and its list of violations.
-    &["seed", "schedule_seed", "schedule_seed_exact", "repeat", "swarm", "fingerprint", "violations_listed"],
-    // Fields that `from_summary` reads separately, and lists that hold only text.
-    &["scenario", "fingerprints", "may_rise_percent", "figures", "adjusted", "not_tested"],
-    // Values derived from the coverage counts.
-    &["point_rates", "coverage_not_judged", "coverage_missed"],
-];
 
 /// Loads each scenario from an output folder, a baseline file or a folder of baselines.
 ///
@@ -139,9 +121,9 @@ fn load_output_folder(folder: &Path) -> Result<Vec<Measured>, CompareError> {
     Ok(vec![Measured { checkpoints, plan, ..with_histograms(folder, &summary, command) }])
 }
 
-/// Like [`from_summary`], and adds the histograms that `folder` has. A summary alone can be compared too.
+/// Like [`Measured::from_summary`], and adds the histograms that `folder` has. A summary alone can be compared too.
 fn with_histograms(folder: &Path, summary: &Value, command: &Value) -> Measured {
-    let mut measured = from_summary(summary, command);
+    let mut measured = Measured::from_summary(summary, command);
     for (id, metric) in fields_of(&summary["figures"]).filter(|(_, metric)| metric["latency"].is_object()) {
         let Some(Ok(log)) = histogram_log(folder, &measured.scenario, id).map(|file| read_text(&file)) else {
             continue;
@@ -155,33 +137,11 @@ fn with_histograms(folder: &Path, summary: &Value, command: &Value) -> Measured 
     measured
 }
 
-/// Extracts the metrics from the summary of one scenario or of a single run.
-fn from_summary(summary: &Value, command: &Value) -> Measured {
-    let string = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let mut metrics = Map::new();
-    // Insertion order is display order. The summary's `figures` has the latencies, so it goes first.
-    for (id, metric) in fields_of(&summary["figures"]) {
-        insert_metric(id, metric, &mut metrics);
-    }
-    let is_metric = |name: &str| NON_METRIC_FIELDS.iter().all(|group| !group.contains(&name));
-    for (name, value) in fields_of(summary).filter(|(name, _)| is_metric(name)) {
-        flatten(name, value, &mut metrics);
-    }
-    Measured {
-        scenario: string(&summary["scenario"]),
-        command: string(command),
-        fingerprints: BTreeMap::deserialize(&summary["fingerprints"]).unwrap_or_default(),
-        may_rise_percent: BTreeMap::deserialize(&summary["may_rise_percent"]).unwrap_or_default(),
-        figures: metrics,
-        ..Measured::default()
-    }
-}
-
 impl Measured {
     /// The metrics that [`measured`] would load from a summary of `totals`, which `command` produced.
     pub fn of_totals(totals: &Totals, command: &str) -> Self {
         let summary = serde_json::to_value(totals).expect("totals serialize to JSON");
-        let mut measured = from_summary(&summary, &command.into());
+        let mut measured = Measured::from_summary(&summary, &command.into());
         for (id, total) in &totals.figures {
             let Shape::Latency(latencies) = &total.figure.shape else { continue };
             for (class, latency) in latencies.iter().filter(|(_, latency)| !latency.from_intended.is_empty())
@@ -190,12 +150,6 @@ impl Measured {
             }
         }
         measured
-    }
-
-    /// Whether the results come from runs with an injected bug.
-    pub fn has_bugs(&self) -> bool {
-        // `flatten` stores the first element of the summary's `bugs` list under this key.
-        self.figures.contains_key("bugs 0")
     }
 
     /// Serialises these metrics as a baseline file that records `reason`.
@@ -209,103 +163,7 @@ impl Measured {
     }
 }
 
-/// The field with the details of an invariant's first violation, which are not metrics.
-const FIRST_VIOLATION: &str = "first";
-
 /// The fields of a JSON object. Any other value has none.
-fn fields_of(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
+pub(crate) fn fields_of(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
     value.as_object().into_iter().flatten()
-}
-
-/// The elements of a JSON array. Any other value has none.
-fn elements_of(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
-}
-
-/// Inserts each leaf of `value` under `key` followed by the leaf's path. A list element is named by its first
-/// field if that is a string, and otherwise by its index.
-///
-/// For example, `[{"id": "a", "count": 2}]` under the key `losses` becomes `losses a count` with the value 2.
-fn flatten(key: &str, value: &Value, metrics: &mut Map<String, Value>) {
-    match value {
-        Value::Object(fields) => {
-            for (field, value) in fields {
-                let is_violation_details = field == FIRST_VIOLATION && value.is_object();
-                if !is_violation_details {
-                    flatten(&format!("{key} {field}"), value, metrics);
-                }
-            }
-        }
-        Value::Array(elements) => {
-            for (index, element) in elements.iter().enumerate() {
-                let mut fields = fields_of(element);
-                let Some(label) = fields.next().and_then(|(_, label)| label.as_str()) else {
-                    flatten(&format!("{key} {index}"), element, metrics);
-                    continue;
-                };
-                for (field, value) in fields.filter(|(field, _)| *field != FIRST_VIOLATION) {
-                    flatten(&format!("{key} {label} {field}"), value, metrics);
-                }
-            }
-        }
-        leaf => {
-            metrics.insert(key.to_owned(), leaf.clone());
-        }
-    }
-}
-
-/// Inserts the values of one entry of the summary's `figures`.
-fn insert_metric(id: &str, metric: &Value, metrics: &mut Map<String, Value>) {
-    for (field, value) in fields_of(metric) {
-        match field.as_str() {
-            // These fields describe the metric and hold no measurement.
-            "title" | "unit" | "note" | "seed" => {}
-            "latency" => insert_latencies(id, value, metrics),
-            "table" => insert_table(id, value, metrics),
-            _ => flatten(id, value, metrics),
-        }
-    }
-}
-
-/// Inserts the latency percentiles of each message class. Latencies from the actual send time are labelled
-/// uncorrected, as in the histogram files.
-fn insert_latencies(id: &str, latencies: &Value, metrics: &mut Map<String, Value>) {
-    for (class, latency) in fields_of(latencies) {
-        let corrected_key = format!("{id} {class}");
-        let uncorrected_key = format!("{id} {class} {UNCORRECTED}");
-        for (field, key) in [("from_intended", corrected_key), ("from_sent", uncorrected_key)] {
-            flatten(&key, &latency[field], metrics);
-            // The histogram's digest changes whenever a latency does, so it would only add noise to a
-            // comparison.
-            metrics.shift_remove(&format!("{key} digest"));
-        }
-    }
-}
-
-/// Inserts each cell of a table under its row and column.
-fn insert_table(id: &str, table: &Value, metrics: &mut Map<String, Value>) {
-    for (row, cells) in fields_of(&table["rows"]) {
-        let columns = elements_of(&table["columns"]).filter_map(Value::as_str);
-        for (column, cell) in columns.zip(elements_of(cells)) {
-            // The table of a fault's effect has only one row.
-            let key = if id.starts_with(EFFECT_PREFIX) {
-                format!("{id} {column}")
-            } else {
-                format!("{id} {row} {column}")
-            };
-            flatten(&key, cell, metrics);
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_list_of_untested_topics_is_not_a_metric() {
-        let summary = serde_json::json!({ "events": 7, "not_tested": [{ "id": "clock-steps", "what": "clock steps" }] });
-        let metrics = from_summary(&summary, &Value::Null).figures;
-        assert_eq!(Vec::from_iter(metrics.keys()), ["events"]);
-    }
 }

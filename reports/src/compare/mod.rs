@@ -4,7 +4,6 @@
 //! [`compare`] pairs the scenarios by name, and collects the thresholds that `after` exceeds in any of them.
 
 mod brief;
-mod key;
 mod measured;
 mod noise;
 mod render;
@@ -15,10 +14,12 @@ mod side;
 mod thresholds;
 mod trend;
 
+pub(crate) use measured::fields_of;
 pub use measured::{CompareError, Measured, measured};
 pub use scenario::ScenarioPair;
 pub use side::Side;
 pub use thresholds::threshold_names;
+pub(crate) use thresholds::{COSTS, Cost};
 
 use crate::failure::{Exit, Failure};
 use scenario::{LatencyPair, Pair};

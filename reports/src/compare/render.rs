@@ -2,12 +2,12 @@
 //! diverge and the metrics that differ.
 
 use super::brief::delivery_row;
-use super::key::MetricKey;
 use super::noise::describe_noise;
 use super::scenario::LatencyPair;
 use super::settings::changed_settings;
 use super::thresholds::Limited;
 use super::{Comparison, Pair, ScenarioPair};
+use crate::compat::metric_key::MetricKey;
 use crate::failure::Exit;
 use crate::format::{count, counted, duration, first_of, percentage};
 use crate::text::{table, wrapped};
@@ -329,9 +329,21 @@ impl LatencyPair<'_> {
 impl Pair<'_> {
     /// The metric's label, both values and the relative change.
     pub(super) fn row(&self) -> Vec<String> {
-        let change = self.counts().map(|(before, after)| relative_change(before, after)).unwrap_or_default();
-        let value = |value| with_unit(&self.key(), value);
-        vec![self.key().label(), value(self.before), value(self.after), change]
+        let key = self.key();
+        let mut change =
+            self.counts().map(|(before, after)| relative_change(before, after)).unwrap_or_default();
+        let [before, after] = match self.estimates {
+            Some(estimates) => {
+                change = match self.counts() {
+                    None => "unknown".to_owned(),
+                    Some((0, _)) => String::new(),
+                    Some(_) => format!("{change} or more"),
+                };
+                estimates.map(|estimate| estimate.describe(|value| with_unit(&key, &value.into())))
+            }
+            None => [self.before, self.after].map(|value| with_unit(&key, value)),
+        };
+        vec![key.label(), before, after, change]
     }
 }
 

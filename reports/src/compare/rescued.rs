@@ -4,10 +4,7 @@
 //! side they were infinitely late. Both sides are therefore compared at the same rank among the offered messages.
 
 use super::Measured;
-use super::key::{DELIVERED_KEY, DISTRIBUTION, OFFERED_KEY};
 use groundhog_sim::latency::LADDER;
-use hdrhistogram::Histogram;
-use serde_json::{Value, json};
 
 /// The percentile of the maximum, in parts per 100,000.
 const MAXIMUM: u32 = 100_000;
@@ -18,16 +15,15 @@ pub(super) const APPROXIMATE_NOTE: &str =
 /// How many of the fastest samples of `after` correspond to those of `before`, or `None` if all of them do.
 /// `class` is the key of a latency without its percentile.
 pub(super) fn comparable_samples(before: &Measured, after: &Measured, class: &str) -> Option<u64> {
-    let offered_before = before.number(OFFERED_KEY).filter(|offered| *offered > 0)?;
-    let offered_after = after.number(OFFERED_KEY)?;
+    let offered_before = before.offered().filter(|offered| *offered > 0)?;
+    let offered_after = after.offered()?;
     let at_new_load = |messages: u64| {
         u64::try_from((u128::from(messages) * u128::from(offered_after)).div_ceil(offered_before.into())).ok()
     };
-    let gain = |key: &str| after.number(key)?.checked_sub(at_new_load(before.number(key)?)?);
-    let samples_key = format!("{class} samples");
-    let samples = after.number(&samples_key)?;
+    let gain = |before: u64, after: u64| after.checked_sub(at_new_load(before)?);
+    let samples = after.samples(class)?;
     // A class can also gain samples at the expense of another.
-    let rescued = gain(&samples_key)?.min(gain(DELIVERED_KEY)?);
+    let rescued = gain(before.samples(class)?, samples)?.min(gain(before.delivered()?, after.delivered()?)?);
     (0 < rescued && rescued < samples).then(|| samples - rescued)
 }
 
@@ -37,26 +33,12 @@ fn rank_of(per_100_000: u32, samples: u64) -> u64 {
 }
 
 impl Measured {
-    pub(super) fn has_distributions(&self) -> bool {
-        self.figures.keys().any(|key| key.starts_with(DISTRIBUTION))
-    }
-
-    /// Stores each latency of a class with its number of samples, if `histogram` is the one that the summary describes.
-    pub(super) fn add_distribution(&mut self, class: &str, histogram: &Histogram<u64>) {
-        if self.number(&format!("{class} samples")) == Some(histogram.len()) {
-            let buckets = histogram
-                .iter_recorded()
-                .map(|bucket| json!([bucket.value_iterated_to(), bucket.count_at_value()]));
-            self.figures.insert(format!("{DISTRIBUTION} {class}"), buckets.collect());
-        }
-    }
-
     /// The percentile or maximum with this label among the fastest `samples` of a class.
     pub(super) fn latency_of_fastest(&self, class: &str, label: &str, samples: u64) -> Option<u64> {
         let percentile =
             LADDER.iter().find(|step| step.label == label).map_or(MAXIMUM, |step| step.per_100_000);
         let mut rank = rank_of(percentile, samples);
-        let Some(Value::Array(buckets)) = self.figures.get(&format!("{DISTRIBUTION} {class}")) else {
+        let Some(buckets) = self.distribution(class) else {
             return self.nearest_percentile(class, rank);
         };
         for bucket in buckets {
@@ -70,11 +52,11 @@ impl Measured {
 
     /// Approximates the latency at a rank for results without histograms, such as a baseline.
     fn nearest_percentile(&self, class: &str, rank: u64) -> Option<u64> {
-        let samples = self.number(&format!("{class} samples"))?;
+        let samples = self.samples(class)?;
         let steps =
             LADDER.iter().map(|step| (step.label, step.per_100_000)).chain([("min", 0), ("max", MAXIMUM)]);
         let by_distance = steps.filter_map(|(label, percentile)| {
-            let latency_ns = self.number(&format!("{class} {}_ns", label.replace('.', "_")))?;
+            let latency_ns = self.latency_ns(class, label)?;
             Some((rank_of(percentile, samples).abs_diff(rank), latency_ns))
         });
         by_distance.min().map(|(_, latency_ns)| latency_ns)

@@ -6,12 +6,13 @@
 //! `figure`.
 
 use super::Measured;
-use super::key::MetricKey;
 use super::rescued::comparable_samples;
 use super::thresholds::Slowdown;
+use crate::compat::metric_key::MetricKey;
 use crate::compat::summary_format_1::UNKNOWN_FINGERPRINT;
 use groundhog_sim::latency::LADDER;
 use groundhog_sim::ledger::compare::first_differing_interval;
+use groundhog_sim::metrics::Estimate;
 use groundhog_sim::plan::Plan;
 use serde::Serialize;
 use serde_json::Value;
@@ -27,6 +28,9 @@ pub struct Pair<'a> {
     pub(super) before: &'a Value,
     /// Null if the second side lacks the metric.
     pub(super) after: &'a Value,
+    /// Both values, if they differ and one is only a lower bound or a wide range.
+    #[serde(skip)]
+    pub(super) estimates: Option<[Estimate; 2]>,
 }
 
 /// One latency percentile of one message class, which both sides report.
@@ -94,8 +98,8 @@ impl Pair<'_> {
 
 impl<'a> ScenarioPair<'a> {
     pub(super) fn new(before: &'a Measured, after: &'a Measured) -> Self {
-        let has_same_seeds = before.number("seeds") == after.number("seeds")
-            && before.fingerprints.keys().eq(after.fingerprints.keys());
+        let has_same_seeds =
+            before.seeds() == after.seeds() && before.fingerprints.keys().eq(after.fingerprints.keys());
         let mut fingerprints = before.fingerprints.values().chain(after.fingerprints.values());
         let has_fingerprints = fingerprints.all(|fingerprint| fingerprint != UNKNOWN_FINGERPRINT);
         let has_same_events = has_same_seeds && has_fingerprints && before.fingerprints == after.fingerprints;
@@ -236,7 +240,13 @@ fn pair_metrics<'a>(before: &'a Measured, after: &'a Measured) -> Vec<Pair<'a>> 
         let decoded = MetricKey::new(key);
         if decoded.is_in_baselines() || !(involves_baseline || decoded.is_distribution()) {
             let value_in = |side: &'a Measured| side.figures.get(key).unwrap_or(&Value::Null);
-            pairs.push(Pair { figure: key, before: value_in(before), after: value_in(after) });
+            let mut pair =
+                Pair { figure: key, before: value_in(before), after: value_in(after), estimates: None };
+            if pair.before != pair.after {
+                let estimates = before.estimate(key).zip(after.estimate(key)).map(<[Estimate; 2]>::from);
+                pair.estimates = estimates.filter(|sides| !sides.iter().all(Estimate::is_exact));
+            }
+            pairs.push(pair);
         }
     }
     pairs
@@ -254,7 +264,7 @@ fn first_differing_seed(before: &Measured, after: &Measured) -> Option<u64> {
 
 /// The highest seed with a fingerprint, or `None` if every seed has one. Only the lowest seeds record theirs.
 fn last_fingerprinted_seed(side: &Measured) -> Option<u64> {
-    let has_more_seeds = side.number("seeds").is_some_and(|seeds| seeds > side.fingerprints.len() as u64);
+    let has_more_seeds = side.seeds().is_some_and(|seeds| seeds > side.fingerprints.len() as u64);
     if has_more_seeds { side.fingerprints.keys().next_back().copied() } else { None }
 }
 

@@ -5,7 +5,6 @@
 //! messages that were not delivered.
 
 use super::brief::delivery_row;
-use super::key::{DELIVERED_KEY, MetricKey, OFFERED_KEY};
 use super::noise::describe_noise;
 use super::render::relative_change;
 use super::rescued::APPROXIMATE_NOTE;
@@ -15,7 +14,6 @@ use crate::format::{measurement, percentage};
 use crate::plot::to_f64;
 use groundhog_sim::latency::LADDER;
 use groundhog_sim::metrics::{BYTES, CRYPTOGRAPHY, DISK_OPERATIONS};
-use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// The permitted rise of each percentile. Higher percentiles rest on fewer samples, so an unrelated change
@@ -31,16 +29,16 @@ pub(super) const UNDELIVERED: &str = "undelivered";
 const DEFAULT_UNDELIVERED_POINTS: u64 = 2;
 
 /// A count that is compared per delivered message.
-pub(super) struct Cost {
+pub(crate) struct Cost {
     /// The key in `[may_rise_percent]`.
-    threshold: &'static str,
+    pub threshold: &'static str,
     /// The id of the metric that holds the count.
-    metric: &'static str,
+    pub metric: &'static str,
     /// The name of the count within that metric.
-    count: &'static str,
+    pub count: &'static str,
 }
 
-pub(super) const COSTS: [Cost; 7] = [
+pub(crate) const COSTS: [Cost; 7] = [
     Cost { threshold: "flushes", metric: DISK_OPERATIONS, count: "flushes" },
     Cost { threshold: "writes", metric: DISK_OPERATIONS, count: "writes" },
     Cost { threshold: "bytes_written", metric: BYTES, count: "written" },
@@ -49,13 +47,6 @@ pub(super) const COSTS: [Cost; 7] = [
     Cost { threshold: "verifications", metric: CRYPTOGRAPHY, count: "verifications" },
     Cost { threshold: "digests", metric: CRYPTOGRAPHY, count: "digests" },
 ];
-
-impl Cost {
-    /// The key of the count in [`Measured::figures`].
-    pub fn key(&self) -> String {
-        format!("{} {}", self.metric, self.count)
-    }
-}
 
 /// The keys of a scenario's `[may_rise_percent]` section.
 pub fn threshold_names() -> impl Iterator<Item = &'static str> {
@@ -89,53 +80,28 @@ pub(super) struct Slowdown {
 impl Measured {
     /// Whether the costs that every run has were counted. Earlier releases did not count them.
     pub fn has_costs(&self) -> bool {
-        let mut universal = COSTS.iter().filter(|cost| cost.metric != CRYPTOGRAPHY);
-        universal.all(|cost| self.figures.contains_key(&cost.key()))
-    }
-
-    /// The key of a value that thresholds need as a whole number, but that is something else. Its check would
-    /// be skipped silently.
-    pub(super) fn invalid_number(&self) -> Option<&String> {
-        let is_needed = |name: &str| {
-            let key = MetricKey::new(name);
-            key.is_noise()
-                || (key.is_in_baselines() && key.percentile_label().is_some())
-                || [DELIVERED_KEY, OFFERED_KEY].contains(&name)
-                || COSTS.iter().any(|cost| cost.key() == name)
-        };
-        let is_invalid = |value: &Value| !value.is_null() && !value.is_u64();
-        self.figures.iter().find(|(name, value)| is_needed(name) && is_invalid(value)).map(|(name, _)| name)
+        COSTS.iter().filter(|cost| cost.metric != CRYPTOGRAPHY).all(|cost| self.total_of(cost).is_some())
     }
 
     /// The value of every metric that can have a threshold. Costs and the share of messages are in millionths.
     pub(super) fn limited_metrics(&self) -> BTreeMap<String, u64> {
-        let mut metrics = BTreeMap::new();
-        for name in self.figures.keys() {
-            let key = MetricKey::new(name);
-            if key.is_in_baselines() && key.percentile_label().is_some() {
-                metrics.extend(self.number(name).map(|value_ns| (name.clone(), value_ns)));
-            }
-        }
-        for cost in &COSTS {
-            metrics.extend(
-                self.ratio(&cost.key(), DELIVERED_KEY).map(|value| (cost.threshold.to_owned(), value)),
-            );
-        }
-        metrics.extend(self.ratio(DELIVERED_KEY, OFFERED_KEY).map(|value| (UNDELIVERED.to_owned(), value)));
-        metrics
+        let costs = COSTS.iter().map(|cost| (cost.threshold, self.per_delivery(cost)));
+        let metrics = self.percentiles().chain(costs).chain([(UNDELIVERED, self.delivered_share())]);
+        metrics.filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
     }
 
-    /// Divides one metric by another, in millionths. `None` if either is missing, or the denominator is zero.
-    fn ratio(&self, numerator_key: &str, denominator_key: &str) -> Option<u64> {
-        let numerator = u128::from(self.number(numerator_key)?) * u128::from(MILLION);
-        let denominator = u128::from(self.number(denominator_key)?);
-        u64::try_from(numerator.checked_div(denominator)?).ok()
+    fn per_delivery(&self, cost: &Cost) -> Option<u64> {
+        millionths(self.total_of(cost)?, self.delivered()?)
     }
 
-    /// The value of a metric that is a whole number, such as `events`.
-    pub fn number(&self, key: &str) -> Option<u64> {
-        self.figures.get(key).and_then(Value::as_u64)
+    fn delivered_share(&self) -> Option<u64> {
+        millionths(self.delivered()?, self.offered()?)
     }
+}
+
+/// `None` if the denominator is zero.
+fn millionths(numerator: u64, denominator: u64) -> Option<u64> {
+    u64::try_from((u128::from(numerator) * u128::from(MILLION)).checked_div(denominator.into())?).ok()
 }
 
 /// The permitted rise by threshold name: the defaults, overridden by the scenario file of `after`.
@@ -143,7 +109,7 @@ pub(super) fn applicable_thresholds<'a>(before: &Measured, after: &'a Measured) 
     let mut thresholds: BTreeMap<&str, u64> = BTreeMap::new();
     // Skip the defaults if `before` has no costs at all. It is then from a release that had no defaults,
     // and that generated different crashes from the same seeds.
-    if COSTS.iter().any(|cost| before.figures.contains_key(&cost.key())) {
+    if COSTS.iter().any(|cost| before.total_of(cost).is_some()) {
         thresholds.extend(DEFAULT_LATENCY_PERCENT);
         thresholds.extend(COSTS.iter().map(|cost| (cost.threshold, DEFAULT_COST_PERCENT)));
         thresholds.insert(UNDELIVERED, DEFAULT_UNDELIVERED_POINTS);
@@ -176,22 +142,18 @@ impl ScenarioPair<'_> {
                 slowdowns.extend(slowdown.map(|slowdown| Slowdown { row: latency.row(), ..slowdown }));
             }
         }
-        let change_of_ratio = |numerator_key: &str, denominator_key: &str, threshold: &str| {
-            Some(Change {
-                before: before.ratio(numerator_key, denominator_key)?,
-                after: after.ratio(numerator_key, denominator_key)?,
-                noise: before.noise(threshold),
-            })
+        let change_of = |ratio: &dyn Fn(&Measured) -> Option<u64>, threshold: &str| {
+            Some(Change { before: ratio(before)?, after: ratio(after)?, noise: before.noise(threshold) })
         };
-        let delivered =
-            change_of_ratio(DELIVERED_KEY, OFFERED_KEY, UNDELIVERED).zip(thresholds.get(UNDELIVERED));
+        let delivered = change_of(&Measured::delivered_share, UNDELIVERED).zip(thresholds.get(UNDELIVERED));
         let losses = delivered.and_then(|(change, points)| self.check_delivered_share(&change, *points));
         for cost in &COSTS {
-            let Some(change) = change_of_ratio(&cost.key(), DELIVERED_KEY, cost.threshold) else { continue };
+            let Some(change) = change_of(&|side| side.per_delivery(cost), cost.threshold) else { continue };
             let Some(percent) = thresholds.get(cost.threshold) else { continue };
             // If fewer deliveries only share the same work, the losses have said it all.
             if losses.is_some()
-                && let Some(offered) = change_of_ratio(&cost.key(), OFFERED_KEY, cost.threshold)
+                && let Some(offered) =
+                    change_of(&|side| millionths(side.total_of(cost)?, side.offered()?), cost.threshold)
                 && excess_severity(offered.after.saturating_sub(offered.before), offered.before, *percent)
                     .is_none()
             {

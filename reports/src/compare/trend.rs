@@ -1,10 +1,8 @@
 //! Selects the metrics of a repeated baseline that the nightly history keeps for its trend.
 
 use crate::compat::history_text::{BASELINE_P50, BASELINE_P99, BASELINE_THROUGHPUT};
-use crate::overview::named_count;
 use crate::totals::Totals;
 use groundhog_sim::latency::{LADDER, percentile};
-use groundhog_sim::metrics::THROUGHPUT;
 use std::collections::BTreeMap;
 
 impl Totals {
@@ -12,11 +10,12 @@ impl Totals {
     #[doc(hidden)]
     pub fn trend_metrics(&self) -> BTreeMap<String, u64> {
         const MINUTE_US: u64 = 60_000_000;
-        let histogram = self.pooled_latency();
+        let measured = self.measurements();
+        let histogram = measured.pooled_latency();
         let latency = |label: &str| percentile(&histogram, *LADDER.iter().find(|step| step.label == label)?);
         let messages_per_minute = || {
-            let completed = named_count(self, THROUGHPUT, "completed")?;
-            completed.checked_mul(MINUTE_US)?.checked_div(named_count(self, THROUGHPUT, "window-us")?)
+            let throughput = measured.throughput?;
+            throughput.completed.checked_mul(MINUTE_US)?.checked_div(throughput.window_us)
         };
         let metrics = [
             (BASELINE_P50, latency("p50")),

@@ -1,10 +1,12 @@
 //! Keeps programs and files of earlier releases working.
 //!
 //! This file has the old names of renamed items and the deprecated methods. The submodules handle old file
-//! formats, the old names in [`crate::history`], and the data for which [`Totals`] has no field.
+//! formats, the keys of baselines, the old names in [`crate::history`], and the data for which [`Totals`] has no field.
 
 pub(crate) mod history_names;
 pub(crate) mod history_text;
+mod measured;
+pub(crate) mod metric_key;
 pub(crate) mod output_folder;
 pub(crate) mod summary_format_1;
 pub(crate) mod totals;

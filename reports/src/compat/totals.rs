@@ -3,7 +3,9 @@
 
 use crate::totals::{FigureTotal, Totals};
 use groundhog_sim::figures::{ByName, Figure, Shape, Span};
+use groundhog_sim::metrics::Measurements;
 use groundhog_sim::plan::{Adjustment, Plan};
+use groundhog_sim::program::Survey;
 use groundhog_sim::protection::{self, Protected};
 use groundhog_sim::units::SimTime;
 use serde::Serializer;
@@ -37,6 +39,19 @@ const NOTHING_DELIVERED: &str = "nothing-delivered";
 const KNOWN_FAILURES: &str = "known-failures";
 
 impl Totals {
+    #[doc(hidden)]
+    pub fn measurements(&self) -> Measurements<'_> {
+        Measurements::read(self.figures.iter().map(|(id, total)| (*id, &total.figure)))
+    }
+
+    #[doc(hidden)]
+    pub fn add_survey(&mut self, survey: &Survey) {
+        for (id, figure) in survey.figures() {
+            let added = FigureTotal { figure, seed: None };
+            self.figures.entry(id).and_modify(|total| total.add(&added)).or_insert(added);
+        }
+    }
+
     /// The entries of `figures` that are metrics.
     pub(crate) fn metrics(&self) -> impl Iterator<Item = (&'static str, &FigureTotal)> {
         self.figures.iter().map(|(id, total)| (*id, total)).filter(|(id, _)| is_metric(id))

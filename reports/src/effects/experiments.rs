@@ -1,27 +1,14 @@
 //! Puts the results of the runs without a kind of fault into words.
 
-use super::{format_range, label, range_of};
+use super::label;
 use crate::format::count;
 use crate::overview::format_period;
-use crate::totals::Totals;
-use groundhog_sim::figures::Shape;
-use groundhog_sim::metrics::{
-    CUSTODY_STALL, Delays, EFFECT_PREFIX, FaultEffect, LOCKOUT, REMOVAL_PREFIX, Removal, SHORTENED_SUFFIX,
-    TimeRange,
-};
-
-impl Totals {
-    /// The result of the runs without one kind of fault, if they were asked for.
-    #[doc(hidden)]
-    pub fn removal(&self, kind: &str) -> Option<Removal> {
-        let mut removals = self.figures.iter().filter_map(|(id, total)| Removal::read(id, &total.figure));
-        removals.find(|(other, _)| *other == kind).map(|(_, removal)| removal)
-    }
-}
+use groundhog_sim::metrics::{CUSTODY_STALL, Counts, Delays, KindEffect, LOCKOUT, Removal};
 
 /// The changes that differ from the traced costs, such as `30 fewer messages are refused`.
-pub(super) fn disagreement(totals: &Totals, kind: &str, effect: &FaultEffect) -> Option<String> {
-    let removal = totals.removal(kind)?;
+pub(super) fn disagreement(measured: &KindEffect<'_>) -> Option<String> {
+    let removal = measured.removal?;
+    let effect = &measured.traced;
     let mut clauses = Vec::new();
     for ((outcome, traced), fewer) in
         Removal::COUNTS.into_iter().zip(Removal::traced(effect)).zip(removal.fewer)
@@ -38,14 +25,11 @@ pub(super) fn disagreement(totals: &Totals, kind: &str, effect: &FaultEffect) ->
         clauses.push(describe_delays(removal.slower, "later"));
     }
     if removal.sooner_ns > 0 {
-        let range = range_of(totals, &format!("{EFFECT_PREFIX}{kind}.recovery-by-experiment"));
-        let time = match (range.filter(TimeRange::is_wide), removal.is_lower_bound) {
-            (Some(range), true) => format!("at least {}", format_period(range.at_least_ns)),
-            (Some(range), false) => format_range(range),
-            (None, true) => format!("at least {}", format_period(removal.sooner_ns)),
-            (None, false) => format_period(removal.sooner_ns),
+        let time = match measured.saved_recovery.bounds() {
+            (least_ns, None) => format!("at least {}", format_period(least_ns)),
+            _ => measured.saved_recovery.describe(format_period),
         };
-        clauses.push(format!("{} is {time} shorter", shortened_recovery(totals, kind)));
+        clauses.push(format!("{} is {time} shorter", shortened_recovery(measured.shortened)));
     }
     let last = clauses.pop()?;
     Some(if clauses.is_empty() { last } else { format!("{}, and {last}", clauses.join(", ")) })
@@ -60,17 +44,16 @@ fn describe_delays(delays: Delays, direction: &str) -> String {
 }
 
 /// Each seed can name another kind, and results of earlier releases name none.
-fn shortened_recovery(totals: &Totals, kind: &str) -> String {
-    let total = totals.figures.get(format!("{REMOVAL_PREFIX}{kind}{SHORTENED_SUFFIX}").as_str());
-    let Some(Shape::Counts(others)) = total.map(|total| &total.figure.shape) else {
+fn shortened_recovery(others: Counts<'_>) -> String {
+    if !others.is_measured() {
         return "the recovery from another fault".to_owned();
-    };
-    let describe = |other: &&str| match *other {
+    }
+    let describe = |(other, _): (&str, u64)| match other {
         LOCKOUT => "the lockout".to_owned(),
         CUSTODY_STALL => "the custody stall".to_owned(),
         other => format!("the recovery from the {}", label(other)),
     };
-    Vec::from_iter(others.keys().map(describe)).join(" or ")
+    Vec::from_iter(others.iter().map(describe)).join(" or ")
 }
 
 fn describe_change(outcome: &str, fewer: i64, is_first: bool) -> String {

@@ -59,9 +59,7 @@ pub(super) fn render(nights: &[NightlyRun], charts: &mut Charts) -> Markup {
             let mut series = Vec::new();
             let mut commits = BTreeSet::new();
             for (name, metric) in kind.lines {
-                let value_in =
-                    |night: &NightlyRun| night.scenarios.get(scenario)?.figures.get(*metric).copied();
-                let values: Vec<_> = nights.iter().map(value_in).collect();
+                let values: Vec<_> = nights.iter().map(|night| night.value(scenario, metric)).collect();
                 for (before, after) in steps(&values) {
                     commits.insert((after.night, nights[after.night].short_commit()));
                     step_rows.push((Reverse(after.night), step_row(nights, scenario, metric, before, after)));

@@ -12,7 +12,6 @@ use crate::sections::{Section, run_coverage_table, scenario_coverage_table, span
 use crate::terminal::{describe_messages, describe_size};
 use crate::totals::{InvariantViolations, Totals};
 use groundhog_sim::invariants::MOST_VIOLATIONS_PER_INVARIANT;
-use groundhog_sim::metrics::FaultEffect;
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Crypto;
 use groundhog_sim::protection;
@@ -47,8 +46,8 @@ pub(super) fn scenario_chapters<'r>(
     if run.is_none() && !totals.swarm.is_empty() {
         chapters.push(("Swarm", section(&swarm_table(totals))));
     }
-    let mut faults =
-        Vec::from_iter(outcome.into_iter().flat_map(FaultEffect::periods).flat_map(|(_, spans)| spans));
+    let periods = outcome.into_iter().flat_map(|outcome| outcome.measurements().series.faults.into_values());
+    let mut faults = Vec::from_iter(periods.flatten());
     faults.sort_by_key(|span| span.from);
     if !faults.is_empty() {
         chapters.push(("Fault log", section(&span_table("fault", faults))));

@@ -8,7 +8,6 @@ use crate::format::count;
 use crate::overview::{capitalised, per_second};
 use crate::plot::{self, BarPair, Charts, LatencySeries};
 use crate::sections::Section;
-use groundhog_sim::metrics::{EFFECT_PREFIX, OTHER_CAUSES, THROUGHPUT};
 use maud::{Markup, html};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -86,32 +85,22 @@ fn latency(sides: &[Side<'_>; 2], charts: &mut Charts) -> Markup {
 }
 
 fn throughput(sides: &[Side<'_>; 2], charts: &mut Charts) -> Markup {
-    const US_PER_HOUR: u64 = 3_600_000_000;
-    let per_hour = |side: &Side<'_>, name: &str| {
-        let number = |name: &str| side.metrics.number(&format!("{THROUGHPUT} {name}")).map(u128::from);
-        u64::try_from((number(name)? * u128::from(US_PER_HOUR)).checked_div(number("window-us")?)?).ok()
-    };
-    let pair = |(label, name): (&str, &str)| {
-        Some(BarPair {
-            label: label.to_owned(),
-            values: [per_hour(&sides[0], name)?, per_hour(&sides[1], name)?],
-        })
-    };
-    let pairs =
-        Vec::from_iter([("Offered", "offered"), ("Delivered", "completed")].into_iter().filter_map(pair));
-    if pairs.is_empty() {
+    // Bars hold whole numbers, and a rate per second can be below one.
+    const S_PER_HOUR: f64 = 3_600.0;
+    let [Some(before), Some(after)] = sides.each_ref().map(|side| side.metrics.throughput()?.rates()) else {
         return html! { p.none { "One side has not measured its throughput." } };
-    }
-    charts.add(&plot::bar_pairs("Throughput", SIDES, &pairs, |rate| per_second(rate, US_PER_HOUR)))
+    };
+    let pairs = [("Offered", 0), ("Delivered", 1)].map(|(label, index)| BarPair {
+        label: label.to_owned(),
+        values: [before, after].map(|rates| (rates[index] * S_PER_HOUR) as u64),
+    });
+    charts.add(&plot::bar_pairs("Throughput", SIDES, &pairs, |rate| per_second(rate as f64 / S_PER_HOUR)))
 }
 
 /// A pair of bars for each kind of fault that had a cost on either side, and a table with the details.
 fn costs(sides: &[Side<'_>; 2], charts: &mut Charts) -> Markup {
-    let keys = sides.iter().flat_map(|side| side.metrics.figures.keys());
-    let kinds: BTreeSet<&str> =
-        keys.filter_map(|key| key.strip_prefix(EFFECT_PREFIX)?.split(' ').next()).collect();
-    let numbers = |key: &str| sides.each_ref().map(|side| side.metrics.number(key).unwrap_or(0));
-    let cost = |kind: &str, column: &str| numbers(&format!("{EFFECT_PREFIX}{kind} {column}"));
+    let kinds: BTreeSet<&str> = sides.iter().flat_map(|side| side.metrics.kinds_of_fault()).collect();
+    let cost = |kind: &str, column: &str| sides.each_ref().map(|side| side.metrics.cost(kind, column));
     let total = |kind: &str| {
         [0, 1].map(|side| {
             COST_COLUMNS.iter().map(|(column, _)| cost(kind, column)[side]).fold(0, u64::saturating_add)
@@ -130,10 +119,7 @@ fn costs(sides: &[Side<'_>; 2], charts: &mut Charts) -> Markup {
     let pairs = Vec::from_iter(
         kinds.iter().map(|kind| BarPair { label: capitalised(&label(kind)), values: total(kind) }),
     );
-    let others = sides.each_ref().map(|side| {
-        let counts = side.metrics.figures.iter().filter(|(key, _)| key.starts_with(OTHER_CAUSES));
-        counts.filter_map(|(_, count)| count.as_u64()).fold(0, u64::saturating_add)
-    });
+    let others = sides.each_ref().map(|side| side.metrics.untraced_messages());
     html! {
         @if pairs.is_empty() { p.none { "No cost is traced to a fault on either side." } } @else {
             (charts.add(&plot::bar_pairs("Messages that each fault cost", SIDES, &pairs, count)))

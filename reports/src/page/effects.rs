@@ -7,7 +7,6 @@ use crate::overview::capitalised;
 use crate::report::Run;
 use crate::totals::Totals;
 use groundhog_sim::figures::Span;
-use groundhog_sim::metrics::FaultEffect;
 use groundhog_sim::units::SimTime;
 use maud::{Markup, html};
 
@@ -19,11 +18,16 @@ pub(super) fn table(totals: &Totals, run: Option<Run<'_>>) -> Markup {
         row[0].text = capitalised(&row[0].text);
     }
     if let Some((_, outcome)) = run {
+        let periods = outcome.measurements().series.faults;
         table.headings.push("when");
         // The kinds with a cost come first.
         for (row, effect) in table.rows.iter_mut().zip(&effects) {
-            let periods = FaultEffect::periods(outcome).find(|(kind, _)| *kind == effect.kind);
-            row.push(periods.map_or_else(String::new, |(_, spans)| when(spans, outcome.covered)).into());
+            row.push(
+                periods
+                    .get(effect.kind)
+                    .map_or_else(String::new, |spans| when(spans, outcome.covered))
+                    .into(),
+            );
         }
     }
     let lines = Vec::from_iter(

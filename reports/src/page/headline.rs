@@ -3,12 +3,11 @@
 use crate::failure::Exit;
 use crate::format::{count, counted, percentage, simulated};
 use crate::limits::{self, Refused};
-use crate::overview::{format_period, named_count, per_second};
+use crate::overview::{format_period, per_second};
 use crate::report::ScenarioFacts;
 use crate::sections::style::Tone;
 use crate::totals::Totals;
 use groundhog_sim::latency::{LADDER, Percentile, percentile};
-use groundhog_sim::metrics::{STEADY_LATENCY, THROUGHPUT};
 use maud::{Markup, html};
 
 /// One number, with its name above it and a remark below.
@@ -85,18 +84,18 @@ fn delivered(delivered: u64, offered: u64) -> Option<Headline> {
 }
 
 fn throughput(totals: &Totals) -> Option<Headline> {
-    let window_us = named_count(totals, THROUGHPUT, "window-us").filter(|us| *us > 0)?;
-    let rate = |name| Some(per_second(named_count(totals, THROUGHPUT, name)?, window_us));
-    Some(Headline::new("Throughput", rate("completed")?, format!("of {} offered", rate("offered")?)))
+    let [offered, delivered] = totals.measurements().throughput?.rates()?.map(per_second);
+    Some(Headline::new("Throughput", delivered, format!("of {offered} offered")))
 }
 
 /// p50 and p99 of the delivered messages of all classes. With steady traffic, they exclude the warm-up.
 fn latencies(totals: &Totals) -> Vec<Headline> {
-    let histogram = totals.pooled_latency();
+    let measured = totals.measurements();
+    let histogram = measured.pooled_latency();
     if histogram.is_empty() {
         return Vec::new();
     }
-    let period = if totals.figures.contains_key(STEADY_LATENCY) { " after the warm-up" } else { "" };
+    let period = if measured.steady_latency.is_some() { " after the warm-up" } else { "" };
     let samples = format!("{}{period}", counted(histogram.len(), "message"));
     // A requirement counts an undelivered message as infinitely late, so its percentile can differ.
     let subject = if totals.dispatched < totals.intended { "of delivered" } else { "latency" };

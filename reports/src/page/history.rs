@@ -195,8 +195,7 @@ fn largest_changes(nights: &[NightlyRun]) -> Section {
 
 /// The median of a scenario's metric over the nightly runs that measured it, or 0 if none did.
 fn median_of_metric(nights: &[NightlyRun], scenario: &str, metric: &str) -> u64 {
-    let value_in = |night: &NightlyRun| night.scenarios.get(scenario)?.figures.get(metric).copied();
-    let mut values: Vec<u64> = nights.iter().filter_map(value_in).collect();
+    let mut values: Vec<u64> = nights.iter().filter_map(|night| night.value(scenario, metric)).collect();
     values.sort_unstable();
     values.get(values.len() / 2).copied().unwrap_or(0)
 }

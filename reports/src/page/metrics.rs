@@ -35,7 +35,9 @@ pub(super) fn metric_chapters(
             Some(Shape::Latency(latencies)) => {
                 // The chart of the steady traffic stands for that of all messages, unless they differ.
                 let is_repeated = table.id != STEADY_LATENCY
-                    && steady_latency(totals)
+                    && totals
+                        .measurements()
+                        .steady_latency
                         .is_some_and(|steady| are_alike(corrected(steady), corrected(latencies)));
                 chapters.push((table.title, latency_chapter(table, latencies, is_repeated, charts)))
             }
@@ -65,11 +67,6 @@ fn counter_columns(counters: &[Section], totals: &Totals) -> Markup {
             @for table in tables { div { h3 { (table.title) } (section(table)) } }
         }
     }
-}
-
-fn steady_latency(totals: &Totals) -> Option<&ByName<Latency>> {
-    let Shape::Latency(latencies) = &totals.figures.get(STEADY_LATENCY)?.figure.shape else { return None };
-    Some(latencies)
 }
 
 /// The histograms from the intended send time.

@@ -278,7 +278,7 @@ fn explain_run_verdict((plan, outcome): Run<'_>, totals: &Totals) -> String {
     } else if !totals.checked_traffic() {
         "no message was delivered".to_owned()
     } else {
-        crate::overview::explain_pass(plan, totals, crate::effects::has_seen_every_recovery(totals))
+        crate::overview::explain_pass(plan, totals)
     }
 }
 

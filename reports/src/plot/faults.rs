@@ -9,7 +9,6 @@ use crate::format::counted;
 use crate::overview::capitalised;
 use crate::sections::describe_span;
 use groundhog_sim::figures::Span;
-use groundhog_sim::metrics::FaultEffect;
 use groundhog_sim::outcome::Outcome;
 
 /// The legend names the shaded kinds of fault if there are at most this many.
@@ -49,7 +48,7 @@ const COLUMNS: u64 = 400;
 
 /// The time of the last start or end of a fault. The end of the run does not count as the end of a fault.
 pub(super) fn last_change_ns(outcome: &Outcome) -> u64 {
-    let spans = FaultEffect::periods(outcome).flat_map(|(_, spans)| spans);
+    let spans = outcome.measurements().series.faults.into_values().flatten();
     let changes = spans.map(|span| if span.until < outcome.covered { span.until } else { span.from });
     changes.max().map_or(0, |time| time.0)
 }
@@ -58,7 +57,7 @@ pub(super) fn last_change_ns(outcome: &Outcome) -> u64 {
 pub(super) struct Faults<'a> {
     /// The id of each kind, and its periods in order of their start.
     kinds: Vec<(&'static str, &'a [Span])>,
-    /// Likewise, the times from the end of each fault until its last cost.
+    /// Likewise, the times from the end of each fault until its recovery.
     recoveries: Vec<(&'static str, &'a [Span])>,
     /// The duration of one of the [`COLUMNS`].
     column_ns: u64,
@@ -70,12 +69,10 @@ pub(super) struct Faults<'a> {
 impl<'a> Faults<'a> {
     pub fn new(outcome: &'a Outcome, until_ns: u64) -> Self {
         let visible = |spans: &'a [Span]| &spans[..spans.partition_point(|span| span.from.0 <= until_ns)];
-        let kinds = FaultEffect::periods(outcome).map(|(kind, spans)| (kind, visible(spans))).collect();
+        let series = outcome.measurements().series;
         Self {
-            kinds,
-            recoveries: FaultEffect::recoveries(outcome)
-                .map(|(kind, spans)| (kind, visible(spans)))
-                .collect(),
+            kinds: series.faults.into_iter().map(|(kind, spans)| (kind, visible(spans))).collect(),
+            recoveries: series.recoveries.into_iter().map(|(kind, spans)| (kind, visible(spans))).collect(),
             column_ns: until_ns.div_ceil(COLUMNS).max(1),
             until_ns,
             end_of_run_ns: outcome.covered.0,
@@ -86,9 +83,14 @@ impl<'a> Faults<'a> {
     pub fn shade(&self, plot: &mut Plot) {
         let faults = self.fault_bands(&plot.y_axis);
         let y_range = (plot.y_axis.from, plot.y_axis.until);
-        // Overlapping shades would hide the data, so only the kind with the longest recovery gets one.
-        let longest = self.recoveries.iter().max_by_key(|(_, spans)| spans.iter().map(Span::length_ns).max());
-        if let Some((kind, _)) = longest {
+        // Overlapping shades would hide the data, so only the kind with the longest recovery that the chart shows whole
+        // gets one.
+        let longest = self.recoveries.iter().max_by_key(|(_, spans)| {
+            spans.iter().filter(|span| span.until.0 <= self.until_ns).map(Span::length_ns).max()
+        });
+        if let Some((kind, spans)) = longest
+            && spans.iter().any(|span| span.until.0 <= self.until_ns)
+        {
             let name = format!("recovery from {}", label(kind));
             let shade = |band| Band { name: name.clone(), opacity: BASE_OPACITY, y_range, ..band };
             let bands = self.recovery_bands(kind, 0).into_iter().map(shade);
@@ -130,6 +132,8 @@ impl<'a> Faults<'a> {
             name: "recovery".to_owned(),
             colour: RECOVERY,
             opacity: RECOVERY_BAR_OPACITY,
+            // Probes can follow a recovery far beyond the time axis.
+            x_range: (to_f64(bar.first.from.0), to_f64(bar.until_ns.min(self.until_ns))),
             ..bar.band_in_row(row, /* has_cost */ true)
         };
         bars.iter().map(band).collect()
@@ -187,8 +191,9 @@ impl<'a> Faults<'a> {
     /// did.
     ///
     /// `empty_chart` creates a chart with the given vertical axis.
-    pub fn chart(&self, effects: &[Effect], empty_chart: impl FnOnce(Axis) -> Plot) -> Option<Plot> {
-        let spans_of = |effect: &Effect| Some(self.kinds.iter().find(|(kind, _)| *kind == effect.kind)?.1);
+    pub fn chart(&self, effects: &[Effect<'_>], empty_chart: impl FnOnce(Axis) -> Plot) -> Option<Plot> {
+        let spans_of =
+            |effect: &Effect<'_>| Some(self.kinds.iter().find(|(kind, _)| *kind == effect.kind)?.1);
         let rows = Vec::from_iter(effects.iter().filter_map(|effect| Some((effect, spans_of(effect)?))));
         if rows.is_empty() {
             return None;

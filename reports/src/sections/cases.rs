@@ -4,7 +4,8 @@ use crate::format::{count, counted};
 use crate::sections::Section;
 use crate::totals::Totals;
 use groundhog_sim::cases::{CHECKED, CaseCounts, SKIPPED, UNSERVED};
-use groundhog_sim::figures::{Cell, Shape};
+use groundhog_sim::figures::Cell;
+use groundhog_sim::metrics::Measurements;
 
 /// The most nodes that are named for one reason.
 const MAX_NAMED_NODES: usize = 8;
@@ -16,14 +17,8 @@ pub(crate) fn covers_metric(id: &str) -> bool {
 
 /// The id and the case counts of each invariant that counts its cases.
 fn by_invariant(totals: &Totals) -> Vec<(&'static str, CaseCounts)> {
-    // A metric's `shape` holds its data. These two metrics each map an invariant's id to a count.
-    let shape = |id| totals.figures.get(id).map(|total| &total.figure.shape);
-    let (Some(Shape::Counts(checked)), Some(Shape::Counts(skipped))) = (shape(CHECKED), shape(SKIPPED))
-    else {
-        return Vec::new();
-    };
-    let skipped_by = |id| skipped.get(id).copied().unwrap_or(0);
-    checked.iter().map(|(id, cases)| (*id, CaseCounts::new(*cases, skipped_by(id)))).collect()
+    let Measurements { checked, skipped, .. } = totals.measurements();
+    checked.iter().map(|(id, cases)| (id, CaseCounts::new(cases, skipped.of(id)))).collect()
 }
 
 /// A table with a row for each invariant that counts its cases.
@@ -63,8 +58,8 @@ pub(crate) fn has_unchecked_invariant(totals: &Totals) -> bool {
 }
 
 /// Names the nodes that never served some route again, by reason.
-pub(crate) fn unserved(totals: &Totals) -> Option<String> {
-    let Shape::Table { columns, rows } = &totals.figures.get(UNSERVED)?.figure.shape else { return None };
+pub(crate) fn unserved(measured: &Measurements<'_>) -> Option<String> {
+    let (columns, rows) = measured.unserved?;
     let mut parts = Vec::new();
     for (index, reason) in columns.iter().enumerate() {
         let affected = rows.iter().filter(|(_, row)| matches!(row.get(index), Some(Cell::Count(1..))));

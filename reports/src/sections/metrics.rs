@@ -10,9 +10,7 @@ use crate::totals::{ATTACKERS, CUSTODY_STALLS, DeviationUse, FigureTotal, Totals
 use groundhog_sim::figures::{ByName, Cell, CellValue, LimitUse, Shape};
 use groundhog_sim::latency::{LADDER, Latency, percentile};
 use groundhog_sim::metrics::{
-    BACKLOG_TROUGHS, FAULT_SIZES, FOOTPRINT, FaultEffect, LARGEST_FLOOD, LOCKOUT, LOWER_BOUNDS, MET_TRAFFIC,
-    OTHER_CAUSES, OUTCOMES, RANGE_PREFIX, REASONS, RECOVERY, REMOVAL_PREFIX, RISING_GAUGES, STEADY_LATENCY,
-    UNDELIVERED_CLASSES, UNMET_ENTRIES, WARMUP, WARMUP_REFUSALS, lockout_ns,
+    EFFECT_PREFIX, FOOTPRINT, LOCKOUT, Measurements, OTHER_CAUSES, RECOVERY, stored,
 };
 use groundhog_sim::program::Survey;
 use hdrhistogram::Histogram;
@@ -21,18 +19,19 @@ use std::collections::BTreeMap;
 
 /// The tables of lost messages, of each metric, of limits, of cases by invariant, and of deviations.
 pub(crate) fn sections(totals: &Totals) -> Vec<Section> {
+    let measured = &totals.measurements();
     let mut sections = vec![
         counts_with_shares("messages", &overview::undelivered_by_reason(totals))
             .with_id_and_title("not delivered", "Not delivered, by reason"),
     ];
-    sections.extend(totals.metrics().filter_map(|(id, total)| metric_section(id, total)));
+    sections.extend(totals.metrics().filter_map(|(id, total)| metric_section(measured, id, total)));
     for section in &mut sections {
         // A latency covers only the delivered messages, so its note mentions the others.
         if let Some(excluded) = overview::excluded_messages_note(totals, section.id) {
             section.note = format!("{excluded} {}", section.note).trim_end().to_owned();
         }
         // If there is a steady latency, show only that. The latency of the whole run includes the warm-up.
-        if section.id == "latency" && totals.figures.contains_key(STEADY_LATENCY) {
+        if section.id == "latency" && measured.steady_latency.is_some() {
             section.is_shown_by_default = false;
         }
     }
@@ -103,33 +102,15 @@ fn limit_row(total: &FigureTotal, used: LimitUse, seeds: u64) -> Vec<StyledCell>
     StyledCell::row([name, count(peak), limit_with_unit], StyledCell::percentage(peak, limit))
 }
 
-/// Metrics that only carry data for other parts of Groundhog, and are never shown as tables.
-const INTERNAL_METRICS: [&str; 12] = [
-    OUTCOMES,
-    REASONS,
-    UNDELIVERED_CLASSES,
-    UNMET_ENTRIES,
-    LARGEST_FLOOD,
-    LOWER_BOUNDS,
-    MET_TRAFFIC,
-    BACKLOG_TROUGHS,
-    FAULT_SIZES,
-    RISING_GAUGES,
-    WARMUP,
-    WARMUP_REFUSALS,
-];
-
 /// The table of one metric, or `None` if the metric is internal or is shown elsewhere.
-fn metric_section(id: &'static str, total: &FigureTotal) -> Option<Section> {
+fn metric_section(measured: &Measurements<'_>, id: &'static str, total: &FigureTotal) -> Option<Section> {
     let figure = &total.figure;
     let is_shown_elsewhere = cases::covers_metric(id)
-        || overview::covers_metric(id, figure)
+        || overview::covers_metric(measured, id, figure)
         || id == OTHER_CAUSES
-        || (id == LOCKOUT && lockout_ns(figure).is_some())
-        || id.starts_with(REMOVAL_PREFIX)
-        || id.starts_with(RANGE_PREFIX)
-        || FaultEffect::read(id, figure).is_some();
-    if is_shown_elsewhere || INTERNAL_METRICS.contains(&id) {
+        || (id == LOCKOUT && measured.lockout.is_some())
+        || id.strip_prefix(EFFECT_PREFIX).is_some_and(|kind| measured.effect(kind).is_some());
+    if is_shown_elsewhere || stored::is_internal(id) {
         return None;
     }
     let section = match &figure.shape {
@@ -141,7 +122,16 @@ fn metric_section(id: &'static str, total: &FigureTotal) -> Option<Section> {
         Shape::Latency(latencies) => latency_table(latencies, |latency| &latency.from_intended),
         Shape::Spans(spans) => span_table(figure.unit, spans),
         Shape::Table { columns, rows } if is_single_row_table(id, figure.unit) => {
-            let row = |cells: &Vec<Cell>| cells.iter().map(format_cell).collect();
+            let describe = |(column, cell): (&&str, &Cell)| {
+                let is_lower_bound =
+                    measured.estimate(&format!("{id}.{column}"), cell.number()).is_lower_bound;
+                if is_lower_bound && cell.number() > 0 {
+                    format!("over {}", format_cell(cell))
+                } else {
+                    format_cell(cell)
+                }
+            };
+            let row = |cells: &Vec<Cell>| columns.iter().zip(cells).map(describe).collect();
             Section::plain(columns.to_vec(), rows.values().map(row).collect())
         }
         Shape::Table { columns, rows } => {
@@ -233,7 +223,12 @@ mod tests {
     fn only_the_parts_of_a_whole_have_shares() {
         let shape = Shape::Counts([("one", 3), ("other", 1)].into());
         let total = FigureTotal { figure: Figure::new("", "things", shape), seed: None };
-        let first_row = |id| metric_section(id, &total).expect("counts have a table").text_rows().remove(0);
+        let first_row = |id| {
+            metric_section(&Measurements::default(), id, &total)
+                .expect("counts have a table")
+                .text_rows()
+                .remove(0)
+        };
         // Only "verdicts" is in `PARTITIONS`, so only its row has a third column, the share.
         assert_eq!(first_row("leases"), ["one", "3"]);
         assert_eq!(first_row("verdicts").len(), 3);

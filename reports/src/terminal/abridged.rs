@@ -3,7 +3,7 @@
 use crate::format::count;
 use crate::sections::Section;
 use crate::totals::Totals;
-use groundhog_sim::figures::{Cell, LimitUse, Shape};
+use groundhog_sim::figures::{Cell, Shape};
 use std::collections::BTreeSet;
 
 /// A longer table is abridged.
@@ -19,13 +19,10 @@ pub(super) fn abridge(table: &mut Section, totals: &Totals) {
     if table.rows.len() <= MAX_ROWS {
         return;
     }
-    let value = |&(Cell::Count(value)
-                 | Cell::Limit(LimitUse { most: value, .. })
-                 | Cell::Longest { ns: value }): &Cell| value;
     let mut kept = BTreeSet::new();
     kept.extend((0..FIRST_ROWS).chain([table.rows.len() - 1]));
     for column in 0..columns.len() {
-        let highest = rows.values().enumerate().max_by_key(|(_, cells)| cells.get(column).map(value));
+        let highest = rows.values().enumerate().max_by_key(|(_, cells)| cells.get(column).map(Cell::number));
         kept.extend(highest.map(|(index, _)| index));
     }
     let note = format!(

@@ -161,8 +161,9 @@ pub(crate) fn describe_messages(totals: &Totals) -> String {
         let why = if ran_to_end { "not delivered, cause unknown" } else { "in flight at the end" };
         text.push_str(&format!(", {} {why}", count(totals.unexplained)));
     }
-    if totals.duplicates() > 0 {
-        text.push_str(&format!("; {}", counted(totals.duplicates(), "duplicate")));
+    let duplicates = totals.measurements().duplicates();
+    if duplicates > 0 {
+        text.push_str(&format!("; {}", counted(duplicates, "duplicate")));
     }
     if unsent > 0 {
         text.push_str(&format!("; {} never sent, because the sending node was down", count(unsent)));

@@ -67,8 +67,7 @@ fn single_run_summary(
     }
     let totals = &report.scenarios[0].totals;
     if report.exit == Exit::Passed {
-        let explanation =
-            overview::explain_pass(plan, totals, crate::effects::has_seen_every_recovery(totals));
+        let explanation = overview::explain_pass(plan, totals);
         writer.paragraph(&format!("{}.", overview::capitalised(&explanation)));
     }
     if !plan.swarm.is_empty() {

@@ -4,9 +4,7 @@
 
 use super::{CutTotal, DeviationUse, FigureTotal, InvariantViolations, MAX_FINGERPRINTS, Totals};
 use groundhog_sim::figures::{ByName, Shape, Span, add_row};
-use groundhog_sim::metrics::{
-    EFFECT_PREFIX, RANGE_PREFIX, REASONS, REMOVAL_PREFIX, SETTING, UNDELIVERED_CLASSES,
-};
+use groundhog_sim::metrics::{SETTING, stored};
 use groundhog_sim::plan::Crypto;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -75,17 +73,14 @@ impl Totals {
     fn move_optional_figures_last(&mut self) {
         // All other metrics have the key `None`, so the stable sort keeps their order.
         self.figures.sort_by_cached_key(|id, total| {
-            let is_cost = [EFFECT_PREFIX, REMOVAL_PREFIX, RANGE_PREFIX, REASONS, UNDELIVERED_CLASSES]
-                .iter()
-                .any(|prefix| id.starts_with(prefix));
-            (total.figure.unit == SETTING || is_cost).then_some(*id)
+            (total.figure.unit == SETTING || stored::is_cost(id)).then_some(*id)
         });
     }
 }
 
 impl FigureTotal {
     /// Merges the same metric of other seeds. If two peaks or longest spans are equal, the lower seed wins.
-    fn add(&mut self, other: &Self) {
+    pub(crate) fn add(&mut self, other: &Self) {
         let other_seed = other.seed;
         // Breaks ties: it is `Greater`, so that `other` wins, if `other` has the lower seed.
         let prefer_lower_seed = self.seed.cmp(&other_seed);

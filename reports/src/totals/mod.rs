@@ -3,19 +3,16 @@
 //! [`Totals::of_run`] converts the outcome of one seed, and [`Totals::add`] merges totals. Of several
 //! violations of an invariant, or several stopped runs, the example that is kept comes from the lowest seed.
 
-mod fault_sizes;
 mod merge;
 mod single_run;
 
 use crate::failure::Exit;
 use groundhog_sim::figures::{ByName, Figure, LimitUse, Shape};
-use groundhog_sim::latency::Latency;
-use groundhog_sim::metrics::{ADMITTED_MAIL, OUTCOMES, STEADY_LATENCY};
+use groundhog_sim::metrics::FaultSize;
 use groundhog_sim::outcome::{Cut, Violation};
-use groundhog_sim::plan::Crypto;
 use groundhog_sim::plan::swarm::{Level, PerKind};
+use groundhog_sim::plan::{Adjustment, Crypto};
 use groundhog_sim::untested::Tested;
-use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize, Serializer};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -196,19 +193,9 @@ impl Totals {
     /// Whether the invariants had traffic to judge: a delivered message, admitted mail or, in a plan without honest
     /// messages, an attacker's.
     pub(crate) fn checked_traffic(&self) -> bool {
-        self.dispatched > 0 || self.outcomes(ADMITTED_MAIL) > 0 || (self.intended == 0 && self.arrived > 0)
-    }
-
-    /// The times that a delivered message was acted on again.
-    pub(crate) fn duplicates(&self) -> u64 {
-        self.outcomes("duplicated")
-    }
-
-    fn outcomes(&self, name: &str) -> u64 {
-        match self.figures.get(OUTCOMES).map(|total| &total.figure.shape) {
-            Some(Shape::Counts(counts)) => counts.get(name).copied().unwrap_or(0),
-            _ => 0,
-        }
+        self.dispatched > 0
+            || self.measurements().admitted_mail > 0
+            || (self.intended == 0 && self.arrived > 0)
     }
 
     /// Each metric that is the use of a limit, with its id and its peak.
@@ -225,15 +212,14 @@ impl Totals {
         limits
     }
 
-    /// The latency of the delivered messages of all classes, from their intended send time. With steady traffic,
-    /// it excludes the warm-up.
-    pub(crate) fn pooled_latency(&self) -> Histogram<u64> {
-        let total = self.figures.get(STEADY_LATENCY).or_else(|| self.figures.get("latency"));
-        let mut all = Latency::default();
-        if let Some(Shape::Latency(classes)) = total.map(|total| &total.figure.shape) {
-            classes.values().for_each(|latency| all.add(latency));
+    /// The settings that any of these runs changed or left unused, and the faults that reached their planned
+    /// size in none of them.
+    pub fn adjustments(&self) -> Vec<Adjustment> {
+        let mut adjustments = self.recorded_adjustments();
+        for shortfall in self.measurements().fault_sizes.iter().filter_map(FaultSize::shortfall) {
+            shortfall.merge_into(&mut adjustments);
         }
-        all.from_intended
+        adjustments
     }
 
     /// The result of all seeds, ignoring coverage.

@@ -1,11 +1,9 @@
 //! Converts the outcome of one run to [`Totals`], which can then be merged with those of other seeds.
 
-use super::{
-    CUSTODY_STALLS, Cause, CutTotal, DeviationUse, FigureTotal, InvariantViolations, Totals, cut_id,
-};
+use super::{Cause, CutTotal, DeviationUse, FigureTotal, InvariantViolations, Totals, cut_id};
 use crate::format::hex;
 use groundhog_sim::figures::{Figure, Shape};
-use groundhog_sim::metrics::{DISK_OPERATIONS, TIMELINE, unmet_entries};
+use groundhog_sim::metrics::{TIMELINE, unmet_entries};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::swarm::Level;
 use groundhog_sim::plan::{Adjustment, Fault, FaultKind, Plan, traffic};
@@ -110,7 +108,7 @@ fn run_adjustments(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
         adjustments.push(adjustment);
     }
     // The metric has a note only if a planned stall did not happen. Of random stalls, one is enough.
-    if let Some(Figure { shape: Shape::Spans(stalls), note, .. }) = outcome.figures.get(CUSTODY_STALLS)
+    if let Some((stalls, note)) = outcome.measurements().custody_stalls
         && ran_to_end
         && (stalls.is_empty() || plan.has_scripted("custody-stall"))
         && !note.is_empty()
@@ -130,7 +128,8 @@ fn remedy_for_missed_faults(
     effective_faults: usize,
 ) -> String {
     let disk_faults = faults.iter().filter(|fault| matches!(fault.kind, FaultKind::Disk { .. })).count();
-    let is_disk_unused = ["writes", "flushes"].iter().all(|name| outcome.counted(DISK_OPERATIONS, name) == 0);
+    let operations = outcome.measurements().disk_operations;
+    let is_disk_unused = operations.of("writes") + operations.of("flushes") == 0;
     if is_disk_unused && disk_faults >= faults.len() - effective_faults {
         return "no node wrote to its disk; disk faults need a protection that keeps records".to_owned();
     }

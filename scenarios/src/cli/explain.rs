@@ -14,7 +14,7 @@ use crate::runner::exit::print_answer;
 use crate::runner::incidents::{self, Comparison, Incident};
 use clap::Args;
 use groundhog_reports::{Exit, table};
-use groundhog_sim::metrics::{EFFECT_PREFIX, RANGE_PREFIX, REMOVAL_PREFIX};
+use groundhog_sim::metrics::EFFECT_PREFIX;
 use groundhog_sim::plan::script;
 use std::collections::BTreeMap;
 
@@ -82,8 +82,7 @@ impl<'t> Index<'t> {
             return parts.map_or_else(Vec::new, |(kind, column)| [&kind[..], column].concat());
         }
         let name = name.strip_prefix(EFFECT_PREFIX).unwrap_or(name);
-        let name = if name.starts_with(REMOVAL_PREFIX) { "experiment" } else { name };
-        let name = if name.starts_with(RANGE_PREFIX) { "recovery" } else { name };
+        let name = crate::compat::topic_of_figure(name);
         let name = if name.starts_with("remembers.") { "remembers" } else { name };
         // The fields of a script are described with its kinds.
         let is_field = name.split('.').next() == Some(script::SECTION) && self.look_up(name).is_none();

@@ -1,9 +1,11 @@
 //! Compatibility with earlier releases. `docs/reference/compatibility.md` lists what is supported.
 
 pub mod command_line;
+mod older_outcome;
 pub mod side_files;
 
 use crate::process::print::text;
+use groundhog_sim::metrics::stored::{RANGE_PREFIX, REMOVAL_PREFIX};
 use groundhog_sim::plan::Plan;
 
 /// The old and the new name of each renamed section of a scenario.
@@ -17,6 +19,12 @@ const REPLACED_INVARIANTS: [(&str, &str); 5] = [
     ("streams/bad-records-told", "streams/bad-records"),
     ("streams/counters-told", "streams/counters"),
 ];
+
+/// The term that explains a stored figure, or else its id.
+pub fn topic_of_figure(id: &str) -> &str {
+    let topics = [(REMOVAL_PREFIX, "experiment"), (RANGE_PREFIX, "recovery")];
+    topics.into_iter().find(|(prefix, _)| id.starts_with(prefix)).map_or(id, |(_, topic)| topic)
+}
 
 /// The current spelling of a scenario key or section. A third-party protection may define a section with an
 /// old name, so nothing in `known_sections` is renamed.

@@ -5,7 +5,7 @@
 
 use crate::input::scenario_file::Setting;
 use crate::requirements::column::{Aggregate, Unit};
-use crate::requirements::metrics::{Metric, Metrics};
+use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::{Check, can_bind};
 use groundhog_reports::simulated;
 use groundhog_sim::metrics::UTILISATION;
@@ -327,7 +327,7 @@ fn cover_cycles(
 fn measured_load<'a>(scenario: &'a Scenario, metrics: &Metrics) -> Load<'a> {
     let mut load = Load::of(scenario);
     if load.value(&TRAFFIC.in_flight) > 0.0
-        && let Some(Metric::Rate(offered)) = metrics.get("offered")
+        && let Some(offered) = metrics.offered_per_s
     {
         load.rate_per_s = offered;
     }
@@ -392,7 +392,7 @@ pub fn uncovered_cycles(scenario: &Scenario, checks: &[Check], metrics: &Metrics
 /// The gauges that rose throughout the measured time, and can make a requirement fail if they go on.
 pub fn filling_gauges(checks: &[Check], metrics: &Metrics) -> impl Iterator<Item = &'static str> {
     metrics.rising.iter().copied().filter(move |gauge| {
-        let has_limit = matches!(metrics.get(gauge), Some(Metric::Gauge(used)) if used.limit > 0);
+        let has_limit = metrics.use_of(gauge).is_some_and(|used| used.limit > 0);
         let is_required = checks.iter().any(|check| check.column.name == *gauge);
         (has_limit || is_required) && can_bind(gauge, checks)
     })

@@ -129,7 +129,7 @@ impl BaselineChecks {
             slowdowns::baseline_seeds(targets, &shard_targets, &worker.baselines);
         let item = |(index, seeds): &FixedSeeds| {
             let target = &targets[*index];
-            let events = worker.baselines.for_target(target).and_then(|baseline| baseline.number("events"));
+            let events = worker.baselines.for_target(target).and_then(|baseline| baseline.events());
             Item { target: *index, name: target.scenario_name().to_owned(), events, runs: seeds.len() as u64 }
         };
         let mut items: Vec<Item> = seeds_by_target.iter().map(item).collect();

@@ -4,7 +4,8 @@
 //! after a run, so the selector is then resolved against measured [`Metrics`]. The resulting [`Column`] reads
 //! the value from any trial.
 
-use super::metrics::{Metric, Metrics, metric_name};
+pub use super::metrics::Aggregate;
+use super::metrics::{Measurement, Metric, Metrics, ScopeFacts, is_named, metric_name};
 use super::scope::{Quantity, ScopedMetric};
 use crate::process::registration::{REGISTERED, documented_protections};
 use crate::words::glossary;
@@ -141,9 +142,10 @@ impl Selector {
         if let Some(scoped) = &self.scoped {
             check_names_in_scope(scoped, runs)?;
         }
-        let metric = match runs.iter().find_map(|metrics| metrics.get(name)) {
-            Some(metric) => metric,
-            None => zero_counter_or_error(name, runs)?,
+        let measured = runs.iter().find_map(|metrics| metrics.measurement(name));
+        let Measurement { metric, aggregate, .. } = match measured {
+            Some(measurement) => measurement,
+            None => &Measurement::new(zero_counter_or_error(name, runs)?),
         };
         // The units that the metric supports, its own unit first, and their description for an error.
         let (units, expected): (&[Unit], _) = match metric {
@@ -151,7 +153,7 @@ impl Selector {
             Metric::Gauge(_) => (&[Unit::Number, Unit::Percent], "a number or %"),
             Metric::Level(_) => (&[Unit::Number], "a number"),
             Metric::Rate(_) => (&[Unit::PerSecond], "a rate, such as 100/s"),
-            Metric::Time { .. } => (&[Unit::Nanoseconds], "a time, such as 100ms"),
+            Metric::Time(_) => (&[Unit::Nanoseconds], "a time, such as 100ms"),
         };
         let own_unit = units[0];
         let unit = self.unit.unwrap_or(own_unit);
@@ -164,26 +166,26 @@ impl Selector {
             _ => "",
         };
         let is_total = unit == Unit::Number && matches!(metric, Metric::Count { .. });
-        let aggregate = Aggregate::for_metric(name, metric, runs);
-        let percent_above = runs.iter().find_map(|metrics| metrics.percent_above(name));
         Ok(Column {
             label: format!("{name}{suffix}"),
             name: name.clone(),
             unit,
             is_total,
-            aggregate,
-            percent_above,
+            aggregate: *aggregate,
+            percent_above: measured.and_then(Measurement::percent_above),
             scoped: self.scoped.clone(),
         })
     }
 }
 
+fn measured_names<'m>(runs: &[&'m Metrics]) -> impl Iterator<Item = &'m str> {
+    runs.iter().flat_map(|metrics| metrics.iter()).map(|(name, _)| name)
+}
+
 /// The letter case in which the runs have a metric. Only a third party can count one that they lack in upper case.
 fn measured_spelling(name: &str, runs: &[&Metrics]) -> String {
-    let mut measured = runs.iter().flat_map(|metrics| metrics.iter()).map(|(name, _)| name);
-    if runs.iter().any(|metrics| metrics.get(name).is_some()) {
-        name.to_owned()
-    } else if let Some(spelling) = measured.find(|other| other.eq_ignore_ascii_case(name)) {
+    let spellings = measured_names(runs).filter(|other| other.eq_ignore_ascii_case(name));
+    if let Some(spelling) = spellings.min_by_key(|spelling| *spelling != name) {
         spelling.to_owned()
     } else if REGISTERED.get().is_some() {
         name.to_owned()
@@ -196,16 +198,19 @@ fn measured_spelling(name: &str, runs: &[&Metrics]) -> String {
 fn check_names_in_scope(metric: &ScopedMetric, runs: &[&Metrics]) -> Result<(), String> {
     let has_detail = matches!(metric.quantity, Quantity::Refused(Some(_)) | Quantity::Losses(_));
     let base = measured_spelling(&metric.base, runs);
-    let is_counted = |metrics: &&Metrics| metrics.get(&base).is_some() || metrics.share(&metric.name()) > 0.0;
-    if has_detail && !runs.iter().any(is_counted) {
+    let scopes = Vec::from_iter(runs.iter().filter_map(|metrics| metrics.measurement(&metric.name())?.scope));
+    if has_detail
+        && !measured_names(runs).any(|name| name == base)
+        && scopes.iter().all(|scope| scope.counted == 0)
+    {
         zero_counter_or_error(&base, runs)?;
     }
     let Some(class) = &metric.scope.class else { return Ok(()) };
-    let names = runs.iter().flat_map(|metrics| metrics.iter()).map(|(name, _)| name);
-    let mut classes =
-        BTreeSet::from_iter(names.filter_map(|name| name.strip_prefix("latency.")?.strip_suffix(".max")));
-    let is_empty = runs.iter().all(|metrics| metrics.empty_scopes.contains(&metric.name()));
-    let is_known = class == MAIL_CLASS || classes.iter().any(|known| known.eq_ignore_ascii_case(class));
+    let mut classes = BTreeSet::from_iter(
+        measured_names(runs).filter_map(|name| name.strip_prefix("latency.")?.strip_suffix(".max")),
+    );
+    let is_empty = scopes.len() == runs.len() && scopes.iter().all(|scope| scope.is_empty);
+    let is_known = class == MAIL_CLASS || classes.iter().any(|known| is_named(known, class));
     if is_empty && !classes.is_empty() && !is_known {
         classes.insert(MAIL_CLASS);
         return Err(format!("unknown class `{class}`: expected {}", Vec::from_iter(classes).join(", ")));
@@ -224,8 +229,8 @@ fn zero_counter_or_error(name: &str, runs: &[&Metrics]) -> Result<Metric, String
     if is_undeclared || possible_names.iter().any(|known| known == name) {
         return Ok(Metric::Count { count: 0.0, messages: 0.0, seconds: 0.0 });
     }
-    let measured = runs.iter().flat_map(|metrics| metrics.iter()).map(|(name, _)| name);
-    let mut known: Vec<&str> = measured.chain(possible_names.iter().map(String::as_str)).collect();
+    let mut known: Vec<&str> =
+        measured_names(runs).chain(possible_names.iter().map(String::as_str)).collect();
     // A scoped metric is measured whatever its name.
     known.retain(|name| !name.contains('{'));
     // The first of equally near names wins: prefer `p99` to `latency.control.p99`.
@@ -275,30 +280,6 @@ fn glossary_categories(counter: &str) -> &'static [&'static str] {
     }
 }
 
-/// How the values of several seeds are combined.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Aggregate {
-    Mean,
-    /// The percentile of all their samples.
-    Percentile,
-    /// The highest value of any seed.
-    Peak,
-}
-
-impl Aggregate {
-    fn for_metric(name: &str, metric: Metric, runs: &[&Metrics]) -> Self {
-        match metric {
-            Metric::Count { .. } | Metric::Rate(_) => Self::Mean,
-            // These levels are averaged over the seeds. Any other level keeps its highest value.
-            Metric::Level(_) if name == "backlog" || name.ends_with(".mean") => Self::Mean,
-            Metric::Time { .. } if runs.iter().any(|metrics| metrics.percent_above(name).is_some()) => {
-                Self::Percentile
-            }
-            _ => Self::Peak,
-        }
-    }
-}
-
 /// A metric that exists, in a unit that it supports.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Column {
@@ -320,8 +301,17 @@ impl Column {
         self.scoped.as_ref().is_some_and(|metric| metric.scope.has_end())
     }
 
+    /// `None` for a count that stayed at zero, and for a time that these runs lack.
+    pub fn measurement<'m>(&self, metrics: &'m Metrics) -> Option<&'m Measurement> {
+        metrics.measurement(&self.name)
+    }
+
+    pub fn scope(&self, metrics: &Metrics) -> Option<ScopeFacts> {
+        self.measurement(metrics)?.scope
+    }
+
     pub fn has_empty_scope(&self, metrics: &Metrics) -> bool {
-        metrics.empty_scopes.contains(&self.name)
+        self.scope(metrics).is_some_and(|scope| scope.is_empty)
     }
 
     /// Whether the metric is a share, rate or percentile over the whole run. Time without faults makes such a
@@ -346,7 +336,7 @@ impl Column {
         if self.has_empty_scope(metrics) {
             return None;
         }
-        let Some(metric) = metrics.get(&self.name) else {
+        let Some(&Measurement { metric, .. }) = self.measurement(metrics) else {
             // An absent count is zero, but an absent time has no samples.
             return if self.unit == Unit::Nanoseconds { None } else { Some(0.0) };
         };
@@ -360,7 +350,7 @@ impl Column {
             (Metric::Count { count: value, .. } | Metric::Level(value) | Metric::Rate(value), _) => {
                 Some(value)
             }
-            (Metric::Time { ns, .. }, _) => ns,
+            (Metric::Time(ns), _) => ns,
         }
     }
 
@@ -377,22 +367,21 @@ impl Column {
             // The rate over the whole period, and over the part of it that was simulated.
             return Some([value * share, value]);
         }
-        let range = metrics.ranges.get(self.name.trim_end_matches("[0]"));
-        Some(range.map_or([value; 2], |range| range.map(|ns| ns as f64)))
+        Some(self.measurement(metrics).and_then(|measurement| measurement.range).unwrap_or([value; 2]))
     }
 
     /// If it is a rate in a period that outlasts a run: the share of the period that was simulated.
     pub fn simulated_share(&self, metrics: &Metrics) -> Option<f64> {
-        let share = metrics.simulated_shares.get(&self.name)?;
-        (self.unit == Unit::PerSecond).then_some(*share)
+        let share = self.scope(metrics)?.simulated_share?;
+        (self.unit == Unit::PerSecond).then_some(share)
     }
 
     pub fn is_lower_bound(&self, metrics: &Metrics) -> bool {
-        metrics.lower_bounds.iter().any(|name| name == self.name.trim_end_matches("[0]"))
+        self.measurement(metrics).is_some_and(|measurement| measurement.is_lower_bound)
     }
 
     /// Whether this is a percentile with too few samples above it to be reliable.
     pub fn is_sparse(&self, metrics: &Metrics) -> bool {
-        matches!(metrics.get(&self.name), Some(Metric::Time { ns: Some(_), is_sparse: true }))
+        self.measurement(metrics).is_some_and(Measurement::is_sparse)
     }
 }

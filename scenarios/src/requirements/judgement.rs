@@ -1,11 +1,11 @@
 //! Judges a requirement for one seed or for several, and words the result as `run` prints it.
 
 use super::column::{Aggregate, Column, Selector, Unit};
-use super::metrics::{Metric, Metrics};
+use super::metrics::Metrics;
 use super::requirement::{Check, Requirement, Side};
 use super::scope::ScopedTotal;
 use groundhog_reports::{Totals, count, counted};
-use groundhog_sim::metrics::{EFFECT_PREFIX, RECOVERY};
+use groundhog_sim::metrics::RECOVERY;
 use groundhog_sim::program::Survey;
 
 const NEVER_COUNTED: &str = "never counted";
@@ -55,7 +55,7 @@ impl Judgement {
         let mut notes = Vec::new();
         // A survey makes its own runs.
         if value.is_some() && !check.requirement.needs_survey() {
-            let mut covered = counted(metrics.messages_covered(&column.name), "message");
+            let mut covered = counted(metrics.messages_covered(column.measurement(metrics)), "message");
             if seeds > 1 {
                 covered = format!("{} seeds, {covered}", count(seeds));
                 if column.aggregate == Aggregate::Mean {
@@ -67,8 +67,8 @@ impl Judgement {
         if check.untraced_doubt(metrics).is_some() {
             observed += " or more";
         }
-        if let Some(others) = metrics.other_outcomes.get(&column.name) {
-            notes.push(format!("{} undelivered in other ways", count(*others)));
+        if let Some(others @ 1..) = column.scope(metrics).map(|scope| scope.other_outcomes) {
+            notes.push(format!("{} undelivered in other ways", count(others)));
         }
         if value.is_some() {
             notes.extend(remark(column, metrics).map(str::to_owned));
@@ -97,15 +97,13 @@ impl Judgement {
 
 /// What a reader must know to interpret the value of a metric.
 fn remark(column: &Column, metrics: &Metrics) -> Option<&'static str> {
-    let has_cost = |effect: &str| {
-        let costs =
-            ["refused", "lost", "unsent", "waiting", "delayed"].map(|cost| format!("{effect}.{cost}"));
-        costs.iter().any(|cost| matches!(metrics.get(cost), Some(Metric::Count { count, .. }) if count > 0.0))
+    let is_costless = |id: &str| {
+        metrics.effects.get(id).is_some_and(|(traced, _)| traced.undelivered() + traced.delayed == 0)
     };
     Some(match column.name.split_once('.') {
         _ if column.value(metrics).is_some_and(f64::is_infinite) => "some undelivered",
         _ if column.is_sparse(metrics) => "few samples above it",
-        _ if metrics.get(&column.name).is_none() => NEVER_COUNTED,
+        _ if column.measurement(metrics).is_none() => NEVER_COUNTED,
         _ if column.simulated_share(metrics).is_some() => "the period outlasts the run",
         Some((Survey::METRIC, "packets" | "capacity")) if column.is_lower_bound(metrics) => {
             "the survey went no further; raise --survey-budget"
@@ -116,7 +114,7 @@ fn remark(column: &Column, metrics: &Metrics) -> Option<&'static str> {
         _ if metrics.shares_nodes && column.is_lower_bound(metrics) => "senders share nodes",
         _ if column.is_lower_bound(metrics) => "its end was not seen",
         _ if column.name == RECOVERY => "restarts only; effect-of-KIND.recovery covers senders",
-        Some((effect, RECOVERY)) if effect.starts_with(EFFECT_PREFIX) && !has_cost(effect) => {
+        Some((effect, RECOVERY)) if is_costless(effect) => {
             "no message is traced to that fault, so no sender was probed for it"
         }
         _ => return None,

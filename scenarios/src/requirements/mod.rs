@@ -5,3 +5,5 @@ pub mod judgement;
 pub mod metrics;
 pub mod requirement;
 pub mod scope;
+#[cfg(test)]
+mod tests;

@@ -251,21 +251,25 @@ impl Check {
             None => self.requirement.threshold <= 0.0,
         };
         let name = format!("{}{BY_EXPERIMENT}", self.column.name.trim_end_matches("[0]"));
-        (is_upper_limit && metrics.get(&name).is_some()).then(|| Column { name, ..self.column.clone() })
+        let column = Column { name, ..self.column.clone() };
+        (is_upper_limit && column.measurement(metrics).is_some()).then_some(column)
     }
 
     /// If it limits a cost of a fault: the clause that says why it may be violated although it is met.
     pub fn untraced_doubt(&self, metrics: &Metrics) -> Option<String> {
         let (id, cost) = self.column.name.split_once('.').filter(|(id, _)| id.starts_with(EFFECT_PREFIX))?;
-        if self.by_experiment(metrics).is_some() && !metrics.confirmed.contains(id) && self.holds(metrics) {
+        let is_confirmed = metrics
+            .effects
+            .get(id)
+            .and_then(|(_, removal)| *removal)
+            .is_some_and(|removal| removal.is_complete());
+        if self.by_experiment(metrics).is_some() && !is_confirmed && self.holds(metrics) {
             return Some(
                 "the plan could not be run without that fault, so only the traced cost is known".to_owned(),
             );
         }
         let (column, outcome) = match cost.trim_end_matches("[0]") {
-            "refused" | "lost" | "unsent" | "waiting" | "delayed" | "latency"
-                if metrics.confirmed.contains(id) =>
-            {
+            "refused" | "lost" | "unsent" | "waiting" | "delayed" | "latency" if is_confirmed => {
                 return None;
             }
             "refused" | "lost" | "unsent" | "waiting" | "recovery" => ("untraced", "never arrived"),

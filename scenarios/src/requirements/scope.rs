@@ -2,6 +2,7 @@
 //!
 //! They are computed from the same records as `messages.csv`, which a run keeps only if it has such a metric.
 
+use super::metrics::is_named;
 use groundhog_sim::latency::{LADDER, Latency};
 use groundhog_sim::metrics::{FailureKind, MessageLog, MessageRecord, REFUSED_MESSAGES};
 use groundhog_sim::quantity::{Number, Unit, parse_duration};
@@ -81,9 +82,8 @@ impl Scope {
 
     fn holds(&self, record: &MessageRecord) -> bool {
         // Held mail is in two classes: `mail`, and the one in which it was sent.
-        let is_in_class = |class: &String| {
-            class.eq_ignore_ascii_case(record.class) || class.eq_ignore_ascii_case(record.offered_class)
-        };
+        let is_in_class =
+            |class: &String| is_named(record.class, class) || is_named(record.offered_class, class);
         self.from.is_none_or(|from| from == record.from)
             && self.to.is_none_or(|to| to == record.to)
             && self.class.as_ref().is_none_or(is_in_class)
@@ -92,7 +92,6 @@ impl Scope {
     }
 }
 
-/// Reads `7`, or `n7` as reports print it.
 /// The third dot of `0...5` would be read as a decimal point.
 pub fn reject_three_dots(range: &str) -> Result<(), String> {
     if range.contains("...") {
@@ -101,6 +100,7 @@ pub fn reject_three_dots(range: &str) -> Result<(), String> {
     Ok(())
 }
 
+/// Reads `7`, or `n7` as reports print it.
 fn parse_node(key: &str, value: &str) -> Result<NodeId, String> {
     let number = value.strip_prefix('n').unwrap_or(value).parse();
     number.map(NodeId).map_err(|_| format!("`{key}={value}`: expected the number of one node"))
@@ -146,10 +146,10 @@ impl Quantity {
             (Self::Offered, _) | (Self::Delivered, None) | (Self::Undelivered, Some(_)) => true,
             (Self::Refused(reason), Some(failure)) => {
                 failure.kind == FailureKind::Refused
-                    && reason.as_ref().is_none_or(|reason| reason.eq_ignore_ascii_case(failure.reason))
+                    && reason.as_ref().is_none_or(|reason| is_named(failure.reason, reason))
             }
             (Self::Outcome(kind), Some(failure)) => *kind == failure.kind,
-            (Self::Losses(cause), Some(failure)) => cause.eq_ignore_ascii_case(failure.loss),
+            (Self::Losses(cause), Some(failure)) => is_named(failure.loss, cause),
             _ => false,
         }
     }

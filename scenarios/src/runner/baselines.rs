@@ -26,7 +26,7 @@ impl Baselines {
         for baseline in named.iter().flatten() {
             // The metric `seeds` is the number of seeds that ran, which can exceed the number listed.
             let recorded_seeds = baseline.fingerprints.len() as u64;
-            if recorded_seeds == 0 || baseline.number("seeds") != Some(recorded_seeds) {
+            if recorded_seeds == 0 || baseline.seeds() != Some(recorded_seeds) {
                 let scenario = &baseline.scenario;
                 let why = "does not list all of its seeds, so they cannot be repeated (it can list 1 to 100)";
                 return Err(format!("the baseline of {scenario} {why}").into());
@@ -61,6 +61,6 @@ impl Baselines {
     /// The mean number of events in one seed, as an estimate of its real time.
     pub fn events_per_seed(&self, target: &Target) -> Option<u64> {
         let baseline = self.for_target(target)?;
-        baseline.number("events")?.checked_div(baseline.number("seeds")?)
+        baseline.events()?.checked_div(baseline.seeds()?)
     }
 }

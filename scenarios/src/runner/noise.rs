@@ -22,7 +22,7 @@ pub fn record(
         let Some(target) = targets.iter().find(|target| target.scenario_name() == result.scenario) else {
             continue;
         };
-        let affordable = EVENTS_PER_SCENARIO / result.number("events").unwrap_or(0).max(1);
+        let affordable = EVENTS_PER_SCENARIO / result.events().unwrap_or(0).max(1);
         for repetition in 1..=affordable.clamp(1, MAX_REPETITIONS) {
             work.push((repeated.len(), result.fingerprints.keys().copied().collect()));
             repeated.push(Target { repetition, ..target.clone() });

@@ -186,7 +186,6 @@ mod tests {
     use super::*;
     use crate::input::arguments::{parse_bug, parse_setting};
     use crate::input::targets;
-    use groundhog_sim::metrics::ENDED_EARLY;
 
     /// The plan of 4,000 messages to a registry. It needs 200 entries if `registry.valid_for_s` is 0.
     fn plan(settings: &str, bugs: &[&str]) -> Plan {
@@ -211,7 +210,7 @@ mod tests {
         );
         let outcome = run_tolerating(&plan, 0);
         assert!(
-            outcome.figures.contains_key(ENDED_EARLY) && outcome.intended < 2_000,
+            outcome.measurements().ended_early_after_us.is_some() && outcome.intended < 2_000,
             "{}",
             outcome.intended
         );
@@ -226,7 +225,10 @@ mod tests {
             ("registry.valid_for_s=0 registry.max_entries=50 crashes.at_time=1", 0),
         ] {
             let outcome = run_tolerating(&plan(settings, &[]), tolerated);
-            assert!(!outcome.figures.contains_key(ENDED_EARLY) && outcome.dispatched < 4_000, "{settings}");
+            assert!(
+                outcome.measurements().ended_early_after_us.is_none() && outcome.dispatched < 4_000,
+                "{settings}"
+            );
         }
     }
 
@@ -234,6 +236,6 @@ mod tests {
     fn a_loss_that_a_retry_overcomes_does_not_end_a_run() {
         let outcome = run_tolerating(&plan("links.loss_per_mille=50 registry.tries=9", &[]), 0);
         assert_eq!(outcome.dispatched, 4_000);
-        assert!(!outcome.figures.contains_key(ENDED_EARLY));
+        assert!(outcome.measurements().ended_early_after_us.is_none());
     }
 }

@@ -158,7 +158,7 @@ pub fn baseline_seeds(
             "note: no default threshold applies to {names}, whose baseline lacks flushes, writes and bytes; update it\n"
         ));
     }
-    with_baseline.sort_by_key(|(_, baseline)| baseline.number("events"));
+    with_baseline.sort_by_key(|(_, baseline)| baseline.events());
     let seeds =
         |(index, baseline): (usize, &Measured)| (index, baseline.fingerprints.keys().copied().collect());
     let work = with_baseline.into_iter().map(seeds).collect();

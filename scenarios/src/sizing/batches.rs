@@ -2,7 +2,6 @@
 //! losses. One such run then shows its own spread.
 
 use groundhog_sim::figures::Shape;
-use groundhog_sim::metrics::{THROUGHPUT, THROUGHPUT_OVER_TIME};
 use groundhog_sim::outcome::Outcome;
 
 /// The number of batches in a run that is split.
@@ -41,10 +40,10 @@ impl Batch {
 
 /// The batches of a run with steady traffic. `None` if the run is too small, or has no time series.
 pub fn split(outcome: &Outcome) -> Option<[Batch; BATCHES]> {
-    let Shape::Counts(throughput) = &outcome.figures.get(THROUGHPUT)?.shape else { return None };
-    let Shape::Rates(series) = &outcome.figures.get(THROUGHPUT_OVER_TIME)?.shape else { return None };
+    let measurements = outcome.measurements();
+    let Shape::Rates(series) = &measurements.series.throughput?.shape else { return None };
     let offered = series.get("offered")?;
-    let measured = *throughput.get("offered")?;
+    let measured = measurements.throughput?.offered;
     let warmup = offered.iter().sum::<u64>().checked_sub(measured)?;
     // A batch lasts in proportion to its messages. Without a warm-up, the system's memory is unknown.
     let per_batch = measured / BATCHES as u64;

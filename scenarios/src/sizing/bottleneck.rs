@@ -2,7 +2,7 @@
 //!
 //! This is the `binding limit` line of `size`.
 
-use super::limit::{lost_share, refusing};
+use super::limit::refusing;
 use super::relief::{LANE_WINDOW, busy_resources};
 use super::trials::{SearchTrials, Trial, Verdict};
 use crate::requirements::column::Unit;
@@ -45,8 +45,7 @@ pub fn describe(trial: &Trial, value: &str, checks: &[Check], trials: &[Trial]) 
         text += &format!(" Most losses: {cause}.");
     }
     text.extend(describe_resources(trial));
-    let rates = (metrics.get("offered"), metrics.get("goodput"));
-    if let (Some(Metric::Rate(offered)), Some(Metric::Rate(goodput))) = rates
+    if let Some((offered, goodput)) = metrics.offered_per_s.zip(metrics.goodput_per_s)
         && full.is_empty()
         && !metrics.has_ended_early
         && goodput < offered * MIN_GOODPUT_SHARE
@@ -66,7 +65,7 @@ pub fn other_limit(varied: &str, checks: &[Check], search: &SearchTrials) -> Opt
     if low.verdict() != Verdict::Fail || high.verdict() != Verdict::Fail {
         return None;
     }
-    let undelivered = |trial: &Trial| trial.metrics.share("undelivered");
+    let undelivered = |trial: &Trial| trial.metrics.undelivered_share;
     let is_limit_with_room = search.peak_use(high).is_some_and(|peak| peak < high.value);
     let is_high_better = is_limit_with_room || undelivered(high) < undelivered(low);
     let (better, worse) = if is_high_better { (high, low) } else { (low, high) };
@@ -76,7 +75,7 @@ pub fn other_limit(varied: &str, checks: &[Check], search: &SearchTrials) -> Opt
     let refusal = refusing(limits.clone(), &better.metrics)?;
     let is_main_reason = 2.0 * refusal.amount > undelivered(better);
     // If the ends fail for different reasons, a value between them may pass.
-    let binds_everywhere = is_limit_with_room || lost_share(&worse.metrics, refusal.reason) > 0.0;
+    let binds_everywhere = is_limit_with_room || worse.metrics.lost_share(refusal.reason) > 0.0;
     let sets_mail = [MAIL.mails.path, MAIL.origins.path].contains(&varied);
     let mut with_reason = limits.iter().filter(|limit| limit.facts.reasons.contains(&refusal.reason));
     let is_own = with_reason

@@ -109,14 +109,10 @@ impl Estimate {
                 is_lower_bound,
             });
         }
-        let messages_and_seconds = match metrics.get(name) {
+        // A count that no seed reported is zero, and covers the measured time.
+        let messages_and_seconds = match metrics.get(name).or_else(|| metrics.get("delivered")) {
             Some(Metric::Count { messages, seconds, .. }) => Some((messages, seconds)),
-            // A count that no seed reported is zero. These are the offered messages and the measured time.
-            None => match metrics.get("delivered") {
-                Some(Metric::Count { messages, seconds, .. }) => Some((messages, seconds)),
-                _ => None,
-            },
-            Some(_) => None,
+            _ => None,
         };
         let events_per_unit = messages_and_seconds.and_then(|(messages, seconds)| match check.column.unit {
             Unit::Percent => Some(messages / 100.0),

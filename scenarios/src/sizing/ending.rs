@@ -3,16 +3,15 @@
 //! A log can end before its tables have filled. So each gauge is first raised to the level at which it will settle, and
 //! only then are the requirements, the loss and the memory read.
 
-use super::limit::{SizedLimit, use_of};
+use super::limit::SizedLimit;
 use super::rise::{self, elapsed};
 use crate::requirements::metrics::{Metric, Metrics};
 use crate::requirements::requirement::Check;
 use crate::sizing::levels::Series;
 use groundhog_sim::figures::LimitUse;
-use groundhog_sim::metrics::Gauge;
 use groundhog_sim::plan::Scenario;
 use groundhog_sim::plan::keys::TRAFFIC;
-use groundhog_sim::protection::Content;
+use groundhog_sim::protection::Protected;
 
 /// What fails some settings whatever their requirements are.
 #[derive(Clone, Default)]
@@ -23,8 +22,7 @@ pub struct Ending {
     /// Runs without a delivery meet many requirements.
     pub delivers_nothing: bool,
     limits: Vec<SizedLimit>,
-    /// The gauges that count the records of a footprint.
-    record_gauges: Vec<Gauge>,
+    protection: Option<Protected>,
 }
 
 #[derive(Clone, Copy)]
@@ -50,13 +48,16 @@ impl Ending {
             Some(Overflow { key: limit.path, at_s, lost_share: 1.0 - capacity as f64 / limit.peak() as f64 })
         });
         let overflow = overflows.min_by(|left, right| left.at_s.total_cmp(&right.at_s));
-        let mut tables = scenario.protection.all_limits();
-        tables.retain(|limit| matches!(limit.facts.content, Content::Ids | Content::Senders));
-        let record_gauges =
-            Vec::from_iter(tables.iter().filter_map(|table| table.facts.gauges.first().copied()));
-        settle_footprint(metrics, &record_gauges);
+        let protection = scenario.protection;
+        settle_footprint(metrics, protection);
         let is_overloaded = metrics.is_overloaded;
-        Self { overflow, is_overloaded, delivers_nothing: metrics.delivers_nothing(), limits, record_gauges }
+        Self {
+            overflow,
+            is_overloaded,
+            delivers_nothing: metrics.delivers_nothing(),
+            limits,
+            protection: Some(protection),
+        }
     }
 
     /// One clause for each reason to fail.
@@ -87,7 +88,7 @@ impl Ending {
                 return Some(format!("{} has no headroom for a higher peak than the log's", limit.path));
             }
         }
-        settle_footprint(&mut later, &self.record_gauges);
+        settle_footprint(&mut later, self.protection?);
         let tight = checks.iter().find(|check| check.holds(metrics) && !check.holds(&later))?;
         Some(format!("{} has no headroom for a higher peak than the log's", tight.requirement.text))
     }
@@ -96,20 +97,12 @@ impl Ending {
 /// Returns the gauge's capacity if `level` exceeds it.
 fn raise_gauge(metrics: &mut Metrics, limit: &SizedLimit, level: u64) -> Option<u64> {
     let gauge = limit.gauge()?;
-    let used = use_of(metrics, gauge)?;
+    let used = metrics.use_of(gauge)?;
     metrics.add(gauge, Metric::Gauge(LimitUse { most: level, ..used }));
     (level > used.limit).then_some(used.limit)
 }
 
-/// The footprint of a store is that at the end of a run, when senders may be forgotten or still to come.
-fn settle_footprint(metrics: &mut Metrics, record_gauges: &[Gauge]) -> Option<()> {
-    let tables = record_gauges.iter().filter_map(|gauge| use_of(metrics, gauge.id()));
-    let most_records = tables.map(|used| used.most.min(used.limit)).max()?;
-    let records = metrics.peak("footprint.records").filter(|records| (1..most_records).contains(records))?;
-    let names = metrics.iter().map(|(name, _)| name.to_owned());
-    for name in Vec::from_iter(names.filter(|name| name.starts_with("footprint."))) {
-        let level = metrics.peak(&name)? * most_records / records;
-        metrics.add(&name, Metric::Level(level as f64));
-    }
-    Some(())
+/// The senders that are still to come need records too.
+fn settle_footprint(metrics: &mut Metrics, protection: Protected) {
+    metrics.raise_footprint(protection.most_records(|gauge| metrics.use_of(gauge.id())));
 }

@@ -2,10 +2,9 @@
 
 use super::experiment::max_value;
 use crate::input::scenario_file::Setting;
-use crate::requirements::metrics::{Metric, Metrics};
+use crate::requirements::metrics::Metrics;
 use crate::sizing::levels::{History, Series};
-use groundhog_sim::figures::LimitUse;
-use groundhog_sim::metrics::{Gauge, REFUSED_MESSAGES};
+use groundhog_sim::metrics::Gauge;
 use groundhog_sim::plan::Scenario;
 use groundhog_sim::protection::{Content, Facts, Limit, LimitRefusal, Usage, Zero};
 
@@ -144,7 +143,7 @@ impl SizedLimit {
             let mut histories = series_of_runs.iter().filter_map(|series| series.gauges.get(gauge));
             self.history = histories.find(|history| history.values.contains(&peak)).cloned();
         }
-        if let (SLOTS, Some(0), Some(used)) = (self.path, self.present, use_of(metrics, gauge)) {
+        if let (SLOTS, Some(0), Some(used)) = (self.path, self.present, metrics.use_of(gauge)) {
             // Other keys determine its default.
             self.present = Some(used.limit);
         }
@@ -158,7 +157,7 @@ impl SizedLimit {
 
     /// The share of the messages that runs have lost for a reason that this limit can be behind.
     pub fn losses(&self, metrics: &Metrics) -> f64 {
-        self.facts.reasons.iter().map(|reason| lost_share(metrics, reason)).sum()
+        self.facts.reasons.iter().map(|reason| metrics.lost_share(reason)).sum()
     }
 
     /// The measured peak, or the end of a rise that continues it.
@@ -223,22 +222,7 @@ pub fn sender_table(limits: &[SizedLimit]) -> Option<&SizedLimit> {
 
 /// Which of the `limits` has cost the highest share of the messages.
 pub fn refusing(limits: Vec<Limit>, metrics: &Metrics) -> Option<LimitRefusal<f64>> {
-    LimitRefusal::find(
-        limits,
-        |reason| lost_share(metrics, reason),
-        |gauge: Gauge| use_of(metrics, gauge.id()),
-    )
-}
-
-/// The share of the messages that were refused or lost for this reason. Some reasons are counted as both.
-pub fn lost_share(metrics: &Metrics, reason: &str) -> f64 {
-    let share = |id: &str| metrics.share(&format!("{id}.{reason}"));
-    share(REFUSED_MESSAGES).max(share("losses"))
-}
-
-pub fn use_of(metrics: &Metrics, gauge: &str) -> Option<LimitUse> {
-    let Metric::Gauge(used) = metrics.get(gauge)? else { return None };
-    Some(used)
+    LimitRefusal::find(limits, |reason| metrics.lost_share(reason), |gauge: Gauge| metrics.use_of(gauge.id()))
 }
 
 pub fn with_headroom(peak: u64) -> u64 {

@@ -142,8 +142,7 @@ fn larger_lane_helps(
         return false;
     }
     let relieved = results.metrics();
-    let goodput =
-        |metrics: &Metrics| if let Some(Metric::Rate(rate)) = metrics.get("goodput") { rate } else { 0.0 };
+    let goodput = |metrics: &Metrics| metrics.goodput_per_s.unwrap_or(0.0);
     let passes = !relieved.is_overloaded && checks.iter().all(|check| check.holds(&relieved));
     passes || (has_same_value && goodput(&relieved) > CLEAR_GAIN * goodput(&failing.metrics))
 }

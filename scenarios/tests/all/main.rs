@@ -38,6 +38,7 @@ mod judge_unlogged;
 mod judge_wrappers;
 mod key_limits;
 mod manual;
+mod measurements;
 mod nightly;
 mod nightly_deliveries;
 mod nightly_history;

@@ -7,6 +7,7 @@
 //! | `keys` | The released structs of scenario keys |
 //! | `message_kind` | How the kind of a message is stored in its released id |
 //! | `methods`, `streams_methods` | Deprecated methods that forward to their new names |
+//! | `metrics` | How measurements are stored among the released figures |
 //! | `modules`, `paths` | Old paths of modules and items that have moved |
 //! | `renamed` | Old names of items that were renamed in place |
 //! | `entry_options`, `plan_extensions`, `result_trigger`, `streams_plan` | How later additions are stored in the released types of a plan |
@@ -22,6 +23,8 @@ mod entry_options;
 pub mod keys;
 mod message_kind;
 mod methods;
+#[doc(hidden)]
+pub mod metrics;
 #[doc(hidden)]
 pub mod modules;
 #[cfg(feature = "streams")]

@@ -10,10 +10,8 @@ use super::journey::{Failure, FailureKind, Journey, Setback};
 use super::record::{MessageLog, MessageRecord};
 use super::series::MessageSeries;
 use super::slices::Slices;
-use super::{
-    MAIL_CLASS, OUTCOMES, REASONS, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, UNDELIVERED_CLASSES, WARMUP,
-    WARMUP_REFUSALS,
-};
+use super::{MAIL_CLASS, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, Throughput};
+use crate::compat::metrics::{OUTCOMES, REASONS, UNDELIVERED_CLASSES, WARMUP, WARMUP_REFUSALS};
 use crate::figures::{Figure, Shape};
 use crate::latency::Latency;
 use crate::ledger::causes::{Causes, Trail};
@@ -300,17 +298,17 @@ impl Messages {
     /// The metrics of a run that ended at `end`.
     pub fn figures(&mut self, end: SimTime) -> Vec<(&'static str, Figure)> {
         let [warmup, Counts { offered, undelivered, refused }, _] = std::mem::take(&mut self.counts);
-        let throughput = [
-            ("offered", offered),
-            ("delivered", offered - undelivered),
-            ("refused", refused.values().sum()),
-            ("completed", self.completed),
-            ("window-us", self.window_us(end)),
-        ];
+        let throughput = Throughput {
+            offered,
+            delivered: offered - undelivered,
+            refused: refused.values().sum(),
+            completed: self.completed,
+            window_us: self.window_us(end),
+        };
         let [backlog, peak_backlog, backlog_over_time] = self.backlog.figures(end);
         let outcomes = Shape::Counts(std::mem::take(&mut self.outcomes));
         let mut figures = vec![
-            (THROUGHPUT, Figure::new("Throughput", "messages", Shape::Counts(throughput.into()))),
+            (THROUGHPUT, throughput.figure()),
             (OUTCOMES, Figure::new("Outcomes", "messages", outcomes)),
             backlog,
             peak_backlog,

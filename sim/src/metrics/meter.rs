@@ -7,7 +7,7 @@ use super::gauge::{self, Gauge};
 use super::messages::{Messages, Settled};
 use super::outages::Outages;
 use super::slices::Slices;
-use super::{FOOTPRINT, Failure, FailureKind, Instrument, Metrics, UnseenRecovery};
+use super::{FOOTPRINT, Failure, FailureKind, Instrument, Measurements, Metrics, UnseenRecovery};
 use crate::figures::{ByName, Figure, Shape};
 use crate::ledger::causes::{Causes, Trail};
 use crate::ledger::event::Event;
@@ -116,12 +116,12 @@ impl Meter {
     }
 
     /// Adds the metrics to an outcome. `idle_faults` began but had no effect. `footprint` measures the stores,
-    /// given the bytes of memory per record.
+    /// given the bytes of memory per record and the gauges.
     pub fn finish(
         mut self,
         outcome: &mut Outcome,
         idle_faults: &SortedSet<FaultId>,
-        footprint: impl FnOnce(u64) -> Figure,
+        footprint: impl FnOnce(u64, &Measurements<'_>) -> Figure,
     ) -> Vec<UnseenRecovery> {
         let Metrics { slices, mut messages, gauges, settings, memory_per_record, .. } = self.metrics;
         let mut common = ByName::from_iter(messages.figures(outcome.covered));
@@ -137,7 +137,8 @@ impl Meter {
         let figures = &mut outcome.figures;
         figures.extend(common);
         if let Some(memory_per_record) = memory_per_record {
-            figures.insert(FOOTPRINT, footprint(memory_per_record));
+            let measured = Measurements::read(figures.iter().map(|(id, figure)| (*id, figure)));
+            figures.insert(FOOTPRINT, footprint(memory_per_record, &measured));
         }
         self.instrument.finish(figures);
         let unseen = messages.effects.finish(idle_faults, outcome);

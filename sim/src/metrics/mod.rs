@@ -10,13 +10,15 @@
 mod backlog;
 mod capacity;
 mod effects;
+#[doc(hidden)]
+mod estimate;
 mod gauge;
 #[doc(hidden)]
 mod journey;
 #[cfg(any(feature = "streams", feature = "guard"))]
 pub(crate) mod leases;
 #[doc(hidden)]
-pub mod lower_bounds;
+mod measurements;
 mod messages;
 mod meter;
 mod percentiles;
@@ -32,31 +34,30 @@ pub(crate) use crate::ledger::spans::{Attack, Site};
 #[doc(hidden)]
 pub use crate::ledger::totals::CRYPTOGRAPHY;
 pub use crate::ledger::totals::{BYTES, DISK_OPERATIONS};
-#[doc(hidden)]
-pub use capacity::{
-    BACKLOG_TROUGHS, ENDED_EARLY, FAULT_SIZES, FaultSize, MET_TRAFFIC, QUARTERS, RISING_GAUGES, Tolerance,
-};
 pub(crate) use capacity::{CapacityMeter, LossLimit};
+#[doc(hidden)]
+pub use capacity::{FaultSize, Tolerance};
 pub use capacity::{RECOVERY, UTILISATION};
 #[doc(hidden)]
 pub use effects::{
-    ConfirmedKinds, Delays, EFFECT_PREFIX, FaultEffect, LOCKOUT, OTHER_CAUSES, RANGE_PREFIX, REMOVAL_PREFIX,
-    Removal, SHORTENED_SUFFIX, TimeRange, UNMET_ENTRIES, confirm_costs, lockout_ns, unmet_entries,
+    ConfirmedKinds, Delays, EFFECT_PREFIX, FaultEffect, LOCKOUT, OTHER_CAUSES, Removal, confirm_costs,
+    unmet_entries,
 };
 pub(crate) use effects::{UnseenRecovery, adopt_recoveries, outages, plan_without};
 pub use gauge::Gauge;
 #[cfg(feature = "streams")]
 pub(crate) use journey::Keeper;
 pub(crate) use journey::WITHHELD;
-#[doc(hidden)]
-pub use lower_bounds::LOWER_BOUNDS;
 pub(crate) use messages::Settled;
 pub(crate) use meter::{DISK_SPACE, Meter};
 pub use slices::MAX_SLICES;
 #[doc(hidden)]
 pub use {
+    crate::compat::metrics as stored,
     crate::ledger::causes::FULL_DISK,
+    estimate::{Estimate, TimeRange},
     journey::{Failure, FailureKind},
+    measurements::{Counts, Floods, Footprint, KindEffect, Measurements, Throughput, TimeSeries, Warmup},
     record::{GaugeTrack, MessageLog, MessageRecord},
 };
 
@@ -74,20 +75,6 @@ use slices::Slices;
 /// Counts for the measurement window. `offered` messages were due in it; of those, `delivered` arrived at any time and
 /// `refused` were refused and never arrived. `completed` counts deliveries inside the window, and `window-us` is its length.
 pub const THROUGHPUT: &str = "throughput";
-/// Counts for the whole run: the undelivered messages by [`FailureKind::id`], the acts that were `duplicated`, and the
-/// [`ADMITTED_MAIL`].
-#[doc(hidden)]
-pub const OUTCOMES: &str = "groundhog-outcomes";
-/// Counts of the undelivered messages of the whole run, by the reason of their first failure.
-#[doc(hidden)]
-pub const REASONS: &str = "groundhog-reasons";
-/// Counts of the undelivered messages of the whole run, by their class. Mail counts under [`MAIL_CLASS`] too. Only a
-/// protection with several lanes has it.
-#[doc(hidden)]
-pub const UNDELIVERED_CLASSES: &str = "groundhog-undelivered-classes";
-/// The mail that a receiver has admitted, whether or not its application took it.
-#[doc(hidden)]
-pub const ADMITTED_MAIL: &str = "admitted-mail";
 /// Counts of the messages in flight `at-start` and `at-end` of the window.
 pub const BACKLOG: &str = "backlog";
 /// A table with one cell: the maximum number of messages in flight.
@@ -97,13 +84,6 @@ pub const PEAK_BACKLOG: &str = "peak-backlog";
 pub const DEVICE_BACKLOG: &str = "device-backlog";
 /// Counts of the window's refused messages, by reason.
 pub const REFUSED_MESSAGES: &str = "refused-messages";
-/// Counts of the messages that were `offered` before the window, and of those among them that were `undelivered`. Only runs
-/// with a warm-up have it.
-#[doc(hidden)]
-pub const WARMUP: &str = "groundhog-warm-up";
-/// Like [`REFUSED_MESSAGES`], for the messages of [`WARMUP`].
-#[doc(hidden)]
-pub const WARMUP_REFUSALS: &str = "groundhog-warm-up-refusals";
 /// Latency of the window's delivered messages. Only runs with `[traffic]` have it.
 pub const STEADY_LATENCY: &str = "steady-latency";
 /// Time series of the messages `offered` and first `delivered`. Those that never arrived are counted at the time of their
@@ -113,9 +93,6 @@ pub const THROUGHPUT_OVER_TIME: &str = "throughput-over-time";
 /// covers as many consecutive slices as it needs to have ten samples above it, and each of them holds its value. It is 0 where
 /// that would take more than 24 slices.
 pub const LATENCY_OVER_TIME: &str = "latency-over-time";
-/// Some of the delivered messages, each as a span from its offer to its delivery, whose label is its class.
-#[doc(hidden)]
-pub const LATENCY_SAMPLES: &str = "groundhog-latency-samples";
 /// The unit of a metric whose spans only serve the charts of a single run. Totals omit it.
 #[doc(hidden)]
 pub const TIMELINE: &str = "timeline";
@@ -137,15 +114,12 @@ pub(crate) const EVICTED_BY_OTHER_SENDER: &str = "evicted-by-other-sender";
 /// The class of held mail, whose latency includes the time spent at carriers.
 #[doc(hidden)]
 pub const MAIL_CLASS: &str = "mail";
-/// A table with one cell: the most accounts that any flood had.
-#[doc(hidden)]
-pub const LARGEST_FLOOD: &str = "groundhog-largest-flood";
 /// The highest backlog in each slice. It has the shape of a rate, but is a level.
 #[doc(hidden)]
 pub const BACKLOG_OVER_TIME: &str = "backlog-over-time";
 /// For each gauge that is [sampled](Metrics::sample), by its id, the highest sample in each slice in the gauge's unit.
 pub const GAUGE_SAMPLES: &str = "gauge-samples";
-/// A table with one row: the size of the fullest store at the end of the run.
+/// A table with one row: the peak size of the fullest store.
 pub const FOOTPRINT: &str = "footprint";
 /// The unit of a metric that reports a limit that differs from production. The metric's id is the scenario
 /// key. It has one row for each value, whose cell holds that value and the production value.
@@ -264,7 +238,7 @@ impl Metrics {
             journey.keeper = Some(keeper);
         }
         if keeper == Keeper::Receiver {
-            self.messages.count_outcome(ADMITTED_MAIL, 1);
+            self.messages.count_outcome(stored::ADMITTED_MAIL, 1);
             self.messages.settle(self.now, Settled { message, is_delivered: true });
         }
     }

@@ -265,6 +265,15 @@ impl Protected {
         }
         limits
     }
+
+    /// The most records that any of its tables has held.
+    pub fn most_records(&self, use_of: impl Fn(Gauge) -> Option<LimitUse>) -> u64 {
+        let limits = self.limits();
+        let tables =
+            limits.iter().filter(|limit| matches!(limit.facts.content, Content::Ids | Content::Senders));
+        let peaks = tables.filter_map(|table| use_of(*table.facts.gauges.first()?));
+        peaks.map(|used| used.most.min(used.limit)).max().unwrap_or(0)
+    }
 }
 
 /// The most frequent reason for a refusal or a loss that a limit causes.

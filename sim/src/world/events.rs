@@ -7,6 +7,7 @@ use super::cluster::Cluster;
 use crate::ledger::event::{Event, Observation};
 use crate::metrics::Gauge;
 use crate::units::NodeId;
+use groundhog_engine::host::observe::CommitEvent;
 use std::any::Any;
 
 impl World {
@@ -28,6 +29,11 @@ impl World {
         if let Some(lister) = &mut self.lister {
             lister.event(self.timeline.now(), event);
             lister.track_history(event, Cluster::new(&self.plan, &self.timeline, &self.nodes, &self.storage));
+        }
+        if let Event::Commit { node, event: CommitEvent::BatchClosed { records, .. }, .. } = *event
+            && records.iter().any(|(_, length)| length.is_none())
+        {
+            self.storage.measure_before_removal(node, self.timeline.now());
         }
         let view = DiskView::of_world(&self.storage, &self.nodes, &self.links, &self.audits);
         self.ledger.record(self.timeline.now(), event, &self.tasks.actor, &view);

@@ -4,10 +4,11 @@ use super::cluster::Cluster;
 use super::nodes::NodeState;
 use super::pacer::Pacer;
 use super::timeline::Timeline;
+use crate::compat::metrics::MET_TRAFFIC;
 use crate::ledger::causes::Causes;
 use crate::ledger::event::Event;
 use crate::metrics::{
-    CapacityMeter, LossLimit, MET_TRAFFIC, MessageLog, Meter, Metrics, Tolerance, UnseenRecovery,
+    CapacityMeter, LossLimit, Measurements, MessageLog, Meter, Metrics, Tolerance, UnseenRecovery,
 };
 use crate::outcome::Outcome;
 use crate::plan::Plan;
@@ -90,7 +91,10 @@ impl Meters {
             if let Some(figure) = self.capacity.exposure(cluster.plan, &meter, idle_faults) {
                 outcome.figures.insert(MET_TRAFFIC, figure);
             }
-            let footprint = |memory_per_record| cluster.storage.footprint(memory_per_record);
+            let footprint = |memory_per_record, measured: &Measurements<'_>| {
+                let most_held = cluster.plan.protection.most_records(|gauge| measured.use_of(gauge));
+                cluster.storage.footprint(memory_per_record, most_held)
+            };
             self.unseen_recoveries = meter.finish(outcome, idle_faults, footprint);
         }
         self.capacity.finish(cluster.plan, cluster.now, outcome);

@@ -7,7 +7,6 @@ use crate::plot::thresholds::Thresholds;
 use crate::plot::{Axis, Line, Marker, Plot, to_f64};
 use groundhog_sim::figures::{Figure, Shape, Span};
 use groundhog_sim::latency::LADDER;
-use groundhog_sim::metrics::LATENCY_SAMPLES;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
@@ -40,8 +39,7 @@ impl TimeWindow<'_> {
     /// `figure` holds the percentiles. Returns `None` if no message in the window has a latency.
     pub(super) fn latency_chart(&self, figure: &Figure, thresholds: &Thresholds<'_>) -> Option<Plot> {
         let Shape::Longest(series) = &figure.shape else { return None };
-        // Each is labelled with its class, and lasts from its offer to its delivery.
-        let Shape::Spans(messages) = &self.outcome.figures.get(LATENCY_SAMPLES)?.shape else { return None };
+        let messages = self.outcome.measurements().series.messages;
         let is_visible = |message: &&Span| message.length_ns() > 0 && message.until.0 <= self.until_ns;
         let messages = thin(messages.iter().filter(is_visible).collect(), self.until_ns);
         let values_ns = || messages.iter().map(|message| message.length_ns());
@@ -69,7 +67,7 @@ impl TimeWindow<'_> {
     fn classes<'m>(&self, messages: &[&'m Span]) -> Vec<&'m str> {
         let classes: BTreeSet<&str> = messages.iter().map(|message| message.label.as_str()).collect();
         let mut classes = Vec::from_iter(classes);
-        if let Some(Shape::Latency(table)) = self.outcome.figures.get("latency").map(|figure| &figure.shape) {
+        if let Some(table) = self.outcome.measurements().latency {
             classes.sort_by_key(|class| table.get_index_of(*class));
         }
         classes

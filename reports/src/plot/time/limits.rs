@@ -6,7 +6,7 @@ use super::{TimeWindow, has_data, staircase};
 use crate::plot::theme::{FAILED, SERIES};
 use crate::plot::{Axis, Band, Line, Marker, Plot, Y_TICKS, to_f64};
 use groundhog_sim::figures::Shape;
-use groundhog_sim::metrics::{GAUGE_SAMPLES, TIMELINE};
+use groundhog_sim::metrics::TIMELINE;
 use std::cmp::Reverse;
 
 /// The marks of periods such as stalls reach from this fraction of a chart's height to its top.
@@ -52,9 +52,8 @@ impl TimeWindow<'_> {
     fn limit_line(&self, id: &str, title: &str, limit: u64, peak_per_slice: &[u64]) -> Line {
         let to_millionths =
             |values: &[u64]| -> Vec<u64> { values.iter().map(|value| per_million(*value, limit)).collect() };
-        // The metric `GAUGE_SAMPLES` has a series for each limit that is only sampled. Its shape, `Longest`,
-        // holds the highest sample of each slice, or 0 if the slice has none.
-        let sampled_limits = self.outcome.figures.get(GAUGE_SAMPLES).map(|figure| &figure.shape);
+        // Each series holds the highest sample of each slice, or 0 if the slice has none.
+        let sampled_limits = self.outcome.measurements().series.gauge_samples.map(|figure| &figure.shape);
         if let Some(Shape::Longest(samples_by_id)) = sampled_limits
             && let Some(samples) = samples_by_id.get(id)
         {

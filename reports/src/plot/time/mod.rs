@@ -21,7 +21,7 @@ use crate::report::Run;
 use crate::requirement::{Charted, RequirementResult};
 use groundhog_sim::figures::{ByName, Figure, Shape};
 use groundhog_sim::metrics::{
-    BACKLOG_OVER_TIME, GAUGE_SAMPLES, LATENCY_OVER_TIME, MAX_SLICES, THROUGHPUT_OVER_TIME,
+    BACKLOG_OVER_TIME, GAUGE_SAMPLES, LATENCY_OVER_TIME, MAX_SLICES, THROUGHPUT_OVER_TIME, TimeSeries,
 };
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::traffic;
@@ -53,12 +53,11 @@ pub(crate) struct TimeCharts {
 /// Throughput, latency, backlog and faults, up to the last message or fault.
 pub(crate) fn messages_over_time(
     run: Run<'_>,
-    effects: &[Effect],
+    effects: &[Effect<'_>],
     requirements: &[RequirementResult],
 ) -> TimeCharts {
     let (_, outcome) = run;
-    let throughput = outcome.figures.get(THROUGHPUT_OVER_TIME);
-    let latency = outcome.figures.get(LATENCY_OVER_TIME);
+    let TimeSeries { throughput, latency, backlog, .. } = outcome.measurements().series;
     let window = TimeWindow::covering(run, throughput.into_iter().chain(latency));
     let on = |quantity| Thresholds::on(quantity, requirements);
     let mut plots = Vec::new();
@@ -69,7 +68,7 @@ pub(crate) fn messages_over_time(
     }
     plots.extend(latency.and_then(|figure| window.latency_chart(figure, &on(Charted::Latency))));
     plots.iter_mut().for_each(|plot| window.faults.name(plot));
-    if let Some(backlog) = outcome.figures.get(BACKLOG_OVER_TIME) {
+    if let Some(backlog) = backlog {
         plots.extend(window.backlog_charts(backlog, step_slices, &on(Charted::Backlog)));
     }
     plots.extend(window.faults.chart(effects, |y_axis| window.empty_chart("Faults", y_axis)));

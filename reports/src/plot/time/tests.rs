@@ -7,9 +7,7 @@ use super::limits::per_million;
 use super::{NS_PER_S, TimeCharts, messages_over_time, metrics_over_time};
 use crate::report::Run;
 use groundhog_sim::figures::{Figure, LimitUse, Shape, Span};
-use groundhog_sim::metrics::{
-    BACKLOG_OVER_TIME, GAUGE_SAMPLES, LATENCY_OVER_TIME, LATENCY_SAMPLES, THROUGHPUT_OVER_TIME,
-};
+use groundhog_sim::metrics::{BACKLOG_OVER_TIME, GAUGE_SAMPLES, LATENCY_OVER_TIME, THROUGHPUT_OVER_TIME};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Crypto;
 use groundhog_sim::streams::benchmark_plans;
@@ -118,7 +116,7 @@ fn a_latency_percentile_is_a_line_that_stops_while_nothing_is_delivered() {
         until: SimTime(at_ns + latency_ns),
     };
     let messages = Shape::Spans([("control", 0, 10), ("mail", 2 * SLICE_NS, 100)].map(message).into());
-    let figures = vec![(LATENCY_OVER_TIME, latency), (LATENCY_SAMPLES, messages)];
+    let figures = vec![(LATENCY_OVER_TIME, latency), ("groundhog-latency-samples", messages)];
     let plots = charts(|run| messages_over_time(run, &[], &[]), figures).plots;
     let [control, mail, before, after] = &plots[0].lines[..] else { panic!("two classes and two steps") };
     assert_eq!((control.name.as_str(), &control.dots[..]), ("control", &[(10.0, 1.0)][..]));

@@ -4,21 +4,16 @@
 //! and its [`Shape`], so the figures of a third-party protection become metrics too.
 
 use super::overload::keeps_rising;
-use super::{BY_EXPERIMENT, Metric, Metrics};
+use super::{Aggregate, BY_EXPERIMENT, Metric, Metrics, ScopeFacts, metric_name};
 use crate::requirements::scope::{Quantity, ScopedTotal};
 use groundhog_reports::Totals;
 use groundhog_sim::figures::{Cell, CellValue, Shape, add_row};
-use groundhog_sim::latency::Latency;
 use groundhog_sim::metrics::{
-    ADMITTED_MAIL, BACKLOG, BACKLOG_TROUGHS, EFFECT_PREFIX, ENDED_EARLY, LOWER_BOUNDS, MAIL_CLASS,
-    MET_TRAFFIC, OUTCOMES, QUARTERS, RANGE_PREFIX, RECOVERY, REFUSED_MESSAGES, RISING_GAUGES, Removal,
-    SETTING, STEADY_LATENCY, THROUGHPUT, TimeRange, UNDELIVERED_CLASSES, WARMUP, WARMUP_REFUSALS,
+    BACKLOG, EFFECT_PREFIX, Estimate, MAIL_CLASS, Measurements, RECOVERY, REFUSED_MESSAGES, Removal, SETTING,
+    STEADY_LATENCY, THROUGHPUT, Throughput, UTILISATION, Warmup, stored,
 };
 use groundhog_sim::traffic::log::SENDING_NODES;
 use std::collections::BTreeMap;
-
-/// Figures with such an id carry bookkeeping, not measurements.
-const RESERVED_PREFIX: &str = "groundhog-";
 
 /// The period that a count covers. Its messages and seconds, both summed over the seeds, are the denominators
 /// for requirements in percent or per second.
@@ -38,10 +33,6 @@ impl Period {
         }
     }
 
-    fn rate(self, total: u64) -> Metric {
-        Metric::Rate(if self.seconds > 0.0 { total as f64 / self.seconds } else { 0.0 })
-    }
-
     fn cell(self, cell: Cell) -> Metric {
         match cell.value() {
             CellValue::Count(count) => self.count(count),
@@ -53,32 +44,13 @@ impl Period {
 }
 
 /// The messages of the measured time, summed over the seeds.
-struct MeasuredTraffic {
-    /// Whether the protection provides an `Instrument`. Without one, the messages are those of the whole run,
-    /// and the period has no length.
-    is_instrumented: bool,
+struct MeasuredTraffic<'a> {
     /// Its `messages` are the offered ones.
     period: Period,
-    delivered: u64,
-    offered_in_warmup: u64,
+    warmup: Warmup<'a>,
 }
 
-impl MeasuredTraffic {
-    fn new(totals: &Totals, seeds: f64) -> Self {
-        /// The count in which an instrument reports the length of the measured time.
-        const LENGTH_US: &str = "window-us";
-        let is_instrumented = matches!(shape_of(totals, THROUGHPUT), Some(Shape::Counts(counts)) if counts.contains_key(LENGTH_US));
-        let throughput = |name: &str| count_in(totals, THROUGHPUT, name);
-        let offered = if is_instrumented { throughput("offered") } else { totals.intended };
-        let delivered = if is_instrumented { throughput("delivered") } else { totals.dispatched };
-        let period = Period { seeds, messages: offered, seconds: throughput(LENGTH_US) as f64 / 1e6 };
-        Self { is_instrumented, period, delivered, offered_in_warmup: count_in(totals, WARMUP, "offered") }
-    }
-
-    fn undelivered(&self) -> u64 {
-        self.period.messages.saturating_sub(self.delivered)
-    }
-
+impl MeasuredTraffic<'_> {
     /// Counts the messages that were lost in some way. If the warm-up lost a larger share than the measured time,
     /// it was no harmless start, so the count covers both.
     fn losses(&self, measured: u64, in_warmup: u64) -> Metric {
@@ -86,61 +58,96 @@ impl MeasuredTraffic {
         if !has_only_warmup && self.losses_at_share_since_boot(measured, in_warmup) <= measured {
             return self.period.count(measured);
         }
-        let messages = self.period.messages + self.offered_in_warmup;
+        let messages = self.period.messages + self.warmup.offered;
         let seconds = self.period.seconds * messages as f64 / self.period.messages.max(1) as f64;
         Period { messages, seconds, ..self.period }.count(measured + in_warmup)
     }
 
     /// The number of measured messages that the share of losses since the boot amounts to, rounded up.
     fn losses_at_share_since_boot(&self, measured: u64, in_warmup: u64) -> u64 {
-        let since_boot = u128::from(self.period.messages + self.offered_in_warmup).max(1);
+        let since_boot = u128::from(self.period.messages + self.warmup.offered).max(1);
         (u128::from(measured + in_warmup) * u128::from(self.period.messages)).div_ceil(since_boot) as u64
     }
+}
+
+/// For runs that ended in their warm-up, makes that stand for the measured time.
+fn measure_warmup(measured: &mut Measurements<'_>, window_us: u64) {
+    let Warmup { offered, undelivered, refused } = std::mem::take(&mut measured.warmup);
+    let delivered = offered - undelivered;
+    measured.throughput =
+        Some(Throughput { offered, delivered, refused: refused.total(), completed: delivered, window_us });
+    measured.refused = refused;
+    measured.steady_latency = None;
 }
 
 impl Metrics {
     /// Counts are averaged over the seeds, latencies are pooled, and gauges keep the highest peak.
     pub fn of(totals: &Totals) -> Self {
         let seeds = totals.seeds.max(1) as f64;
-        let traffic = MeasuredTraffic::new(totals, seeds);
-        let whole_run = Period { seeds, messages: totals.intended, seconds: totals.covered_ns as f64 / 1e9 };
-        let lowest_backlog_by_quarter =
-            QUARTERS.map(|quarter| count_in(totals, BACKLOG_TROUGHS, quarter) as f64 / seeds);
-        let has_ended_early = shape_of(totals, ENDED_EARLY).is_some();
+        let mut measured = totals.measurements();
+        let throughput = measured.throughput.unwrap_or_default();
+        let has_ended_early = measured.ended_early_after_us.is_some();
+        let always_rising = measured.rising_gauges.iter().filter(|(_, runs)| *runs == totals.seeds);
         let mut metrics = Self {
             messages: totals.intended as f64 / seeds,
-            measured_s: traffic.period.seconds / seeds,
-            is_overloaded: !has_ended_early && keeps_rising(lowest_backlog_by_quarter),
+            measured_s: throughput.window_us as f64 / 1e6 / seeds,
+            is_overloaded: !has_ended_early
+                && keeps_rising(measured.backlog_troughs.map(|sum| sum as f64 / seeds)),
             has_ended_early,
-            fault_sizes: totals.fault_sizes(),
+            rising: always_rising.map(|(gauge, _)| gauge).collect(),
+            met_traffic: measured.met_traffic.iter().map(|(kind, times)| (kind, times > 0)).collect(),
+            footprint: measured.footprint.unwrap_or_default(),
+            fault_sizes: measured.fault_sizes.clone(),
             shares_nodes: totals.adjustments().iter().any(|adjusted| adjusted.key == SENDING_NODES),
-            has_admitted_mail: count_in(totals, OUTCOMES, ADMITTED_MAIL) > 0,
+            has_admitted_mail: measured.admitted_mail > 0,
             seeds,
             ..Self::default()
         };
-        // Note whether each kind of fault or burst affected the measured traffic.
-        if let Some(Shape::Counts(counts)) = shape_of(totals, MET_TRAFFIC) {
-            metrics.met_traffic = counts.iter().map(|(kind, times)| (*kind, *times > 0)).collect();
+        if let Some(traffic_us) = measured.ended_early_after_us
+            && throughput.offered == 0
+        {
+            measure_warmup(&mut measured, traffic_us);
         }
-        if let Some(Shape::Counts(counts)) = shape_of(totals, RISING_GAUGES) {
-            let in_every_run = counts.iter().filter(|(_, runs)| **runs == totals.seeds);
-            metrics.rising = in_every_run.map(|(gauge, _)| *gauge).collect();
+        // Without an instrument, the messages are those of the whole run, and the period has no length.
+        let uninstrumented =
+            Throughput { offered: totals.intended, delivered: totals.dispatched, ..Throughput::default() };
+        let throughput = measured.throughput.unwrap_or(uninstrumented);
+        let period =
+            Period { seeds, messages: throughput.offered, seconds: throughput.window_us as f64 / 1e6 };
+        let whole_run = Period { seeds, messages: totals.intended, seconds: totals.covered_ns as f64 / 1e9 };
+        metrics.add_figures(totals, &measured, period, whole_run);
+        metrics.add_effects(&measured, whole_run);
+        metrics.add_counts(
+            "deviations",
+            totals.deviations.iter().map(|(id, used)| (*id, used.times)),
+            whole_run,
+        );
+        metrics.add_counts("losses", totals.losses.clone(), whole_run);
+        metrics.add_counts("faults", totals.faults.clone(), whole_run);
+        metrics.add_traffic(&measured, throughput, &MeasuredTraffic { period, warmup: measured.warmup });
+        // `recovery` exists even without a crash. It then has no sample.
+        if !metrics.by_name.contains_key(RECOVERY) {
+            metrics.add(RECOVERY, metrics.get("recovery.longest").unwrap_or(time_metric(None)));
         }
-        if let Some(Shape::Counts(counts)) = shape_of(totals, LOWER_BOUNDS) {
-            metrics.lower_bounds = counts.keys().map(ToString::to_string).collect();
-        }
-        metrics.add_figures(totals, traffic.period, whole_run);
-        metrics.add_removals(totals, whole_run);
-        let deviations = totals.deviations.iter().map(|(id, used)| (*id, used.times)).collect();
-        metrics.add_counts("deviations", &deviations, whole_run);
-        metrics.add_counts("losses", &totals.losses, whole_run);
-        metrics.add_counts("faults", &totals.faults, whole_run);
-        metrics.add_short_names(totals, &traffic);
-        metrics.add_warmup_refusals(totals, &traffic);
-        if has_ended_early && traffic.period.messages == 0 {
-            metrics.measure_warmup(totals);
-        }
+        metrics.qualify(&measured, throughput.offered);
         metrics
+    }
+
+    /// Marks the values that are not exact, and those without a count that cover only the measured time.
+    fn qualify(&mut self, measured: &Measurements<'_>, measured_messages: u64) {
+        for (name, measurement) in &mut self.by_name {
+            let Estimate { range, is_lower_bound, .. } = measured.estimate(name.trim_end_matches("[0]"), 0);
+            measurement.is_lower_bound |= is_lower_bound;
+            if let Some(range) = range {
+                measurement.range = Some([range.at_least_ns as f64, range.at_most_ns as f64]);
+            }
+            if matches!(measurement.metric, Metric::Rate(_))
+                || name == BACKLOG
+                || UTILISATION.contains(&name.as_str())
+            {
+                measurement.messages = Some(measured_messages);
+            }
+        }
     }
 
     /// Like [`Self::of`], with the metrics that have a scope. They must come from the same seeds.
@@ -152,129 +159,102 @@ impl Metrics {
 
     fn add_scoped(&mut self, total: &ScopedTotal) {
         let ScopedTotal { ref metric, messages, counted, undelivered, period_ns, ref latencies } = *total;
-        if let Some(length_ns) = metric.scope.length_ns()
-            && period_ns < u128::from(length_ns) * self.seeds as u128
-        {
-            self.simulated_shares.insert(metric.name(), period_ns as f64 / (length_ns as f64 * self.seeds));
-        }
-        if matches!(metric.quantity, Quantity::Outcome(_)) && undelivered > counted {
-            self.other_outcomes.insert(metric.name(), undelivered - counted);
-        }
-        if messages == 0 {
-            self.empty_scopes.push(metric.name());
-        }
+        let name = metric.name();
         if metric.quantity == Quantity::Latency {
-            self.add_percentiles(&|label| format!("{label}{}", metric.suffix), latencies, undelivered);
+            self.add_percentiles(
+                &|label| (label == metric.base).then(|| name.clone()),
+                latencies,
+                undelivered,
+            );
         } else {
             let period = Period { seeds: self.seeds, messages, seconds: period_ns as f64 / 1e9 };
-            self.add(&metric.name(), period.count(counted));
+            self.add(&name, period.count(counted));
         }
-    }
-
-    /// Makes the metrics of the measured time cover the warm-up, for runs that ended in it.
-    fn measure_warmup(&mut self, totals: &Totals) {
-        let offered = count_in(totals, WARMUP, "offered");
-        let undelivered = count_in(totals, WARMUP, "undelivered");
-        let seconds = count_in(totals, ENDED_EARLY, "traffic-us") as f64 / 1e6;
-        let warmup = Period { seeds: self.seeds, messages: offered, seconds };
-        self.add("offered", warmup.rate(offered));
-        self.add("goodput", warmup.rate(offered - undelivered));
-        self.add("delivered", warmup.count(offered - undelivered));
-        self.add("undelivered", warmup.count(undelivered));
-        if let Some(Shape::Counts(refusals)) = shape_of(totals, WARMUP_REFUSALS) {
-            self.add("refused", warmup.count(refusals.values().sum()));
-            self.add_counts(REFUSED_MESSAGES, refusals, warmup);
-        }
-        self.add_overall_latency(shape_of(totals, "latency"), undelivered);
+        let share =
+            metric.scope.length_ns().map(|length_ns| period_ns as f64 / (length_ns as f64 * self.seeds));
+        let is_one_outcome = matches!(metric.quantity, Quantity::Outcome(_));
+        self.by_name.get_mut(&metric_name(&name)).expect("it has just been added").scope = Some(ScopeFacts {
+            is_empty: messages == 0,
+            counted,
+            simulated_share: share.filter(|share| *share < 1.0),
+            other_outcomes: if is_one_outcome { undelivered - counted } else { 0 },
+        });
     }
 
     /// Adds the heading of every figure, and the metrics of those that hold measurements.
-    fn add_figures(&mut self, totals: &Totals, measured: Period, whole_run: Period) {
+    fn add_figures(
+        &mut self,
+        totals: &Totals,
+        measured: &Measurements<'_>,
+        period: Period,
+        whole_run: Period,
+    ) {
         for (id, total) in &totals.figures {
             self.titles.insert(id, total.figure.title);
             match *id {
-                // `add_short_names` adds these two under names such as `goodput` and `p99`.
+                // `add_traffic` adds these two under names such as `goodput` and `p99`.
                 THROUGHPUT | STEADY_LATENCY => {}
-                _ if let Some(name) = id.strip_prefix(RANGE_PREFIX)
-                    && let Some(range) = TimeRange::read(&total.figure) =>
-                {
-                    self.ranges.insert(name.to_owned(), [range.at_least_ns, range.at_most_ns]);
+                // Settings only echo the configuration.
+                _ if stored::is_internal(id) || total.figure.unit == SETTING => {}
+                REFUSED_MESSAGES if measured.refused.is_measured() => {
+                    self.add_counts(id, measured.refused.iter(), period)
                 }
-                _ if id.starts_with(RESERVED_PREFIX) => {}
-                // These only echo the configuration.
-                _ if total.figure.unit == SETTING => {}
-                REFUSED_MESSAGES | BACKLOG => self.add_figure(id, &total.figure.shape, measured, totals),
+                REFUSED_MESSAGES | BACKLOG => self.add_figure(id, &total.figure.shape, period, totals),
                 _ => self.add_figure(id, &total.figure.shape, whole_run, totals),
             }
         }
     }
 
     /// Adds what the runs without a kind of fault have saved.
-    fn add_removals(&mut self, totals: &Totals, whole_run: Period) {
-        for id in totals.figures.keys() {
-            let Some(removal) = id.strip_prefix(EFFECT_PREFIX).and_then(|kind| totals.removal(kind)) else {
-                continue;
-            };
-            if removal.is_complete() {
-                self.confirmed.insert(id);
-            }
+    fn add_effects(&mut self, measured: &Measurements<'_>, whole_run: Period) {
+        for effect in &measured.effects {
+            let id = format!("{EFFECT_PREFIX}{}", effect.kind);
+            self.effects.insert(id.clone(), (effect.traced, effect.removal));
+            let Some(removal) = effect.removal else { continue };
+            let name = |cost: &str| format!("{id}.{cost}{BY_EXPERIMENT}");
             for (cost, fewer) in Removal::COUNTS.into_iter().zip(removal.fewer) {
-                self.add(
-                    &format!("{id}.{cost}{BY_EXPERIMENT}"),
-                    whole_run.count(fewer.max(0).unsigned_abs()),
-                );
+                self.add(&name(cost), whole_run.count(fewer.max(0).unsigned_abs()));
             }
-            self.add(&format!("{id}.delayed{BY_EXPERIMENT}"), whole_run.count(removal.faster.messages));
-            self.add(&format!("{id}.latency{BY_EXPERIMENT}"), time_metric(Some(removal.faster.longest_ns)));
-            let recovery = format!("{id}.{RECOVERY}{BY_EXPERIMENT}");
-            self.add(&recovery, time_metric(Some(removal.sooner_ns)));
-            if removal.is_lower_bound {
-                self.lower_bounds.push(recovery);
-            }
+            self.add(&name("delayed"), whole_run.count(removal.faster.messages));
+            self.add(&name("latency"), time_metric(Some(removal.faster.longest_ns)));
+            self.add(&name(RECOVERY), time_metric(Some(removal.sooner_ns))).is_lower_bound =
+                removal.is_lower_bound;
         }
     }
 
     /// Adds the names that requirements use most.
-    fn add_short_names(&mut self, totals: &Totals, traffic: &MeasuredTraffic) {
-        // `recovery` exists even without a crash. It then has no sample.
-        if self.get(RECOVERY).is_none() {
-            self.add(RECOVERY, self.get("recovery.longest").unwrap_or(time_metric(None)));
-        }
-        let measured = traffic.period;
-        let lost = traffic.undelivered();
-        let lost_in_warmup = count_in(totals, WARMUP, "undelivered");
-        self.add("undelivered", traffic.losses(lost, lost_in_warmup));
+    fn add_traffic(
+        &mut self,
+        measured: &Measurements<'_>,
+        throughput: Throughput,
+        traffic: &MeasuredTraffic<'_>,
+    ) {
+        let MeasuredTraffic { period, warmup } = *traffic;
+        let lost = throughput.offered.saturating_sub(throughput.delivered);
+        self.undelivered_share =
+            self.add("undelivered", traffic.losses(lost, warmup.undelivered)).metric.share();
         // Deliveries and latencies cover only the measured time, so they take the warm-up's losses as a share.
-        let missing = lost.max(traffic.losses_at_share_since_boot(lost, lost_in_warmup));
-        self.add("delivered", measured.count(traffic.delivered.saturating_sub(missing - lost)));
-        if traffic.is_instrumented {
-            self.add("offered", measured.rate(measured.messages));
-            // `completed` counts the deliveries within the measured time, even of messages offered before it.
-            self.add("goodput", measured.rate(count_in(totals, THROUGHPUT, "completed")));
-            self.add("refused", measured.count(count_in(totals, THROUGHPUT, "refused")));
-            self.add("backlog", Metric::Level(count_in(totals, BACKLOG, "at-end") as f64 / self.seeds));
+        let missing = lost.max(traffic.losses_at_share_since_boot(lost, warmup.undelivered));
+        self.add("delivered", period.count(throughput.delivered.saturating_sub(missing - lost)));
+        self.add_percentiles(&|label| Some(label.to_owned()), &measured.pooled_latency(), missing);
+        if measured.throughput.is_none() {
+            return;
         }
-        let latency = shape_of(totals, STEADY_LATENCY).or_else(|| shape_of(totals, "latency"));
-        self.add_overall_latency(latency, missing);
-    }
-
-    /// Adds the plain `p50`, `p99` and so on, which cover all classes and count from the intended send time.
-    fn add_overall_latency(&mut self, latency: Option<&Shape>, undelivered: u64) {
-        let mut pooled = Latency::default();
-        if let Some(Shape::Latency(classes)) = latency {
-            classes.values().for_each(|class| pooled.add(class));
+        let [offered, goodput] = throughput.rates().unwrap_or_default();
+        self.offered_per_s = Some(offered);
+        self.goodput_per_s = Some(goodput);
+        self.add("offered", Metric::Rate(offered));
+        self.add("goodput", Metric::Rate(goodput));
+        let backlog = measured.final_backlog.unwrap_or(0) as f64 / self.seeds;
+        self.add(BACKLOG, Metric::Level(backlog)).aggregate = Aggregate::Mean;
+        let refused = traffic.losses(throughput.refused, warmup.refused.total());
+        self.refused_share = self.add("refused", refused).metric.share();
+        if warmup.refused.is_measured() {
+            self.add(REFUSED_MESSAGES, refused);
         }
-        self.add_percentiles(&str::to_owned, &pooled.from_intended, undelivered);
-    }
-
-    /// Adds the refusals of the warm-up to those of the measured time, if they matter.
-    fn add_warmup_refusals(&mut self, totals: &Totals, traffic: &MeasuredTraffic) {
-        let Some(Shape::Counts(in_warmup)) = shape_of(totals, WARMUP_REFUSALS) else { return };
-        let refused = traffic.losses(count_in(totals, THROUGHPUT, "refused"), in_warmup.values().sum());
-        self.add("refused", refused);
-        self.add(REFUSED_MESSAGES, refused);
-        for (reason, count) in in_warmup {
-            let refused = traffic.losses(count_in(totals, REFUSED_MESSAGES, reason), *count);
+        let after_warmup = by_metric_name(measured.refused.iter());
+        for (reason, in_warmup) in by_metric_name(warmup.refused.iter()) {
+            let refused = traffic.losses(after_warmup.get(&reason).copied().unwrap_or(0), in_warmup);
             self.add(&format!("{REFUSED_MESSAGES}.{reason}"), refused);
         }
     }
@@ -282,21 +262,21 @@ impl Metrics {
     /// Adds the metrics of one figure of `totals`.
     fn add_figure(&mut self, id: &'static str, shape: &Shape, period: Period, totals: &Totals) {
         match shape {
-            Shape::Counts(counts) => self.add_counts(id, counts, period),
-            Shape::Limit { used, .. } => self.add(id, Metric::Gauge(*used)),
+            Shape::Counts(counts) => self.add_counts(id, counts.clone(), period),
+            Shape::Limit { used, .. } => _ = self.add(id, Metric::Gauge(*used)),
             Shape::Table { columns, rows } => self.add_table(id, columns, rows, period),
             Shape::Latency(classes) => {
-                let undelivered_in = |class: &str| count_in(totals, UNDELIVERED_CLASSES, class);
+                let undelivered = totals.measurements().undelivered_by_class;
                 // Mail is also counted in the class in which it was sent.
                 let sent_classes = classes.keys().filter(|class| **class != MAIL_CLASS);
-                let classified: u64 = sent_classes.map(|class| undelivered_in(class)).sum();
+                let classified: u64 = sent_classes.map(|class| undelivered.of(class)).sum();
                 let unclassified = totals.intended.saturating_sub(totals.dispatched + classified);
                 for (class, latency) in classes {
                     // An undelivered message of an unknown class counts as late in every class that has samples.
-                    let late = undelivered_in(class)
+                    let late = undelivered.of(class)
                         + if latency.from_intended.is_empty() { 0 } else { unclassified };
                     self.add_percentiles(
-                        &|label| format!("{id}.{class}.{label}"),
+                        &|label| Some(format!("{id}.{class}.{label}")),
                         &latency.from_intended,
                         late,
                     );
@@ -307,7 +287,8 @@ impl Metrics {
                 let sum: u64 = sizes.iter().map(|(size, times)| u64::from(*size) * times).sum();
                 let largest = sizes.keys().max().copied().unwrap_or(0);
                 self.add(id, period.count(count));
-                self.add(&format!("{id}.mean"), Metric::Level(sum as f64 / count.max(1) as f64));
+                self.add(&format!("{id}.mean"), Metric::Level(sum as f64 / count.max(1) as f64)).aggregate =
+                    Aggregate::Mean;
                 self.add(&format!("{id}.max"), Metric::Level(largest.into()));
             }
             Shape::Spans(spans) => {
@@ -324,12 +305,18 @@ impl Metrics {
     }
 
     /// Adds `ID.NAME` for each count, and `ID` for their sum.
-    fn add_counts(&mut self, id: &'static str, counts: &BTreeMap<&str, u64>, period: Period) {
+    fn add_counts(
+        &mut self,
+        id: &'static str,
+        counts: impl IntoIterator<Item = (&'static str, u64)>,
+        period: Period,
+    ) {
         // A name whose count is zero has no metric, so remember that this id holds counts by name.
         self.counters.insert(id);
+        let counts = by_metric_name(counts);
         self.add(id, period.count(counts.values().sum()));
         for (name, count) in counts {
-            self.add(&format!("{id}.{name}"), period.count(*count));
+            self.add(&format!("{id}.{name}"), period.count(count));
         }
     }
 
@@ -349,21 +336,18 @@ impl Metrics {
     }
 }
 
-fn shape_of<'t>(totals: &'t Totals, figure_id: &str) -> Option<&'t Shape> {
-    totals.figures.get(figure_id).map(|total| &total.figure.shape)
-}
-
-/// The count called `name` in a figure, or 0 if there is none.
-fn count_in(totals: &Totals, figure_id: &str, name: &str) -> u64 {
-    match shape_of(totals, figure_id) {
-        Some(Shape::Counts(counts)) => counts.get(name).copied().unwrap_or(0),
-        _ => 0,
+/// Labels that differ only in their punctuation share a metric.
+fn by_metric_name(counts: impl IntoIterator<Item = (&'static str, u64)>) -> BTreeMap<String, u64> {
+    let mut sums = BTreeMap::new();
+    for (label, count) in counts {
+        *sums.entry(metric_name(label)).or_default() += count;
     }
+    sums
 }
 
 /// A metric for a single time. `ns` is `None` if there was no sample.
 fn time_metric(ns: Option<u64>) -> Metric {
-    Metric::Time { ns: ns.map(|ns| ns as f64), is_sparse: false }
+    Metric::Time(ns.map(|ns| ns as f64))
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ mod overload;
 mod percentiles;
 
 use groundhog_sim::figures::LimitUse;
-use groundhog_sim::metrics::{BACKLOG, FaultSize, UTILISATION};
+use groundhog_sim::metrics::{FOOTPRINT, FaultEffect, FaultSize, Footprint, REFUSED_MESSAGES, Removal};
 use percentiles::PercentileSamples;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,15 +27,78 @@ pub enum Metric {
     Level(f64),
     /// Messages per second.
     Rate(f64),
-    /// Nanoseconds, or `None` without a sample. A percentile `is_sparse` if fewer than ten samples are above
-    /// it.
-    Time { ns: Option<f64>, is_sparse: bool },
+    /// Nanoseconds, or `None` without a sample.
+    Time(Option<f64>),
+}
+
+impl Metric {
+    /// A count as a fraction of the offered messages.
+    fn share(self) -> f64 {
+        match self {
+            Self::Count { count, messages, .. } if messages > 0.0 => count / messages,
+            _ => 0.0,
+        }
+    }
+}
+
+/// How the values of several seeds are combined.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Aggregate {
+    Mean,
+    /// The percentile of all their samples.
+    Percentile,
+    /// The highest value of any seed.
+    Peak,
+}
+
+/// A metric, and all that a reader must know about its value.
+#[derive(Clone, Debug)]
+pub struct Measurement {
+    pub metric: Metric,
+    pub aggregate: Aggregate,
+    /// The bottom and the top of a time that is known only within a range, in nanoseconds.
+    pub range: Option<[f64; 2]>,
+    /// Whether some run did not see it to its end.
+    pub is_lower_bound: bool,
+    pub scope: Option<ScopeFacts>,
+    /// The messages that it covers in all seeds together, unless it covers the whole run.
+    messages: Option<u64>,
+    /// Of a percentile other than the maximum.
+    samples: Option<PercentileSamples>,
+}
+
+/// What the runs had in the scope of a metric.
+#[derive(Clone, Copy, Debug)]
+pub struct ScopeFacts {
+    pub is_empty: bool,
+    pub counted: u64,
+    /// If its period outlasts a run, the share of the period that was simulated.
+    pub simulated_share: Option<f64>,
+    /// If the metric counts one outcome, the undelivered messages with another.
+    pub other_outcomes: u64,
+}
+
+impl Measurement {
+    /// An exact value. Counts and rates are averaged over the seeds, and all else keeps its peak.
+    pub const fn new(metric: Metric) -> Self {
+        let is_mean = matches!(metric, Metric::Count { .. } | Metric::Rate(_));
+        let aggregate = if is_mean { Aggregate::Mean } else { Aggregate::Peak };
+        Self {
+            metric,
+            aggregate,
+            range: None,
+            is_lower_bound: false,
+            scope: None,
+            messages: None,
+            samples: None,
+        }
+    }
 }
 
 /// All metrics of one or more seeds of a scenario.
 #[derive(Clone, Debug, Default)]
 pub struct Metrics {
-    by_name: BTreeMap<String, Metric>,
+    by_name: BTreeMap<String, Measurement>,
     /// The ids of the figures that hold a count for each name, such as `losses`. A name whose count is zero
     /// has no metric.
     counters: BTreeSet<&'static str>,
@@ -43,6 +106,12 @@ pub struct Metrics {
     pub messages: f64,
     /// The length of the measured time per run.
     pub measured_s: f64,
+    /// Messages per second in it. Only a protection with an instrument has these.
+    pub offered_per_s: Option<f64>,
+    pub goodput_per_s: Option<f64>,
+    /// The metrics `undelivered` and `refused`, as fractions of the offered messages.
+    pub undelivered_share: f64,
+    pub refused_share: f64,
     /// Whether the backlog kept growing throughout the measured time.
     pub is_overloaded: bool,
     /// Whether a run ended because a requirement could no longer hold. The metrics then cover only a part of it.
@@ -51,28 +120,15 @@ pub struct Metrics {
     pub rising: Vec<&'static str>,
     /// The kinds of fault and burst that the runs had, and whether each touched the measured traffic.
     pub met_traffic: BTreeMap<&'static str, bool>,
+    pub footprint: Footprint,
     /// How large the faults and bursts really were.
     pub fault_sizes: Vec<FaultSize>,
-    /// The names of the durations that some run did not see to their end.
-    pub lower_bounds: Vec<String>,
-    /// The bottom and the top of each time that is known only within a range, in nanoseconds.
-    pub ranges: BTreeMap<String, [u64; 2]>,
-    /// The ids of the faults' costs that a run without the fault has checked for every seed.
-    pub confirmed: BTreeSet<&'static str>,
-    /// The names of the metrics whose scope holds no message.
-    pub empty_scopes: Vec<String>,
-    /// For each metric whose scope has a period that outlasts a run, the share of the period that was simulated.
-    pub simulated_shares: BTreeMap<String, f64>,
-    /// For each metric that counts one outcome in a scope, the undelivered messages with another outcome.
-    pub other_outcomes: BTreeMap<String, u64>,
-    /// The number of messages behind each latency, including the undelivered ones.
-    latency_counts: BTreeMap<String, u64>,
+    /// By the id of its metrics, the traced cost of each kind of fault, and the result of its experiment.
+    pub effects: BTreeMap<String, (FaultEffect, Option<Removal>)>,
     /// Whether senders share nodes. Those skip work, such as a first lease, so each latency is a lower bound.
     pub shares_nodes: bool,
     /// Whether a receiver admitted mail, which is service even if its application never took any.
     has_admitted_mail: bool,
-    /// The samples of each percentile, by metric name.
-    percentiles: BTreeMap<String, PercentileSamples>,
     /// The heading of each figure.
     titles: BTreeMap<&'static str, &'static str>,
     /// The number of seeds, and at least 1. It is a float because totals are divided by it.
@@ -80,14 +136,18 @@ pub struct Metrics {
 }
 
 impl Metrics {
+    pub fn measurement(&self, name: &str) -> Option<&Measurement> {
+        self.by_name.get(name)
+    }
+
     /// The metric with this name.
     pub fn get(&self, name: &str) -> Option<Metric> {
-        self.by_name.get(name).copied()
+        Some(self.measurement(name)?.metric)
     }
 
     /// Every metric, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = (&str, Metric)> {
-        self.by_name.iter().map(|(name, metric)| (name.as_str(), *metric))
+        self.by_name.iter().map(|(name, measurement)| (name.as_str(), measurement.metric))
     }
 
     /// The peak use of every limit.
@@ -98,23 +158,17 @@ impl Metrics {
         })
     }
 
-    /// A count as a fraction of the offered messages.
-    pub fn share(&self, name: &str) -> f64 {
-        match self.get(name) {
-            Some(Metric::Count { count, messages, .. }) if messages > 0.0 => count / messages,
-            _ => 0.0,
-        }
+    /// The share of the messages that were refused or lost for this reason. Some reasons are counted as both.
+    pub fn lost_share(&self, reason: &str) -> f64 {
+        let share = |id: &str| self.get(&metric_name(&format!("{id}.{reason}"))).map_or(0.0, Metric::share);
+        share(REFUSED_MESSAGES).max(share("losses"))
     }
 
     /// The number of messages that a metric covers, in all seeds together.
-    pub fn messages_covered(&self, name: &str) -> u64 {
-        let metric = self.get(name);
-        let is_of_measured_time =
-            matches!(metric, Some(Metric::Rate(_))) || name == BACKLOG || UTILISATION.contains(&name);
-        let per_seed = match metric {
-            _ if let Some(messages) = self.latency_counts.get(name) => return *messages,
-            _ if is_of_measured_time => return self.messages_covered("delivered"),
-            Some(Metric::Count { messages, .. }) => messages,
+    pub fn messages_covered(&self, measurement: Option<&Measurement>) -> u64 {
+        let per_seed = match measurement {
+            Some(Measurement { messages: Some(messages), .. }) => return *messages,
+            Some(Measurement { metric: Metric::Count { messages, .. }, .. }) => *messages,
             _ => self.messages,
         };
         (per_seed * self.seeds).round() as u64
@@ -122,7 +176,7 @@ impl Metrics {
 
     /// Whether complete runs offered messages in their measured time, and neither delivered nor admitted any.
     pub fn delivers_nothing(&self) -> bool {
-        !self.has_ended_early && !self.has_admitted_mail && self.share("undelivered") >= 1.0
+        !self.has_ended_early && !self.has_admitted_mail && self.undelivered_share >= 1.0
     }
 
     /// The heading of the figure with this id.
@@ -135,6 +189,12 @@ impl Metrics {
         self.counters.iter().copied()
     }
 
+    /// The peak use of the gauge with this id.
+    pub fn use_of(&self, gauge: &str) -> Option<LimitUse> {
+        let Metric::Gauge(used) = self.get(gauge)? else { return None };
+        Some(used)
+    }
+
     /// The highest level of a gauge or a size.
     pub fn peak(&self, name: &str) -> Option<u64> {
         match self.get(name)? {
@@ -144,12 +204,41 @@ impl Metrics {
         }
     }
 
-    pub fn add(&mut self, name: &str, metric: Metric) {
-        self.by_name.insert(metric_name(name), metric);
+    /// Scales the footprint up to a store of this many records.
+    pub fn raise_footprint(&mut self, records: u64) {
+        let Footprint { records: measured, memory_bytes } = self.footprint;
+        if !(1..records).contains(&measured) {
+            return;
+        }
+        self.footprint = Footprint { records, memory_bytes: memory_bytes * records / measured };
+        for (name, measurement) in &mut self.by_name {
+            if let (Some((FOOTPRINT, _)), Metric::Level(level)) =
+                (name.split_once('.'), &mut measurement.metric)
+            {
+                *level = (*level as u64 * records / measured) as f64;
+            }
+        }
+    }
+
+    /// Adds or replaces an exact value, which the caller may then qualify.
+    pub fn add(&mut self, name: &str, metric: Metric) -> &mut Measurement {
+        let entry =
+            self.by_name.entry(metric_name(name)).and_modify(|known| *known = Measurement::new(metric));
+        entry.or_insert(Measurement::new(metric))
     }
 }
 
 /// A label as one word: `others: refused` becomes `others-refused`.
 pub fn metric_name(label: &str) -> String {
-    label.replace(':', "").replace(' ', "-")
+    name_letters(label).collect()
+}
+
+/// Whether a user means `label` by `name`, which is the label itself or its [`metric_name`], in any letter case.
+pub fn is_named(label: &str, name: &str) -> bool {
+    let word = |text| name_letters(text).map(|letter| letter.to_ascii_lowercase());
+    word(label).eq(word(name))
+}
+
+fn name_letters(label: &str) -> impl Iterator<Item = char> {
+    label.chars().filter(|letter| *letter != ':').map(|letter| if letter == ' ' { '-' } else { letter })
 }

@@ -1,6 +1,6 @@
 //! Latency percentiles as metrics. A message that was never delivered counts as infinitely late.
 
-use super::{Metric, Metrics, metric_name};
+use super::{Aggregate, Measurement, Metric, Metrics};
 use groundhog_sim::latency::{LADDER, allowed};
 use hdrhistogram::Histogram;
 use std::sync::Arc;
@@ -14,6 +14,8 @@ pub(super) struct PercentileSamples {
     /// Each latency in nanoseconds, and how often it occurred.
     delivered: Arc<[(u64, u64)]>,
     undelivered: u64,
+    /// Including the undelivered ones.
+    total: u64,
     /// Which percentile it is, in parts of [`RANK_SCALE`].
     per_100_000: u64,
 }
@@ -30,18 +32,34 @@ pub struct Lateness {
     pub messages: f64,
 }
 
+impl Measurement {
+    /// If it is a percentile other than the maximum: the percentage above it, such as 1 for p99.
+    pub fn percent_above(&self) -> Option<f64> {
+        Some(100.0 * (RANK_SCALE - self.samples.as_ref()?.per_100_000) as f64 / RANK_SCALE as f64)
+    }
+
+    /// Whether it is a percentile with a value, but fewer than ten samples above it.
+    pub fn is_sparse(&self) -> bool {
+        self.samples.as_ref().is_some_and(|samples| {
+            samples.total > 0 && !allowed(samples.total, samples.per_100_000, RANK_SCALE)
+        })
+    }
+}
+
 impl Metrics {
-    /// If a metric is a percentile other than the maximum: the percentage above it, such as 1 for p99.
     pub fn percent_above(&self, name: &str) -> Option<f64> {
-        Some(100.0 * (RANK_SCALE - self.percentiles.get(name)?.per_100_000) as f64 / RANK_SCALE as f64)
+        self.measurement(name)?.percent_above()
+    }
+
+    fn samples(&self, name: &str) -> Option<&PercentileSamples> {
+        self.measurement(name)?.samples.as_ref()
     }
 
     /// The share of late messages among those that the percentile `name` covers. A message is late if it was
     /// not delivered, or if `is_in_time` is false for its latency in nanoseconds. `None` without messages.
     pub fn lateness(&self, name: &str, is_in_time: impl Fn(f64) -> bool) -> Option<Lateness> {
-        let PercentileSamples { delivered, undelivered, .. } = self.percentiles.get(name)?;
+        let PercentileSamples { ref delivered, undelivered, total, .. } = *self.samples(name)?;
         let allowed_percent = self.percent_above(name)?;
-        let total = undelivered + delivered.iter().map(|(_, times)| times).sum::<u64>();
         let slow = delivered.iter().filter(|(ns, _)| !is_in_time(*ns as f64));
         let late = undelivered + slow.map(|(_, times)| times).sum::<u64>();
         (total > 0).then(|| Lateness {
@@ -54,29 +72,23 @@ impl Metrics {
     /// The latency in nanoseconds that at most `percent` of the messages of the percentile `name` exceed. `None`
     /// if more than that were not delivered.
     pub fn latency_exceeded_by(&self, name: &str, percent: f64) -> Option<f64> {
-        let PercentileSamples { delivered, undelivered, .. } = self.percentiles.get(name)?;
-        let total = undelivered + delivered.iter().map(|(_, times)| times).sum::<u64>();
-        let mut allowed = ((total as f64 * percent / 100.0) as u64).checked_sub(*undelivered)?;
-        for (ns, times) in delivered.iter().rev() {
-            match allowed.checked_sub(*times) {
-                Some(rest) => allowed = rest,
-                None => return Some(*ns as f64),
-            }
-        }
-        None
+        let PercentileSamples { ref delivered, total, .. } = *self.samples(name)?;
+        let rank = total.checked_sub((total as f64 * percent / 100.0) as u64)?;
+        at_rank(delivered, rank).filter(|ns| ns.is_finite())
     }
 
     /// A percentile in nanoseconds of only the delivered messages, if there are any.
     pub fn latency_of_delivered(&self, percent: u64) -> Option<u64> {
         // All percentiles have the same samples.
-        let PercentileSamples { delivered, .. } = self.percentiles.get("p50")?;
+        let PercentileSamples { delivered, .. } = self.samples("p50")?;
         percentile(delivered, 0, percent * RANK_SCALE / 100).map(|ns| ns as u64)
     }
 
-    /// Adds the percentiles of reports (`LADDER`), `p95` and `max`, each under the name that `name_of` makes of its label.
+    /// Adds the percentiles of reports (`LADDER`), `p95` and `max`, each under the name that `name_of` makes of its
+    /// label, unless that is `None`.
     pub(super) fn add_percentiles(
         &mut self,
-        name_of: &dyn Fn(&str) -> String,
+        name_of: &dyn Fn(&str) -> Option<String>,
         delivered: &Histogram<u64>,
         undelivered: u64,
     ) {
@@ -86,25 +98,25 @@ impl Metrics {
             .iter_recorded()
             .map(|bucket| (bucket.value_iterated_to(), bucket.count_at_value()))
             .collect();
+        let total = delivered.len() + undelivered;
+        let shares_nodes = self.shares_nodes;
         for (label, per_100_000) in ladder.chain([("p95", 95_000), ("max", RANK_SCALE)]) {
+            let Some(name) = name_of(label) else { continue };
             let ns = percentile(&buckets, undelivered, per_100_000);
-            let is_max = per_100_000 == RANK_SCALE;
-            let has_enough_samples = || allowed(delivered.len() + undelivered, per_100_000, RANK_SCALE);
-            let is_sparse = !is_max && !has_enough_samples();
-            let name = metric_name(&name_of(label));
-            self.add(&name, Metric::Time { ns, is_sparse });
-            self.latency_counts.insert(name.clone(), delivered.len() + undelivered);
-            if let Some(top) = ns.filter(|ns| ns.is_finite()).map(|ns| ns as u64) {
-                self.ranges.insert(name.clone(), [delivered.lowest_equivalent(top), top]);
-                if self.shares_nodes {
-                    self.lower_bounds.push(name.clone());
-                }
+            let measurement = self.add(&name, Metric::Time(ns));
+            measurement.messages = Some(total);
+            if let Some(top) = ns.filter(|ns| ns.is_finite()) {
+                measurement.range = Some([delivered.lowest_equivalent(top as u64) as f64, top]);
+                measurement.is_lower_bound = shares_nodes;
             }
-            if !is_max {
-                self.percentiles.insert(
-                    name,
-                    PercentileSamples { delivered: Arc::clone(&buckets), undelivered, per_100_000 },
-                );
+            if per_100_000 < RANK_SCALE {
+                measurement.aggregate = Aggregate::Percentile;
+                measurement.samples = Some(PercentileSamples {
+                    delivered: Arc::clone(&buckets),
+                    undelivered,
+                    total,
+                    per_100_000,
+                });
             }
         }
     }
@@ -114,7 +126,11 @@ impl Metrics {
 /// messages.
 fn percentile(delivered: &[(u64, u64)], undelivered: u64, per_100_000: u64) -> Option<f64> {
     let total = undelivered + delivered.iter().map(|(_, times)| times).sum::<u64>();
-    let rank = (total * per_100_000).div_ceil(RANK_SCALE);
+    at_rank(delivered, (total * per_100_000).div_ceil(RANK_SCALE))
+}
+
+/// The latency of the message with this rank, from 1 for the fastest.
+fn at_rank(delivered: &[(u64, u64)], rank: u64) -> Option<f64> {
     if rank == 0 {
         return None;
     }

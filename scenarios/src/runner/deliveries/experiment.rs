@@ -8,7 +8,7 @@ use crate::process::clock::Instant;
 use crate::runner::campaign::check::OlderBuild;
 use crate::runner::simulate::{RunSettings, simulate_unchecked};
 use groundhog_reports::{count, counted};
-use groundhog_sim::metrics::{EFFECT_PREFIX, MAIL_TAKING, REFUSED_MESSAGES};
+use groundhog_sim::metrics::MAIL_TAKING;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use serde_json::Value;
@@ -27,9 +27,6 @@ const MIN_PERCENT: u64 = 2;
 
 /// The number of other intervals between passes over mail with which a worse plan is tried.
 const OTHER_INTERVALS: u64 = 4;
-
-/// The columns of a fault's effect that count undelivered messages.
-const UNDELIVERED_COLUMNS: [&str; 4] = ["refused", "lost", "unsent", "waiting"];
 
 /// These causes of loss only sum up the reasons of refusals.
 const REFUSAL_CAUSES: [&str; 2] = ["refused", "verdict"];
@@ -63,48 +60,28 @@ pub struct Delivery {
     pub offered: u64,
     pub delivered: u64,
     /// The mail that was still waiting for its application at the end.
-    untaken: u64,
+    pub untaken: u64,
     /// The undelivered messages by the reason of their refusal or loss, and by the kind of fault that cost them.
-    reasons: BTreeMap<String, u64>,
-    faults: BTreeMap<String, u64>,
+    pub reasons: BTreeMap<String, u64>,
+    pub faults: BTreeMap<String, u64>,
 }
 
 impl Delivery {
     fn of(outcome: &Outcome) -> Self {
-        // The time series would make most of the values.
-        let mut figures = outcome.figures.clone();
-        figures.retain(|id, _| *id == REFUSED_MESSAGES || id.starts_with(EFFECT_PREFIX));
-        let Outcome { intended, dispatched, .. } = *outcome;
-        let counts =
-            Outcome { intended, dispatched, figures, losses: outcome.losses.clone(), ..Outcome::default() };
-        Self::read(&counts.values()).expect("an outcome counts its messages")
-    }
-
-    /// Reads [`Outcome::values`], which is all that an older build prints.
-    fn read(values: &BTreeMap<String, String>) -> Option<Self> {
-        let number = |key: &str| values.get(key)?.parse::<u64>().ok();
-        let refusal_prefix = format!("figure {REFUSED_MESSAGES} counts ");
-        let effect_prefix = format!("figure {EFFECT_PREFIX}");
+        let measured = outcome.measurements();
         let mut reasons = BTreeMap::new();
-        let mut faults = BTreeMap::new();
-        let mut untaken = 0;
-        for (key, value) in values {
-            if let Some(reason) = key.strip_prefix("lost by ").or(key.strip_prefix(&refusal_prefix)) {
-                *reasons.entry(reason.to_owned()).or_default() += number(key)?;
-            } else if let Some(path) = key.strip_prefix(&effect_prefix)
-                && let Some((kind, column)) = path.split_once(" table columns ")
-                && UNDELIVERED_COLUMNS.contains(&value.as_str())
-            {
-                let cell = format!("{effect_prefix}{kind} table rows 0 {column}");
-                *faults.entry(kind.to_owned()).or_default() += number(&cell)?;
-                if kind == MAIL_TAKING && value == "waiting" {
-                    untaken = number(&cell)?;
-                }
-            }
+        for (reason, messages) in outcome.losses.clone().into_iter().chain(measured.refused.iter()) {
+            *reasons.entry(reason.to_owned()).or_default() += messages;
         }
-        reasons.retain(|reason, _| !REFUSAL_CAUSES.contains(&reason.as_str()));
-        let offered = number("messages intended")?;
-        Some(Self { offered, delivered: number("messages dispatched")?, untaken, reasons, faults })
+        let faults =
+            measured.effects.iter().map(|effect| (effect.kind.to_owned(), effect.traced.undelivered()));
+        Self {
+            offered: outcome.intended,
+            delivered: outcome.dispatched,
+            untaken: measured.effect(MAIL_TAKING).map_or(0, |effect| effect.traced.waiting),
+            reasons,
+            faults: faults.collect(),
+        }
     }
 
     /// A build that is offered fewer messages, as in a closed loop, delivers fewer without losing any. So the
@@ -129,7 +106,9 @@ impl fmt::Display for Delivery {
 impl Shortfall {
     /// The reasons that more messages have here than in the older build, the largest increase first.
     pub fn additional_reasons(&self) -> Vec<(&str, u64)> {
-        increases(&self.here[0].reasons, &self.there[0].reasons)
+        let mut reasons = increases(&self.here[0].reasons, &self.there[0].reasons);
+        reasons.retain(|(reason, _)| !REFUSAL_CAUSES.contains(reason));
+        reasons
     }
 
     /// Likewise for the kinds of fault.

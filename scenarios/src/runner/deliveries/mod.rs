@@ -7,7 +7,7 @@ mod experiment;
 mod finding;
 mod tally;
 
-pub use experiment::{Comparison, compare};
+pub use experiment::{Comparison, Delivery, compare};
 pub use finding::Finding;
 pub use tally::DeliveryTally;
 

@@ -6,9 +6,7 @@ use crate::process::external::with_program;
 use crate::process::invocation::{command, passed_options};
 use crate::process::print::text;
 use crate::requirements::requirement::Requirement;
-use groundhog_reports::{FigureTotal, count, write_files};
-use groundhog_sim::figures::Shape;
-use groundhog_sim::metrics::{LOWER_BOUNDS, lower_bounds};
+use groundhog_reports::{count, write_files};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::program::{DirectTest, Survey};
 use std::collections::BTreeMap;
@@ -46,7 +44,7 @@ pub fn run(
             direct_tests.insert(requirement.text.clone(), test.clone());
         }
     }
-    add_survey_metric(results, &survey);
+    results.tally().by_target[0].totals.add_survey(&survey);
     let mut description = survey.to_string();
     if stop.load(Ordering::Relaxed) {
         description += "\nthe survey was stopped by --watchdog, --max-memory or a signal";
@@ -80,17 +78,6 @@ pub fn run(
         summary += &format!("{label:13}{}\n", with_program(line));
     }
     results.survey.get_or_init(|| SurveyResults { summary, direct_tests });
-}
-
-fn add_survey_metric(results: &Results<'_>, survey: &Survey) {
-    let (figure, lower_bounds) = survey.metric();
-    let total = |figure| FigureTotal { figure, seed: None };
-    let figures = &mut results.tally().by_target[0].totals.figures;
-    figures.insert(Survey::METRIC, total(figure));
-    let known = figures.entry(LOWER_BOUNDS).or_insert_with(|| total(lower_bounds::figure(&[])));
-    if let Shape::Counts(runs) = &mut known.figure.shape {
-        runs.extend(lower_bounds.into_iter().map(|metric| (metric, 1)));
-    }
 }
 
 /// Returns their folder.

@@ -24,7 +24,7 @@ pub struct Service {
 pub fn service(present: Option<&Runs>, recommended: &Runs) -> (Service, String) {
     let mut text = String::new();
     let mut loss_at = |values: &str, Runs { metrics, ending, .. }: &Runs| {
-        let measured = 100.0 * metrics.share("undelivered");
+        let measured = 100.0 * metrics.undelivered_share;
         let percent = ending.overflow.map_or(measured, |overflow| measured.max(100.0 * overflow.lost_share));
         let loss = if percent > measured {
             format!("up to about {percent:.0}% of later messages will be")

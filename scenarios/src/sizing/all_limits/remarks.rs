@@ -116,9 +116,9 @@ impl Study<'_> {
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
         let Some(Runs { metrics, adjustments, .. }) = &self.at_recommended else { return warnings };
-        let is_mostly_refused = 2.0 * metrics.share("refused") > metrics.share("undelivered");
+        let is_mostly_refused = 2.0 * metrics.refused_share > metrics.undelivered_share;
         let cause = most_frequent(metrics, if is_mostly_refused { "refused-messages." } else { "losses." });
-        if let Some(cause) = cause.filter(|_| metrics.share("undelivered") > 0.0) {
+        if let Some(cause) = cause.filter(|_| metrics.undelivered_share > 0.0) {
             warnings.push(format!("Messages are still undelivered. The most frequent cause is {cause}."));
         }
         let mut unsized_limits = self.scenario.protection.all_limits();

@@ -69,7 +69,8 @@ impl Report {
                 report.service = service;
                 report.answer += &text;
                 if sender_table(&study.limits).is_none_or(|table| table.missing_key.is_none()) {
-                    report.memory_bytes = runs.metrics.peak("footprint.memory").filter(|bytes| *bytes > 0);
+                    report.memory_bytes =
+                        Some(runs.metrics.footprint.memory_bytes).filter(|bytes| *bytes > 0);
                 }
                 [report.disk_busy_percent, report.cpu_busy_percent, _] =
                     UTILISATION.map(|gauge| runs.metrics.peak(gauge));

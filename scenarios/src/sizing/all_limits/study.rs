@@ -9,7 +9,7 @@ use crate::input::scenario_file::question::Question;
 use crate::input::steady_state::{self, cannot_be_diluted, has_script};
 use crate::input::targets::{self, Source, Target};
 use crate::process::invocation::current_command_line;
-use crate::requirements::metrics::{Metric, Metrics};
+use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::{Check, Requirement};
 use crate::runner::options::check_seed_range;
 use crate::sizing::confirmation::has_traffic;
@@ -253,7 +253,7 @@ impl<'a> Study<'a> {
         if has_traffic(&self.scenario) && load.rate_per_s <= 0.0 {
             // Only a run shows the rate of a closed loop.
             let pilot = self.run_seeds(runner, &self.lifted(), 0..1, Variant::AsPlanned)?;
-            if let Some(Metric::Rate(offered)) = pilot.metrics.get("offered") {
+            if let Some(offered) = pilot.metrics.offered_per_s {
                 load.rate_per_s = offered;
             }
         }
@@ -426,7 +426,7 @@ impl<'a> Study<'a> {
         }
         // A limit in bytes refuses before it is quite full, and the gauges of a flood's limits are full anyway.
         let lifted = &self.measured.as_ref().expect("the peaks were measured").metrics;
-        let refuses_anew = metrics.share("refused") > 0.0 && lifted.share("refused") <= 0.0;
+        let refuses_anew = metrics.refused_share > 0.0 && lifted.refused_share <= 0.0;
         let is_expected = self.limits.iter().any(|limit| is_short(limit) && limit.losses(metrics) > 0.0);
         (refuses_anew && !is_expected).then(|| "messages are refused".to_owned())
     }

@@ -117,7 +117,7 @@ fn note_losses(limit: &mut SizedLimit, runs: &Runs) {
 
 /// The time of the first refusal, if `limit` is behind all of them.
 pub fn first_loss_s(limit: &SizedLimit, runs: &Runs) -> Option<f64> {
-    if limit.losses(&runs.metrics) < runs.metrics.share("refused") {
+    if limit.losses(&runs.metrics) < runs.metrics.refused_share {
         return None;
     }
     runs.series.iter().filter_map(|series| series.refused.first_above(0)).reduce(f64::min)

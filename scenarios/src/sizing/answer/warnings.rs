@@ -52,8 +52,7 @@ impl Analysis<'_> {
 
     /// Whether the requirements bound the undelivered messages of the passing trials, so that those are no surprise.
     fn limits_undelivered(&self) -> bool {
-        let only_refuses =
-            |trial: &Trial| trial.metrics.share("undelivered") <= trial.metrics.share("refused");
+        let only_refuses = |trial: &Trial| trial.metrics.undelivered_share <= trial.metrics.refused_share;
         self.checks.iter().any(|check| match check.column.name.as_str() {
             "refused" => self.trials.iter().filter(|trial| trial.passed()).all(only_refuses),
             name => {
@@ -67,7 +66,7 @@ impl Analysis<'_> {
         if self.checks.is_empty() {
             return None;
         }
-        let missing = |trial: &Trial| trial.metrics.share("undelivered");
+        let missing = |trial: &Trial| trial.metrics.undelivered_share;
         let by_missing = |left: &&Trial, right: &&Trial| missing(left).total_cmp(&missing(right));
         let answers = finding.decisive().answer_values().into_iter();
         let answer = answers.map(|value| self.search.passing_trial(value)).max_by(by_missing)?;

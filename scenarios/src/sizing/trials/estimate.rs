@@ -33,7 +33,7 @@ impl SearchTrials {
                     .filter(|room| *room < good.abs_diff(bad).into());
                 return (bad < good).then_some(at_one_peak.unwrap_or(room_at_good));
             }
-            let is_full = use_of(failing, gauge).is_some_and(|used| used.most >= used.limit);
+            let is_full = failing.metrics.use_of(gauge).is_some_and(|used| used.most >= used.limit);
             if !is_full || !can_bind(gauge, checks) {
                 return None;
             }
@@ -57,20 +57,16 @@ impl SearchTrials {
 
     /// Whether a gauge has the varied value as its limit in every trial.
     fn is_varied_limit(&self, gauge: &str) -> bool {
-        self.trials
-            .iter()
-            .all(|trial| use_of(trial, gauge).is_some_and(|used| used.limit.cast_signed() == trial.value))
+        self.trials.iter().all(|trial| {
+            trial.metrics.use_of(gauge).is_some_and(|used| used.limit.cast_signed() == trial.value)
+        })
     }
-}
-
-fn use_of(trial: &Trial, gauge: &str) -> Option<LimitUse> {
-    trial.metrics.gauges().find(|(name, _)| *name == gauge).map(|(_, used)| used)
 }
 
 /// The part of a limit that `trial` did not need, if `allowed_percent` of its messages may fail. `None` if it reached
 /// the limit, which hides how much more it would have used.
 fn room(trial: &Trial, gauge: &str, allowed_percent: f64) -> Option<u128> {
-    let LimitUse { most, limit } = use_of(trial, gauge).filter(|used| used.most < used.limit)?;
+    let LimitUse { most, limit } = trial.metrics.use_of(gauge).filter(|used| used.most < used.limit)?;
     let quantile =
         if allowed_percent > 0.0 { trial.series[0].exceeded_by(gauge, allowed_percent) } else { None };
     Some(limit.saturating_sub(quantile.unwrap_or(most)).into())

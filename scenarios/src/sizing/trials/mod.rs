@@ -18,7 +18,7 @@ use crate::error::Result;
 use crate::input::scenario_file::Setting;
 use crate::input::steady_state::{Lengthening, Lengths, has_script};
 use crate::requirements::column::{Column, Selector};
-use crate::requirements::metrics::{Metric, Metrics};
+use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::{Check, Side};
 use crate::sizing::confidence::Assessment;
 use crate::sizing::levels;
@@ -235,10 +235,7 @@ impl SearchTrials {
     fn offered_near(&self, value: i64) -> f64 {
         let complete = self.trials.iter().filter(|trial| !trial.metrics.has_ended_early);
         let nearest = complete.min_by_key(|trial| trial.value.abs_diff(value));
-        match nearest.and_then(|trial| trial.metrics.get("offered")) {
-            Some(Metric::Rate(offered)) => offered,
-            _ => 0.0,
-        }
+        nearest.and_then(|trial| trial.metrics.offered_per_s).unwrap_or(0.0)
     }
 
     /// Its `--by` values, separated by commas.

@@ -79,7 +79,7 @@ impl ErrorJob {
     /// [`RunError`] if the run has no outcome.
     pub fn run(&self, options: RunOptions) -> Result<(ErrorJobResult, Tested), RunError> {
         let (outcome, probed, moments) = run_history(&self.plan, options, self.request.clone())?;
-        let tested = Tested::from_figures(|id| outcome.figures.get(id));
+        let tested = outcome.tested();
         let Outcome { violations, cut, .. } = outcome;
         Ok((ErrorJobResult { result: JobResult { violations, cut, probed }, moments }, tested))
     }

@@ -136,7 +136,7 @@ impl Job {
     #[doc(hidden)]
     pub fn run_counting(&self, options: RunOptions) -> Result<(JobResult, Tested), RunError> {
         let (outcome, probed) = run_probed(&self.plan, options, self.probe.clone())?;
-        let tested = Tested::from_figures(|id| outcome.figures.get(id));
+        let tested = outcome.tested();
         let Outcome { violations, cut, .. } = outcome;
         Ok((JobResult { violations, cut, probed }, tested))
     }

@@ -1,6 +1,6 @@
 //! How large the faults and bursts of the measured time really were, and whether that is less than planned.
 //!
-//! A run stores its sizes in the metric [`FAULT_SIZES`], so that the results of several seeds can be merged.
+//! A run stores its sizes in a metric, so that the results of several seeds can be merged.
 //! Only this module knows the layout of that metric.
 
 use crate::figures::{Cell, Figure, Shape};
@@ -8,9 +8,6 @@ use crate::plan::Adjustment;
 use crate::plan::generator::adjust::DELAY_ENDS_WITH_PERIOD;
 use crate::sorted::SortedMap;
 use crate::words::{counted, time};
-
-/// The id of the metric that [`FaultSize::read`] reads.
-pub const FAULT_SIZES: &str = "groundhog-fault-sizes";
 
 /// Something about a fault or burst that has a size. Stored results use these numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -92,8 +89,8 @@ pub struct FaultSize {
 }
 
 impl FaultSize {
-    /// The sizes in the metric [`FAULT_SIZES`]. A fault that missed the traffic has none.
-    pub fn read(metric: &Shape) -> Vec<Self> {
+    /// The sizes in that metric. A fault that missed the traffic has none.
+    pub(crate) fn read(metric: &Shape) -> Vec<Self> {
         let Shape::Table { rows, .. } = metric else { return Vec::new() };
         let read_row = |(quantity, label): (Quantity, &'static str)| {
             let [planned, real] = rows.get(&(quantity as u64))?.as_slice() else { return None };

@@ -14,12 +14,13 @@ mod tolerance;
 mod troughs;
 mod utilisation;
 
-pub use fault_size::{FAULT_SIZES, FaultSize};
+pub use fault_size::FaultSize;
 pub(crate) use tolerance::LossLimit;
-pub use tolerance::{ENDED_EARLY, Tolerance};
+pub use tolerance::Tolerance;
 
 use super::Meter;
 use super::slices::Slices;
+use crate::compat::metrics::{BACKLOG_TROUGHS, ENDED_EARLY, FAULT_SIZES, RISING_GAUGES};
 use crate::figures::Figure;
 use crate::ledger::event::Event;
 use crate::ledger::mask::event_kinds;
@@ -39,24 +40,6 @@ pub const RECOVERY: &str = "recovery";
 
 /// Gauges of the busiest node or link, in percent of the measured time. Only runs with `[traffic]` have them.
 pub const UTILISATION: [&str; 3] = ["disk-utilisation", "cpu-utilisation", "link-utilisation"];
-
-/// For each kind of fault or burst in a plan with `[traffic]`, how many affected the measured traffic. The
-/// count may be zero.
-#[doc(hidden)]
-pub const MET_TRAFFIC: &str = "groundhog-met-traffic";
-
-/// The lowest backlog in each of the [`QUARTERS`] of the measured time. If these values keep rising, the
-/// nodes are overloaded.
-#[doc(hidden)]
-pub const BACKLOG_TROUGHS: &str = "groundhog-backlog-troughs";
-
-/// The names of the counts of [`BACKLOG_TROUGHS`], in order of time.
-#[doc(hidden)]
-pub const QUARTERS: [&str; 4] = ["first", "second", "third", "fourth"];
-
-/// For each gauge, the number of runs in which it rose throughout the measured time.
-#[doc(hidden)]
-pub const RISING_GAUGES: &str = "groundhog-rising-gauges";
 
 /// Reads the events of a run. It records none, so it does not affect the fingerprint.
 pub(crate) struct CapacityMeter {
@@ -134,7 +117,7 @@ impl CapacityMeter {
         }
     }
 
-    /// The metric [`MET_TRAFFIC`]. `idle_faults` holds the disk faults that hit no operation.
+    /// Counts the faults and bursts that met the traffic. `idle_faults` holds the disk faults that hit no operation.
     pub fn exposure(&self, plan: &Plan, meter: &Meter, idle_faults: &SortedSet<FaultId>) -> Option<Figure> {
         let SteadyMeters { sizes, window, .. } = self.steady.as_deref()?;
         Some(exposure::figure(sizes.exposed.clone(), plan, meter, window, idle_faults))
@@ -146,7 +129,7 @@ impl CapacityMeter {
         if let Some(figure) = self.restarts.figure(end) {
             new_figures.push((RECOVERY, figure));
             for metric in [RECOVERY, "recovery.longest"] {
-                super::lower_bounds::set(outcome, metric, self.restarts.is_unfinished());
+                outcome.set_lower_bound(metric, self.restarts.is_unfinished());
             }
         }
         if let Some(mut steady) = self.steady.take() {

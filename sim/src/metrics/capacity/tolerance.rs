@@ -7,11 +7,6 @@ use crate::plan::traffic::schedule::Arrivals;
 use crate::plan::traffic::schedule_of;
 use crate::units::SimTime;
 
-/// Counts the `runs` that ended early, because they exceeded their [`Tolerance`]. Their other metrics cover
-/// only a part of the plan, in which the traffic ran for `traffic-us`.
-#[doc(hidden)]
-pub const ENDED_EARLY: &str = "groundhog-ended-early";
-
 const MILLION: u128 = 1_000_000;
 
 /// The most messages that a run of steady traffic may fail to deliver, including those of its warm-up.
@@ -74,7 +69,7 @@ impl LossLimit {
         self.is_exceeded
     }
 
-    /// The metric [`ENDED_EARLY`], if the limit has ended the run.
+    /// How long the traffic ran, if the limit has ended the run.
     pub fn figure(&self, end: SimTime) -> Option<Figure> {
         let counts = [("runs", 1), ("traffic-us", end.as_us().saturating_sub(self.traffic_start_us))];
         self.is_exceeded.then(|| Figure::new("Ended early", "runs", Shape::Counts(counts.into())))

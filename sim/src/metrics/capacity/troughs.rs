@@ -4,7 +4,7 @@
 //! its peaks, but only overload raises its troughs, so `groundhog size` fails a trial whose troughs keep
 //! rising.
 
-use super::QUARTERS;
+use crate::compat::metrics::QUARTERS;
 use crate::figures::{Figure, Shape};
 use crate::units::SimTime;
 use std::ops::Range;

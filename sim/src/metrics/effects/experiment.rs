@@ -4,22 +4,13 @@
 //! traced count only if the two differ by more than the *noise*: the range of a result over several task orders.
 
 use super::delays::{Delays, Latencies};
-use super::range::TimeRange;
-use super::recoveries::{self, LOCKOUT, Recovery};
-use super::summary::{EFFECT_PREFIX, FaultEffect, metric_id};
+use super::recoveries::LOCKOUT;
+use super::summary::FaultEffect;
 use super::without::plan_without;
-use crate::figures::{Cell, Figure, Shape};
-use crate::metrics::{CUSTODY_STALL, ENDED_EARLY, MessageLog, OUTCOMES};
+use crate::compat::metrics::{REMOVAL_PREFIX, metric_id};
+use crate::metrics::{CUSTODY_STALL, Estimate, Measurements, MessageLog, TimeRange};
 use crate::outcome::Outcome;
 use crate::plan::{Dice, Plan};
-use std::array::from_fn;
-
-/// The id of a metric that [`Removal::read`] reads is this, followed by the kind of fault.
-pub const REMOVAL_PREFIX: &str = "groundhog-without-";
-
-/// Added to such an id, it names the counts of the runs in which [`Removal::sooner_ns`] is of each other kind, or of
-/// the [`LOCKOUT`].
-pub const SHORTENED_SUFFIX: &str = "-shortens";
 
 /// The other task orders that measure the noise.
 const OTHER_ORDERS: u64 = 3;
@@ -30,28 +21,6 @@ const MAX_OPTIONAL_EVENTS: u64 = 1_000_000;
 /// A change of a recovery must also exceed this and a tenth of its time, which allows for the error of probes.
 const MIN_CHANGE_NS: u64 = 100_000_000;
 const CHANGE_DIVISOR: u64 = 10;
-
-/// Results of earlier releases lack the last four.
-const COLUMNS: &[&str] = &[
-    "fewer-refused",
-    "fewer-lost",
-    "fewer-unsent",
-    "fewer-waiting",
-    "fewer-duplicated",
-    "more-refused",
-    "more-lost",
-    "more-unsent",
-    "more-waiting",
-    "more-duplicated",
-    "sooner",
-    "lower-bounds",
-    "skipped",
-    "failed",
-    "faster",
-    "faster-by",
-    "slower",
-    "slower-by",
-];
 
 /// A number for each of [`Removal::COUNTS`].
 type Counts = [i64; Removal::COUNTS.len()];
@@ -97,46 +66,6 @@ impl Removal {
             && self.faster.messages <= effect.delayed
             && self.slower.messages == 0
     }
-
-    /// The kind of fault and the result of its experiment, if the metric with this id holds one.
-    pub fn read(id: &'static str, figure: &Figure) -> Option<(&'static str, Self)> {
-        let kind = id.strip_prefix(REMOVAL_PREFIX)?;
-        let Shape::Table { columns, rows } = &figure.shape else { return None };
-        if !COLUMNS.starts_with(columns) {
-            return None;
-        }
-        let mut numbers = Vec::from_iter(rows.get(&0)?.iter().map(Cell::number));
-        numbers.resize(COLUMNS.len(), 0);
-        let (fewer, rest) = numbers.split_at_checked(Self::COUNTS.len())?;
-        let (more, &[sooner_ns, lower_bounds, skipped, failed, faster, faster_ns, slower, slower_ns]) =
-            rest.split_at_checked(Self::COUNTS.len())?
-        else {
-            return None;
-        };
-        let removal = Self {
-            fewer: from_fn(|index| fewer[index].cast_signed() - more[index].cast_signed()),
-            sooner_ns,
-            is_lower_bound: lower_bounds > 0,
-            is_skipped: skipped > 0,
-            has_failed: failed > 0,
-            faster: Delays { messages: faster, longest_ns: faster_ns },
-            slower: Delays { messages: slower, longest_ns: slower_ns },
-        };
-        Some((kind, removal))
-    }
-
-    fn figure(&self) -> Figure {
-        let mut cells = Vec::from(self.fewer.map(|fewer| Cell::Count(fewer.max(0).unsigned_abs())));
-        cells.extend(self.fewer.map(|fewer| Cell::Count(fewer.min(0).unsigned_abs())));
-        cells.push(Cell::Longest { ns: self.sooner_ns });
-        cells
-            .extend([self.is_lower_bound, self.is_skipped, self.has_failed].map(|is| Cell::Count(is.into())));
-        for Delays { messages, longest_ns } in [self.faster, self.slower] {
-            cells.extend([Cell::Count(messages), Cell::Longest { ns: longest_ns }]);
-        }
-        let table = Shape::Table { columns: COLUMNS, rows: [(0, cells)].into() };
-        Figure::new("What changes without a kind of fault", "", table)
-    }
 }
 
 /// The kinds of fault whose costs are confirmed.
@@ -155,18 +84,19 @@ type Simulate<'a> = &'a dyn Fn(&Plan) -> Option<(Outcome, MessageLog)>;
 /// Adds a [`Removal`] for each of `kinds` to the outcome of a plan that has passed.
 pub fn confirm_costs(plan: &Plan, outcome: &mut Outcome, kinds: &ConfirmedKinds, run: Simulate<'_>) {
     let is_required = |kind: &str| kinds.required.iter().any(|required| required == kind);
-    let effects = outcome.figures.iter().filter_map(|(id, figure)| FaultEffect::read(id, figure));
+    let measured = outcome.measurements();
+    let effects = measured.effects.iter().map(|effect| (effect.kind, effect.traced));
     // A custody stall follows from other faults, which have experiments of their own.
     let is_optional = |kind: &str| kinds.has_others && kind != CUSTODY_STALL;
     let effects = Vec::from_iter(effects.filter(|(kind, _)| is_optional(kind) || is_required(kind)));
-    if effects.is_empty() || !outcome.has_passed() || outcome.figures.contains_key(ENDED_EARLY) {
+    if effects.is_empty() || !outcome.has_passed() || measured.ended_early_after_us.is_some() {
         return;
     }
     // Real processes are slow however few events they have.
     let is_large = plan.protection.is_external()
         || outcome.events.saturating_mul(effects.len() as u64) > MAX_OPTIONAL_EVENTS;
     let mut laboratory =
-        Laboratory { plan, results: Results::of(outcome), run, latencies: None, other_orders: Vec::new() };
+        Laboratory { plan, results: Results::of(&measured), run, latencies: None, other_orders: Vec::new() };
     for (kind, effect) in effects {
         let faster = Delays { messages: effect.delayed, longest_ns: 0 };
         let as_traced = Removal { fewer: Removal::traced(&effect), faster, ..Removal::default() };
@@ -182,21 +112,20 @@ pub fn confirm_costs(plan: &Plan, outcome: &mut Outcome, kinds: &ConfirmedKinds,
 /// What the experiment compares.
 struct Results {
     counts: Counts,
-    recoveries: Vec<Recovery>,
+    recoveries: Vec<(Option<&'static str>, Estimate)>,
 }
 
 impl Results {
-    fn of(outcome: &Outcome) -> Self {
-        let counts = Removal::COUNTS.map(|name| outcome.counted(OUTCOMES, name).cast_signed());
-        Self { counts, recoveries: recoveries::all(outcome) }
+    fn of(measured: &Measurements<'_>) -> Self {
+        Self { counts: measured.outcomes.map(u64::cast_signed), recoveries: measured.recoveries().collect() }
     }
 
-    fn recovery(&self, kind: Option<&str>) -> Option<&Recovery> {
-        self.recoveries.iter().find(|recovery| recovery.kind == kind)
+    fn recovery(&self, kind: Option<&str>) -> Option<Estimate> {
+        self.recoveries.iter().find(|(other, _)| *other == kind).map(|(_, recovery)| *recovery)
     }
 
     fn recovery_ns(&self, kind: Option<&str>) -> u64 {
-        self.recovery(kind).map_or(0, |recovery| recovery.ns)
+        self.recovery(kind).map_or(0, |recovery| recovery.value)
     }
 }
 
@@ -214,14 +143,16 @@ struct Laboratory<'a> {
 impl Laboratory<'_> {
     fn run_to_end(&self, plan: &Plan) -> Option<(Results, Latencies)> {
         let (outcome, log) = (self.run)(plan).filter(|(outcome, _)| outcome.cut.is_none())?;
-        Some((Results::of(&outcome), Latencies::of(&log)))
+        Some((Results::of(&outcome.measurements()), Latencies::of(&log)))
     }
 
     /// Corrects the traced `removal`. If it shortens another recovery, `outcome` gets the details.
     fn remove(&mut self, kind: &str, mut removal: Removal, outcome: &mut Outcome) -> Option<Removal> {
         let mut plan = plan_without(self.plan, &[kind])?;
         let mut at_stake = self.results.recoveries.clone();
-        at_stake.retain(|recovery| recovery.kind != Some(kind) && recovery.range.at_least_ns > MIN_CHANGE_NS);
+        at_stake.retain(|(other, recovery)| {
+            *other != Some(kind) && recovery.full_range().at_least_ns > MIN_CHANGE_NS
+        });
         if at_stake.is_empty() {
             plan.set_probes_recovery(false);
         }
@@ -236,14 +167,15 @@ impl Laboratory<'_> {
         }
         let mut shortened = None;
         let mut saved = TimeRange::default();
-        for Recovery { kind, ns, range, is_lower_bound } in at_stake {
+        for (kind, recovery @ Estimate { value: ns, is_lower_bound, .. }) in at_stake {
+            let range = recovery.full_range();
             let sooner_ns = ns.saturating_sub(without.recovery_ns(kind));
             let is_change = match without.recovery(kind) {
                 // The other kind strikes only after the removed one.
                 None => true,
                 Some(remaining) => {
                     // If the ranges overlap, the two times may differ only in when a message was sent next.
-                    let certain_ns = range.at_least_ns.saturating_sub(remaining.range.at_most_ns);
+                    let certain_ns = range.at_least_ns.saturating_sub(remaining.full_range().at_most_ns);
                     !remaining.is_lower_bound
                         && certain_ns > MIN_CHANGE_NS
                         && sooner_ns > MIN_CHANGE_NS.max(ns / CHANGE_DIVISOR)
@@ -256,7 +188,7 @@ impl Laboratory<'_> {
                     shortened = Some(kind.unwrap_or(LOCKOUT));
                 }
                 removal.is_lower_bound |= is_lower_bound;
-                let remaining = without.recovery(kind).map(|recovery| recovery.range).unwrap_or_default();
+                let remaining = without.recovery(kind).unwrap_or_default().full_range();
                 saved.at_least_ns =
                     saved.at_least_ns.max(range.at_least_ns.saturating_sub(remaining.at_most_ns));
                 saved.at_most_ns =
@@ -264,10 +196,7 @@ impl Laboratory<'_> {
             }
         }
         if let Some(other) = shortened {
-            let figure =
-                Figure::new("Recoveries that are shorter", "runs", Shape::Counts([(other, 1)].into()));
-            outcome.figures.insert(metric_id(REMOVAL_PREFIX, &format!("{kind}{SHORTENED_SUFFIX}")), figure);
-            saved.store(outcome, &format!("{EFFECT_PREFIX}{kind}.recovery-by-experiment"));
+            outcome.store_saved_recovery(kind, other, saved);
         }
         Some(removal)
     }

@@ -9,19 +9,17 @@
 mod delays;
 mod experiment;
 pub(crate) mod outages;
-mod range;
 mod recoveries;
 mod summary;
 mod unmet_entries;
 mod without;
 
 pub use delays::Delays;
-pub use experiment::{ConfirmedKinds, REMOVAL_PREFIX, Removal, SHORTENED_SUFFIX, confirm_costs};
-pub use range::{RANGE_PREFIX, TimeRange};
-pub use recoveries::{LOCKOUT, lockout_ns};
+pub use experiment::{ConfirmedKinds, Removal, confirm_costs};
+pub use recoveries::LOCKOUT;
 pub(crate) use recoveries::{UnseenRecovery, adopt_recoveries};
 pub use summary::{EFFECT_PREFIX, FaultEffect, OTHER_CAUSES};
-pub use unmet_entries::{UNMET_ENTRIES, unmet_entries};
+pub use unmet_entries::unmet_entries;
 pub(crate) use without::plan_without;
 
 use super::EVICTED_BY_OTHER_SENDER;

@@ -104,6 +104,8 @@ pub(crate) struct Outages {
     unseen: Vec<Outage>,
     /// By the kind of fault, if there is one.
     pub(super) served: SortedMap<Option<&'static str>, Served>,
+    /// For each fault, when the last of its senders was served whose last failure was a probe.
+    pub(super) probe_served_at: FxHashMap<PeriodId, SimTime>,
     /// The longest time for which messages failed without a fault.
     pub(super) longest_untraced_ns: u64,
     /// Whether probes look for the ends that matter.
@@ -179,6 +181,10 @@ impl Outages {
             let least_recovery_ns = outage.last_failed_at.0.saturating_sub(since.0);
             if outage.newest_failed.message.is_probe() && is_latest {
                 served.after_probes_ns = served.after_probes_ns.max(after_ns);
+                if let Some(fault) = outage.fault {
+                    let served_at = self.probe_served_at.entry(fault).or_default();
+                    *served_at = ended_by.max(*served_at);
+                }
             } else if !outage.ends_within(least_recovery_ns, since) {
                 self.unseen.push(outage);
             }

@@ -1,29 +1,20 @@
-//! Stores the effect of each kind of fault as a metric, so that the results of several seeds can be merged.
-//! Only this module knows the layout of those metrics.
+//! Sums up the effect of each kind of fault at the end of a run.
 
-use super::{FaultEffects, UNMET_ENTRIES, UnseenRecovery, recoveries, unmet_entries};
-use crate::figures::{Cell, Figure, Shape, Span};
+use super::{FaultEffects, UnseenRecovery, recoveries, unmet_entries};
+use crate::compat::metrics::{PERIODS_PREFIX, RECOVERIES_PREFIX, UNMET_ENTRIES, metric_id};
+use crate::figures::{Figure, Shape, Span};
 use crate::ledger::causes::Causes;
 use crate::ledger::spans::{CommonFault, Lifetime, Period, counted_kind};
 use crate::metrics::TIMELINE;
 use crate::outcome::Outcome;
 use crate::sorted::{SharedSort, SortedMap, SortedSet};
 use crate::units::{FaultId, SimTime};
-use std::collections::BTreeSet;
-use std::ops::Range;
-use std::sync::{Mutex, PoisonError};
 
-/// The id of a metric that [`FaultEffect::read`] reads is this, followed by the kind of fault.
+/// The id of the metric of a [`FaultEffect`] is this, followed by the kind of fault.
 pub const EFFECT_PREFIX: &str = "effect-of-";
 
 /// Counts of the undelivered messages that are traced to no fault, by the reason of their first failure.
 pub const OTHER_CAUSES: &str = "other-causes";
-
-/// Like [`EFFECT_PREFIX`], for the metric that lists when the faults of that kind were in effect.
-const PERIODS_PREFIX: &str = "groundhog-periods-of-";
-
-/// Likewise, for the times from the end of each fault until it cost no more messages.
-const RECOVERIES_PREFIX: &str = "groundhog-recoveries-from-";
 
 /// What one kind of fault or attack did in one or more runs. Of several runs, it has the sum of each count and
 /// the longest of each time.
@@ -68,104 +59,20 @@ pub struct FaultEffect {
     pub links: u64,
 }
 
-/// The columns that hold times. The others hold counts.
-const TIME_COLUMNS: Range<usize> = 11..14;
-
-/// In the order of [`FaultEffect::fields`]. Results of earlier releases lack the last ones.
-const COLUMNS: &[&str] = &[
-    "struck",
-    "idle",
-    "packets",
-    "met",
-    "delayed",
-    "overtaken",
-    "refused",
-    "lost",
-    "unsent",
-    "waiting",
-    "unrecovered",
-    "latency",
-    "recovery",
-    "overrun",
-    "duplicated",
-    "untraced",
-    "untraced-late",
-    "links",
-];
-
 impl FaultEffect {
-    const fn fields(&mut self) -> [&mut u64; COLUMNS.len()] {
-        [
-            &mut self.struck,
-            &mut self.idle,
-            &mut self.packets,
-            &mut self.met,
-            &mut self.delayed,
-            &mut self.overtaken,
-            &mut self.refused,
-            &mut self.lost,
-            &mut self.unsent,
-            &mut self.waiting,
-            &mut self.unrecovered,
-            &mut self.longest_latency_ns,
-            &mut self.recovery_ns,
-            &mut self.overrun_ns,
-            &mut self.duplicated,
-            &mut self.untraced,
-            &mut self.untraced_late,
-            &mut self.links,
-        ]
-    }
-
-    /// The kind of fault and its effect, if the metric with this id holds one.
-    pub fn read(id: &'static str, figure: &Figure) -> Option<(&'static str, Self)> {
-        let kind = id.strip_prefix(EFFECT_PREFIX)?;
-        let Shape::Table { columns, rows } = &figure.shape else { return None };
-        if !COLUMNS.starts_with(columns) {
-            return None;
-        }
-        let mut effect = Self::default();
-        for (field, cell) in effect.fields().into_iter().zip(rows.get(&0)?) {
-            *field = cell.number();
-        }
-        Some((kind, effect))
-    }
-
-    /// Each kind of fault that struck in a run, and when it was in effect, in order of time.
-    pub fn periods(outcome: &Outcome) -> impl Iterator<Item = (&'static str, &[Span])> {
-        Self::spans(outcome, PERIODS_PREFIX)
-    }
-
-    /// Like [`periods`](Self::periods), for the times in which a fault had ended but still cost messages.
-    pub fn recoveries(outcome: &Outcome) -> impl Iterator<Item = (&'static str, &[Span])> {
-        Self::spans(outcome, RECOVERIES_PREFIX)
-    }
-
-    fn spans<'o>(
-        outcome: &'o Outcome,
-        prefix: &'static str,
-    ) -> impl Iterator<Item = (&'static str, &'o [Span])> {
-        outcome.figures.iter().filter_map(move |(id, figure)| {
-            let Shape::Spans(spans) = &figure.shape else { return None };
-            Some((id.strip_prefix(prefix)?, spans.as_slice()))
-        })
-    }
-
     /// The messages that never arrived.
     pub const fn undelivered(&self) -> u64 {
         self.refused + self.lost + self.unsent + self.waiting
     }
 
-    pub(super) fn figure(mut self) -> Figure {
-        let cell = |(column, value): (usize, &mut u64)| {
-            if TIME_COLUMNS.contains(&column) { Cell::Longest { ns: *value } } else { Cell::Count(*value) }
-        };
-        let rows = [(0, self.fields().into_iter().enumerate().map(cell).collect())].into();
-        Figure::new("What a kind of fault did", "", Shape::Table { columns: COLUMNS, rows })
-    }
-
-    /// `last_cost_at` is `None` if no message has met the fault.
-    fn add_period(&mut self, period: &Period, last_cost_at: Option<SimTime>, causes: &Causes) {
+    /// `last_cost_at` is `None` if no message has met the fault. Returns when the recovery ended, unless the period has
+    /// none or is itself the recovery.
+    fn add_period(
+        &mut self,
+        period: &Period,
+        last_cost_at: Option<SimTime>,
+        causes: &Causes,
+    ) -> Option<SimTime> {
         self.packets += period.packets;
         if period.packets == 0 && period.parent.is_none() {
             self.struck += 1;
@@ -176,7 +83,7 @@ impl FaultEffect {
             self.unrecovered += u64::from(self.waiting + self.delayed > 0);
         }
         // A node that has left for good, or a run that was stopped, is no failure to recover.
-        let Some(since) = period.recovering_since() else { return };
+        let since = period.recovering_since()?;
         // The period is still open if its node has booted without becoming ready, or if custody is still full.
         self.unrecovered += u64::from(period.closed_at.is_none());
         let recovered_at = period.closed_at.unwrap_or(causes.now).max(last_cost_at.unwrap_or_default());
@@ -186,20 +93,8 @@ impl FaultEffect {
             let faults_end = SimTime::from_us(causes.plan.quiesce_us);
             self.overrun_ns = self.overrun_ns.max(since.0.saturating_sub(faults_end.0));
         }
+        (period.lifetime != Lifetime::UntilRecovery).then_some(recovered_at)
     }
-}
-
-/// Joins a prefix and a kind. The id of a metric must be `'static`, so each distinct result is leaked once.
-pub(super) fn metric_id(prefix: &str, kind: &str) -> &'static str {
-    static IDS: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
-    let id = format!("{prefix}{kind}");
-    let mut ids = IDS.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(known) = ids.get(id.as_str()) {
-        return known;
-    }
-    let id = id.leak();
-    ids.insert(id);
-    id
 }
 
 impl FaultEffects {
@@ -217,14 +112,14 @@ impl FaultEffects {
             if period.planned.as_ref().is_some_and(|planned| idle_faults.contains(&planned.id)) {
                 continue;
             }
-            if let (Some(from), Some(&until)) = (period.ended_at, last_cost_at.get(&id))
+            let recovered_at = effect.add_period(period, last_cost_at.get(&id).copied(), &causes);
+            let probed_at = outages.probe_served_at.get(&id).copied();
+            if let (Some(from), Some(until)) = (period.recovering_since(), recovered_at.max(probed_at))
                 && from < until
-                && period.exact_recovery_ns().is_none()
             {
                 let label = format!("recovery from {}", period.span(until).label);
                 recovery_spans.entry(period.kind).or_default().push(Span { label, from, until });
             }
-            effect.add_period(period, last_cost_at.get(&id).copied(), &causes);
             spans.entry(period.kind).or_default().push(period.span(causes.now));
         }
         let other_causes =

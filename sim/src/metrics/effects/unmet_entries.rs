@@ -1,7 +1,5 @@
 //! Finds the faults of a script that struck, but met no message and so tested little.
 
-use super::experiment::Removal;
-use super::summary::FaultEffect;
 use crate::figures::{Cell, Figure, Shape};
 use crate::ledger::causes::Causes;
 use crate::ledger::spans::{CommonFault, Period, PeriodId, Site, counted_kind};
@@ -11,9 +9,6 @@ use crate::plan::{Adjustment, LinkFault, Plan};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{FaultId, NodeId};
 use std::collections::BTreeMap;
-
-/// A table with a row for each such entry. If that stalls a channel, the row counts the frames on each of the others.
-pub const UNMET_ENTRIES: &str = "groundhog-unmet-entries";
 
 const CHANNELS: [&str; 4] = ["channel-0", "channel-1", "channel-2", "channel-3"];
 
@@ -74,18 +69,19 @@ pub(super) fn figure(
 
 /// A note for each of those entries, unless a run without its kind has shown that it had an effect all the same.
 pub fn unmet_entries(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
-    let Some(Figure { shape: Shape::Table { rows, .. }, .. }) = outcome.figures.get(UNMET_ENTRIES) else {
-        return Vec::new();
-    };
+    let measured = outcome.measurements();
     let mut notes = Vec::new();
-    for (index, frames) in rows {
+    for (index, frames) in measured.unmet_entries.into_iter().flatten() {
         let Some(trace) = plan.extensions().script.get(*index as usize) else { continue };
         let kind = match trace.faults.first().and_then(|id| plan.faults.iter().find(|fault| fault.id == *id))
         {
             Some(fault) => counted_kind(&plan.describe_fault(fault)),
             None => &trace.kind,
         };
-        if !outcome.has_passed() || has_hidden_effect(outcome, kind) {
+        let has_hidden_effect = measured
+            .effect(kind)
+            .is_some_and(|effect| effect.removal.is_some_and(|removal| !removal.agrees_with(&effect.traced)));
+        if !outcome.has_passed() || has_hidden_effect {
             continue;
         }
         let mut text = format!("{} met no message", trace.kind);
@@ -102,13 +98,4 @@ pub fn unmet_entries(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
         notes.push(Adjustment { harmless: true, ..Adjustment::note(&format!("{SECTION}.{index}"), &text) });
     }
     notes
-}
-
-fn has_hidden_effect(outcome: &Outcome, wanted: &str) -> bool {
-    let figures = || outcome.figures.iter();
-    let effect =
-        figures().filter_map(|(id, figure)| FaultEffect::read(id, figure)).find(|(kind, _)| *kind == wanted);
-    let removal =
-        figures().filter_map(|(id, figure)| Removal::read(id, figure)).find(|(kind, _)| *kind == wanted);
-    effect.zip(removal).is_some_and(|((_, effect), (_, removal))| !removal.agrees_with(&effect))
 }

@@ -10,7 +10,7 @@ use crate::program::service_events::{Fact, Finding, Response};
 use crate::program::{CHALLENGE, NodeEvent};
 use crate::run::{RunError, RunOptions, run};
 use crate::units::{ActionId, MessageId, REPLAYED};
-use crate::untested::{Tested, Topic};
+use crate::untested::Topic;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
@@ -96,7 +96,7 @@ impl Observations {
         let mut seen = std::mem::take(&mut *shared.lock().expect("recording does not panic"));
         match result {
             Ok(outcome) => {
-                let tested = Tested::from_figures(|id| outcome.figures.get(id));
+                let tested = outcome.tested();
                 let real_clocks = [Topic::RealClock, Topic::IgnoredClock, Topic::OutsideServer];
                 seen.has_real_clock = real_clocks.into_iter().any(|topic| tested.is_ruled_out(topic));
             }

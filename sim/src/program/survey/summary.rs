@@ -91,9 +91,9 @@ impl Survey {
         Some(if parts.is_empty() { last } else { format!("{} and {last}", parts.join(", ")) })
     }
 
-    /// The results as columns of one row, and the names of those that are lower bounds.
+    /// The results as columns of one row, and the figure that lists the lower bounds among them.
     #[doc(hidden)]
-    pub fn metric(&self) -> (Figure, Vec<&'static str>) {
+    pub fn figures(&self) -> [(&'static str, Figure); 2] {
         let row = vec![
             Cell::Longest { ns: self.time().as_nanos() as u64 },
             Cell::maximum(self.packets()),
@@ -114,7 +114,8 @@ impl Survey {
             ("remembers.capacity", self.full.is_none()),
         ];
         let lower_bounds = is_open.into_iter().filter(|(_, is_open)| *is_open).map(|(name, _)| name);
-        (Figure { note, ..Figure::new("What the program remembers", "", table) }, lower_bounds.collect())
+        let figure = Figure { note, ..Figure::new("What the program remembers", "", table) };
+        [(Self::METRIC, figure), crate::compat::metrics::lower_bounds(lower_bounds)]
     }
 
     /// The name of a plan in which the program accepts a replay that its stated guarantee forbids.

@@ -48,6 +48,7 @@ pub(super) struct Storage {
     waiting_errors: Vec<WaitingErrors>,
     /// The [second errors](second_errors) that have struck.
     second_errors: Vec<FaultSpan>,
+    footprints: footprint::Footprints,
     latest_large_write: Bytes,
     /// Whether the calls of a node that is not ready yet take practically no time.
     has_instant_boots: bool,
@@ -64,6 +65,7 @@ impl Storage {
             active_faults: plan.nodes.iter().map(|_| Vec::new()).collect(),
             waiting_errors: plan.nodes.iter().map(|_| WaitingErrors::default()).collect(),
             second_errors: Vec::new(),
+            footprints: footprint::Footprints::default(),
             latest_large_write: Bytes::new(),
             has_instant_boots: plan.protection.has_instant_boots(plan),
         }

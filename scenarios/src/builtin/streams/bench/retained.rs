@@ -133,7 +133,7 @@ fn measure(retained: u32, admissions: u32) -> Result<(u64, Duration), Box<Failur
         };
         run(plan, RunOptions { ledger, ..options })
     })?;
-    let opened = outcome.counted("attackers", "streams opened");
+    let opened = outcome.measurements().floods.map_or(0, |floods| floods.opened);
     if opened != u64::from(retained) {
         let message = format!("only {opened} of {retained} streams were retained");
         return Err(Box::new(Failure::new(Exit::Broken, "bench retained", message)));

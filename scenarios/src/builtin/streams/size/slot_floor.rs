@@ -193,8 +193,9 @@ fn flood_plan(seed: u64, limits: &SlotLimits, flooder_slots: u64, rotations: u64
 fn run_point(seed: u64, limits: &SlotLimits, flooder_slots: u64, rotations: u64) -> Result<Point> {
     let plan = flood_plan(seed, limits, flooder_slots, rotations)?;
     let outcome = run(&plan, RunOptions::default())?;
-    let attack_count = |column| outcome.counted("attackers", column);
-    let taken = attack_count("streams opened");
+    let floods = outcome.measurements().floods.expect("a run of streams counts its floods");
+    let [honest_refused_below_floor, honest_refused_above_floor] = floods.honest_refused;
+    let taken = floods.opened;
     let predicted = formula(limits, flooder_slots, rotations);
     let expected = min_streams_taken(limits, flooder_slots, rotations)..=predicted;
     let mismatch = (!expected.contains(&taken)).then(|| {
@@ -207,9 +208,9 @@ fn run_point(seed: u64, limits: &SlotLimits, flooder_slots: u64, rotations: u64)
         streams_taken: taken,
         streams_taken_by_the_formula: predicted,
         // This column holds a peak and a limit. Reading it as a count returns the peak.
-        most_streams: attack_count("fullest table and its limit"),
-        honest_refused_below_floor: attack_count("honest refused below floor"),
-        honest_refused_above_floor: attack_count("honest refused above floor"),
+        most_streams: floods.most_streams,
+        honest_refused_below_floor,
+        honest_refused_above_floor,
         trouble: load_failure(&outcome, "size slot-floor", &load, mismatch),
     })
 }

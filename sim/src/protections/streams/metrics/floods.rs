@@ -7,8 +7,9 @@
 //! introducer.
 
 use super::Figures;
+use crate::compat::metrics::LARGEST_FLOOD;
 use crate::figures::{Cell, Figure, LimitUse, Shape, add_row};
-use crate::metrics::{LARGEST_FLOOD, row_of_maxima};
+use crate::metrics::row_of_maxima;
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::model::reference_slots::RefusedNew;
 use crate::sorted::{SortedMap, SortedSet};

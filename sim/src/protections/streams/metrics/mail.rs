@@ -5,8 +5,8 @@
 
 use super::missed_stalls::MissedStalls;
 use super::*;
+use crate::compat::metrics::lower_bounds;
 use crate::figures::Span;
-use crate::metrics::{LOWER_BOUNDS, lower_bounds};
 use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 use crate::sorted::{SharedSort, SortedMap};
 use crate::words::counted;
@@ -93,7 +93,7 @@ impl Monitor for Mail {
     fn figures(&mut self, now: &Now<'_>) -> Figures {
         let mut figures = Vec::new();
         if !self.stalled.is_empty() {
-            figures.push((LOWER_BOUNDS, lower_bounds::figure(&["custody-stalls.longest"])));
+            figures.push(lower_bounds(["custody-stalls.longest"]));
         }
         while let Some((node, _)) = self.stalled.first_key_value() {
             self.end_stall(now.at, *node, ", and still did at the end");

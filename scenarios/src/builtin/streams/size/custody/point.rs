@@ -6,7 +6,6 @@ use crate::builtin::streams::size::ramp::load_failure;
 use groundhog_engine::streams::RELAY_INBOX_MAX_MS;
 use groundhog_engine::streams::record::CUSTODY_MAX_ENTRIES;
 use groundhog_reports::Failure;
-use groundhog_sim::figures::Shape;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::run::{RunError, RunOptions, run};
 use groundhog_sim::streams::Config;
@@ -64,15 +63,16 @@ impl Point {
         let outcome = run(&plan, RunOptions::default())?;
         let config = plan.config.read::<Config>().expect("a benchmark plan has a streams configuration");
         let predicted = formula(lost, lifetime_ms, config.clock_tolerance_ms);
+        let measured = outcome.measurements();
         let mut point = Self {
             lifetime_ms,
             lost,
-            most_in_custody: measured_peak_entries(&outcome),
+            most_in_custody: measured.mail_in_custody.map_or(0, |used| used.most),
             most_in_custody_by_the_formula: predicted.peak_entries,
             admits_again_after_ms: measured_stall_end_ms(&outcome),
             admits_again_after_ms_by_the_formula: predicted.stall_end_ms,
-            deliveries_refused: outcome.counted("refusals", CUSTODY_FULL),
-            mails_expired: outcome.counted("mail", "expired"),
+            deliveries_refused: measured.refusals.of(CUSTODY_FULL),
+            mails_expired: measured.mail.of("expired"),
             trouble: None,
         };
         let load_label = format!("{lost} lost, lifetime {} s", lifetime_ms / 1_000);
@@ -93,17 +93,10 @@ impl Point {
     }
 }
 
-fn measured_peak_entries(outcome: &Outcome) -> u64 {
-    match outcome.figures.get("mail-in-custody").map(|metric| &metric.shape) {
-        Some(Shape::Limit { used, .. }) => used.most,
-        _ => 0,
-    }
-}
-
 /// The time from the signing of the first lost mail to the end of the last stall. `None` if there was no
 /// stall, or if it lasted until the end of the run.
 fn measured_stall_end_ms(outcome: &Outcome) -> Option<u64> {
-    let Shape::Spans(stalls) = &outcome.figures.get("custody-stalls")?.shape else { return None };
+    let (stalls, _) = outcome.measurements().custody_stalls?;
     let stall_end = stalls.last()?.until;
     let run_end = outcome.covered;
     (stall_end < run_end).then(|| (stall_end.as_us() - SIGNED_US) / 1_000)

@@ -3,34 +3,39 @@
 //! A key is the metric's path in `summary.json`, joined with spaces, such as `latency control p99_ns`. Keys
 //! are part of the baseline format and never reworded. Text for people comes from [`MetricKey::label`].
 
-use super::noise::NOISE;
 use crate::totals::ATTACKERS;
 use groundhog_sim::cases::{CHECKED, SKIP_REASONS, SKIPPED, UNSERVED};
 use groundhog_sim::latency::LADDER;
 use groundhog_sim::metrics::{
-    BYTES, CRYPTOGRAPHY, DISK_OPERATIONS, EFFECT_PREFIX, OTHER_CAUSES, REFUSED_MESSAGES, THROUGHPUT,
+    BYTES, CRYPTOGRAPHY, DISK_OPERATIONS, EFFECT_PREFIX, OTHER_CAUSES, REFUSED_MESSAGES, THROUGHPUT, stored,
 };
 
 /// The path segment of latencies that are measured from the actual send time.
-pub(super) const UNCORRECTED: &str = "uncorrected";
+pub(crate) const UNCORRECTED: &str = "uncorrected";
 
 /// The keys of the numbers of messages that were delivered, and that the workload tried to send.
-pub(super) const DELIVERED_KEY: &str = "dispatched";
-pub(super) const OFFERED_KEY: &str = "intended";
+pub(crate) const DELIVERED_KEY: &str = "dispatched";
+pub(crate) const OFFERED_KEY: &str = "intended";
 
 /// The first segment of the keys that hold a whole latency histogram.
-pub(super) const DISTRIBUTION: &str = "groundhog-distribution";
+pub(crate) const DISTRIBUTION: &str = "groundhog-distribution";
+
+/// The first segment of the keys under which a baseline stores noise.
+pub(crate) const NOISE: &str = "noise";
+
+/// Stored like a noise, it is the number of repetitions that measured them.
+pub(crate) const REPETITIONS: &str = "repetitions";
 
 /// What a metric divides harmed messages by, from the least to the most telling.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Breakdown {
+pub(crate) enum Breakdown {
     Other,
     Fault,
     Reason,
 }
 
 /// A stored key, split at its spaces.
-pub(super) struct MetricKey<'a> {
+pub(crate) struct MetricKey<'a> {
     segments: Vec<&'a str>,
 }
 
@@ -94,6 +99,15 @@ impl<'a> MetricKey<'a> {
         }
     }
 
+    /// The name in a requirement, if this is a value that a run may know only in part.
+    pub fn name_of_estimate(&self) -> Option<String> {
+        match self.segments[..] {
+            [id, column, "ns"] | [id, "0", column, "ns" | "most"] => Some(format!("{id}.{column}")),
+            [id, .., "until_ns"] => Some(format!("{id}.longest")),
+            _ => None,
+        }
+    }
+
     pub fn is_recovery(&self) -> bool {
         matches!(self.segments[..], [id, "recovery", "ns"] if id.starts_with(EFFECT_PREFIX))
     }
@@ -112,7 +126,7 @@ impl<'a> MetricKey<'a> {
             // These describe the test, and not the protection.
             ["events" | "simulated_ns"] | [CHECKED | SKIPPED | UNSERVED | "coverage", ..] => true,
             [id, "met" | "idle" | "links"] => id.starts_with(EFFECT_PREFIX),
-            _ => self.counts_handlers() || self.id().starts_with("groundhog-"),
+            _ => self.counts_handlers() || stored::is_internal(self.id()),
         }
     }
 

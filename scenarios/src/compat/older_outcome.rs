@@ -1,0 +1,36 @@
+//! Reads the released keys under which an older build prints an outcome.
+
+use crate::runner::deliveries::Delivery;
+use groundhog_sim::metrics::{EFFECT_PREFIX, MAIL_TAKING, REFUSED_MESSAGES};
+use std::collections::BTreeMap;
+
+/// The columns of a fault's effect that count undelivered messages.
+const UNDELIVERED_COLUMNS: [&str; 4] = ["refused", "lost", "unsent", "waiting"];
+
+impl Delivery {
+    /// Reads `Outcome::values`, which is all that an older build prints.
+    pub fn read(values: &BTreeMap<String, String>) -> Option<Self> {
+        let number = |key: &str| values.get(key)?.parse::<u64>().ok();
+        let refusal_prefix = format!("figure {REFUSED_MESSAGES} counts ");
+        let effect_prefix = format!("figure {EFFECT_PREFIX}");
+        let mut reasons = BTreeMap::new();
+        let mut faults = BTreeMap::new();
+        let mut untaken = 0;
+        for (key, value) in values {
+            if let Some(reason) = key.strip_prefix("lost by ").or(key.strip_prefix(&refusal_prefix)) {
+                *reasons.entry(reason.to_owned()).or_default() += number(key)?;
+            } else if let Some(path) = key.strip_prefix(&effect_prefix)
+                && let Some((kind, column)) = path.split_once(" table columns ")
+                && UNDELIVERED_COLUMNS.contains(&value.as_str())
+            {
+                let cell = format!("{effect_prefix}{kind} table rows 0 {column}");
+                *faults.entry(kind.to_owned()).or_default() += number(&cell)?;
+                if kind == MAIL_TAKING && value == "waiting" {
+                    untaken = number(&cell)?;
+                }
+            }
+        }
+        let offered = number("messages intended")?;
+        Some(Self { offered, delivered: number("messages dispatched")?, untaken, reasons, faults })
+    }
+}
