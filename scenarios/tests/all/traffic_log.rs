@@ -244,6 +244,8 @@ fn a_setting_that_a_log_cannot_honour_is_refused() {
         ("senders=5", "traffic.log replaces this key"),
         ("scale=2000", "play it once with traffic.warmup_ms=0"),
         ("columns=who=sender", "expected FIELD=COLUMN"),
+        ("pattern=(?<sender>.)", "traffic.pattern: it needs a group for the time"),
+        ("time_format=fortnights", "traffic.time_format: expected ns"),
         ("period=2026-01-31", "expected FROM..TO"),
         ("period=1m..2m", "it has no messages in traffic.period; its times are `0s..20s`"),
     ] {

@@ -4,7 +4,7 @@ use super::reader::Reader;
 use super::values::string;
 use super::{ScenarioError, Setting};
 use crate::input::steady_state::Lengths;
-use crate::input::traffic_log::{self, Columns, Period};
+use crate::input::traffic_log::{self, Columns, Period, TimeFormat};
 use groundhog_reports::{count, counted, simulated};
 use groundhog_sim::plan::keys::TRAFFIC;
 use groundhog_sim::plan::{Draw, Key, Notation, Scenario};
@@ -24,6 +24,8 @@ pub(super) fn apply(
     let is_set = |key: &Key| settings.iter().any(|setting| setting.key == key.path);
     let error = |key: &Key, message: String| reader.error_at(key.path, message).expect("the key is set");
     let columns = reader.read(TRAFFIC.columns.path, string)?.unwrap_or_default();
+    let pattern = reader.read(TRAFFIC.pattern.path, string)?.unwrap_or_default();
+    let time_format = reader.read(TRAFFIC.time_format.path, string)?.unwrap_or_default();
     let period = reader
         .read(TRAFFIC.period.path, string)
         // TOML reads a single date or number as another type.
@@ -31,16 +33,20 @@ pub(super) fn apply(
         .unwrap_or_default();
     let name = match reader.read(TRAFFIC.log.path, string)? {
         Some(name) if !name.is_empty() => name,
-        None if !columns.is_empty() => {
-            return Err(error(&TRAFFIC.columns, "it needs traffic.log".to_owned()));
+        None => {
+            let keys = [&TRAFFIC.columns, &TRAFFIC.pattern, &TRAFFIC.time_format, &TRAFFIC.period];
+            let given =
+                keys.iter().zip([columns, pattern, time_format, period]).find(|(_, text)| !text.is_empty());
+            return given.map_or(Ok(()), |(key, _)| Err(error(key, "it needs traffic.log".to_owned())));
         }
-        None if !period.is_empty() => return Err(error(&TRAFFIC.period, "it needs traffic.log".to_owned())),
-        _ => return Ok(()),
+        Some(_) => return Ok(()),
     };
     if !matches!(scenario.distribution(&TRAFFIC.scale), Draw::Fixed(_)) {
         return Err(error(&TRAFFIC.scale, "expected a single value, not a distribution".to_owned()));
     }
     let mut columns = Columns::parse(&columns).map_err(|message| error(&TRAFFIC.columns, message))?;
+    columns.time_format = TimeFormat::parse(&time_format).map_err(|why| error(&TRAFFIC.time_format, why))?;
+    columns.set_pattern(pattern).map_err(|message| error(&TRAFFIC.pattern, message))?;
     columns.has_given_senders = is_set(&TRAFFIC.senders);
     if scenario.protection.id() != "streams" {
         columns.ignore_classes();

@@ -3,9 +3,10 @@
 use super::Reading;
 use super::columns::{Columns, Field, Layout, NamedRow, is_value};
 use super::period::{self, Period};
-use super::remarks::{MAX_LISTED, MIN_RISING_COUNTS, Remarks, quoted};
+use super::remarks::{MAX_LISTED, MIN_RISING_COUNTS, PATTERN_ADVICE, Remarks, excerpt, quoted};
 use super::servers::{NGINX_TIMES, Server};
 use super::spreads;
+use super::time_format::{TIME_ADVICE, TimeFormat};
 use super::times::{self, DAY_US, Form, HOUR_US, SECOND_US};
 use crate::input::logs::{keywords, spellings};
 use groundhog_engine::identity::signing::sha256;
@@ -15,6 +16,7 @@ use groundhog_sim::plan::keys::TRAFFIC;
 use groundhog_sim::quantity::Unit;
 use groundhog_sim::traffic::MAX_MESSAGES;
 use groundhog_sim::traffic::log::{Log, MAX_SENDERS, Resolution, Row};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
@@ -31,6 +33,7 @@ pub struct TimedRow {
     pub row: Row,
 }
 
+#[derive(Default)]
 pub struct Arrivals {
     pub columns: Columns,
     pub remarks: Remarks,
@@ -43,6 +46,10 @@ pub struct Arrivals {
     read_columns: BTreeMap<Field, String>,
     unread_columns: BTreeSet<String>,
     form: Option<Form>,
+    /// The text of the previous time, and its value. Many rows of a busy log share it.
+    last_time: Option<(String, (i64, Form))>,
+    /// The first row, and what was taken from it.
+    example: String,
     /// The smallest unit in which a time is written, if that is a minute or more.
     coarse_unit_us: Option<i64>,
     period: Period,
@@ -50,6 +57,8 @@ pub struct Arrivals {
     selected_us: Range<i64>,
     /// By the hashes of their names, which may be long.
     senders: BTreeMap<u128, u32>,
+    /// The messages and the start of the name of each sender, by its number.
+    sent: Vec<(u64, String)>,
     /// Also those outside the period, which show how long the counts inside it last.
     rows: Vec<TimedRow>,
     messages: u64,
@@ -57,23 +66,7 @@ pub struct Arrivals {
 
 impl Arrivals {
     pub fn new(columns: Columns, period: Period, server: Option<&'static Server>) -> Self {
-        Self {
-            columns,
-            remarks: Remarks::default(),
-            server,
-            names: Vec::new(),
-            layout: Layout::new(),
-            unit_us: None,
-            read_columns: BTreeMap::new(),
-            unread_columns: BTreeSet::new(),
-            form: None,
-            coarse_unit_us: None,
-            period,
-            selected_us: 0..0,
-            senders: BTreeMap::new(),
-            rows: Vec::new(),
-            messages: 0,
-        }
+        Self { columns, period, server, ..Self::default() }
     }
 
     /// Chooses the columns from the first rows.
@@ -92,10 +85,16 @@ impl Arrivals {
         self.names = names.to_vec();
         self.layout = self.columns.layout(names)?;
         let Some(time_index) = self.layout.get(&Field::Time) else { return Ok(()) };
-        self.unit_us = times::unit_of(&names[*time_index]);
-        for (index, name) in names.iter().enumerate().filter(|(_, name)| !name.is_empty()) {
+        self.last_time = None;
+        self.unit_us = match self.columns.time_format {
+            TimeFormat::Unit(unit_us) => Some(unit_us),
+            _ => times::unit_of(&names[*time_index]),
+        };
+        for (index, name) in names.iter().enumerate() {
+            let label = || if name.is_empty() { format!("`column {}`", index + 1) } else { quoted(name) };
             match self.layout.iter().find(|(_, column)| **column == index) {
-                Some((field, _)) => _ = self.read_columns.entry(*field).or_insert_with(|| quoted(name)),
+                Some((field, _)) => _ = self.read_columns.entry(*field).or_insert_with(label),
+                None if name.is_empty() => {}
                 None => _ = self.unread_columns.insert(quoted(name)),
             }
         }
@@ -111,13 +110,13 @@ impl Arrivals {
     }
 
     /// Adds a row, or skips it if it has no time.
-    pub fn add(&mut self, line: usize, values: &[String]) -> Result<(), String> {
+    pub fn add(&mut self, line: usize, text: &str, values: &[String]) -> Result<(), String> {
         let value = |field| {
             let text = values.get(*self.layout.get(&field)?)?.as_str();
             is_value(text).then_some(text)
         };
         let [time, date, sender, size, class, amount] = Field::ALL.map(value);
-        let Some(us) = self.read_time(time.unwrap_or_default(), date)? else {
+        let Some(us) = time.map_or(Ok(None), |time| self.read_time(time, date))? else {
             self.skip(line);
             return Ok(());
         };
@@ -146,12 +145,21 @@ impl Arrivals {
         if messages > 0 {
             self.remarks.missing_senders += u64::from(sender.is_none());
             row.set_sender_number(self.sender_number(sender.unwrap_or_default())?);
+            self.sent[row.sender_number() as usize].0 += messages;
             row.class = class.map(read_class).transpose()?;
             row.bytes = size.map(|text| self.read_size(text)).transpose()?;
         }
-        if let (Some(Form::WithoutZone | Form::WithoutYear | Form::TimeOfDay), Some(previous)) =
-            (self.form, self.rows.last())
-        {
+        let form = self.form.expect("a time was read");
+        if self.example.is_empty() {
+            let [time, sender] = [time, sender].map(|value| value.map_or("none".to_owned(), quoted));
+            let time = format!("{time}, read as {}", times::format(us, form));
+            let text = excerpt(text);
+            self.example = format!("  line {line:<4} {text}\n  time      {time}\n  sender    {sender}\n");
+        }
+        // A curve of counts may start at any hour of its day.
+        let is_curve = form == Form::TimeOfDay && amount.is_some();
+        let is_local = matches!(form, Form::WithoutZone | Form::WithoutYear | Form::TimeOfDay) && !is_curve;
+        if is_local && let Some(previous) = self.rows.last() {
             self.remarks.step(line, us - previous.us);
         }
         self.rows.push(TimedRow { us, line, row });
@@ -160,14 +168,25 @@ impl Arrivals {
 
     /// `None` for other text, such as a comment or the label of a total.
     fn read_time(&mut self, text: &str, date: Option<&str>) -> Result<Option<i64>, String> {
-        let invalid = |text: &str, cause: &str| format!("the time {} is invalid: {cause}", quoted(text));
-        let (mut us, mut form) = match times::parse(text, self.unit_us) {
+        let invalid = |text: &str, cause: &str| {
+            format!("the time {} is invalid: {cause}; {TIME_ADVICE}, or traffic.pattern", quoted(text))
+        };
+        let text = match (date, &self.columns.time_format) {
+            (Some(date), TimeFormat::Directives(_)) => &format!("{date} {text}"),
+            _ => text,
+        };
+        let time = match self.last_time.take() {
+            Some((last, time)) if last == text => Ok(time),
+            _ => self.columns.time_format.read(text, self.unit_us),
+        };
+        let (mut us, mut form) = match time {
             Ok(time) => time,
             Err(cause) if text.starts_with(|first: char| first.is_ascii_digit()) => {
-                return Err(invalid(text, cause));
+                return Err(invalid(text, &cause));
             }
             Err(_) => return Ok(None),
         };
+        self.last_time = Some((text.to_owned(), (us, form)));
         if let (Some(date), Form::TimeOfDay | Form::Elapsed) = (date, form) {
             let (day_us, day_form) =
                 times::parse(date, times::unit_of("day")).map_err(|cause| invalid(date, cause))?;
@@ -199,7 +218,7 @@ impl Arrivals {
         let wraps = self.rows.last().is_some_and(|previous| previous.us - us > 22 * HOUR_US);
         // A curve of counts describes a day, whichever hour it starts with.
         if form == Form::TimeOfDay && wraps && !self.layout.contains_key(&Field::Count) {
-            return Err(invalid(text, "it may be on the next day; add the dates"));
+            return Err(invalid(text, "it may be on the next day, so it needs its date"));
         }
         Ok(Some(us))
     }
@@ -209,6 +228,9 @@ impl Arrivals {
             u128::from_le_bytes(*sha256(&[name.as_bytes()]).first_chunk().expect("a hash has 32 bytes"));
         let next_number = self.senders.len() as u32;
         let number = *self.senders.entry(hash).or_insert(next_number);
+        if number == next_number {
+            self.sent.push((0, format!("{name:.80}")));
+        }
         if u64::from(number) == MAX_SENDERS {
             return Err(format!(
                 "a log may have {} senders; select a part with traffic.period, or ignore its senders with traffic.columns=sender=",
@@ -231,14 +253,17 @@ impl Arrivals {
         {
             let found = Vec::from_iter(self.read_columns.values().chain(&self.unread_columns));
             return Err(format!(
-                "it has no column {}, only {}",
+                "it has no column {}, only {}; correct traffic.columns, or {PATTERN_ADVICE}",
                 quoted(name),
                 first_of(&found, 4 * MAX_LISTED)
             ));
         }
         let Some(form) = self.form else {
             return Err(match self.remarks.skipped.last() {
-                Some(line) => format!("line {line}: neither this nor any other row has a time"),
+                Some(line) => format!(
+                    "line {line}: neither this nor any other row has a time; check traffic.columns, \
+                     traffic.pattern and traffic.time_format"
+                ),
                 None => "it has no messages".to_owned(),
             });
         };
@@ -249,7 +274,7 @@ impl Arrivals {
         }
         self.select_period(form)?;
         self.check_span(form)?;
-        self.review_columns();
+        self.review_columns(form);
         let mut log = Log::default();
         log.resolution = if has_counts {
             Resolution::Counts
@@ -270,7 +295,19 @@ impl Arrivals {
         log.length_us = length_us(&log.rows);
         let summary = self.describe(&log, form);
         let doubts = self.remarks.doubts(log.rows.len());
-        Ok(Reading { log: Arc::new(log), summary, doubts })
+        Ok(Reading { example: self.into_example(), log: Arc::new(log), summary, doubts })
+    }
+
+    fn into_example(mut self) -> String {
+        if self.read_columns.contains_key(&Field::Sender) {
+            self.sent.sort_by_key(|(messages, _)| Reverse(*messages));
+            let describe = |(sent, name): &(u64, String)| format!("{} with {}", quoted(name), count(*sent));
+            let busiest = Vec::from_iter(self.sent.iter().take(3).map(describe));
+            self.example += &format!("  busiest   {}\n", busiest.join(", "));
+        }
+        let has_columns = self.server.is_none() && self.columns.pattern.is_empty();
+        let advice = if has_columns { "set traffic.columns=time=NAME,sender=NAME" } else { PATTERN_ADVICE };
+        format!("{}  if wrong  {advice},\n            or {TIME_ADVICE}\n", self.example)
     }
 
     fn select_period(&mut self, form: Form) -> Result<(), String> {
@@ -288,7 +325,15 @@ impl Arrivals {
     }
 
     /// Checks what only all rows together show.
-    fn review_columns(&mut self) {
+    fn review_columns(&mut self, form: Form) {
+        let span_us = self.rows[self.rows.len() - 1].us - self.rows[0].us;
+        if form == Form::AssumedSeconds && span_us > HOUR_US {
+            let [assumed, other] = [span_us, span_us / 1_000].map(spreads::duration);
+            self.remarks.doubt(&format!(
+                "The log's times have no unit. It lasts {assumed} with traffic.time_format=s, which was assumed, and \
+                 {other} with traffic.time_format=ms."
+            ));
+        }
         // The rows without a sender have the empty name.
         if self.senders.len() == 1 && self.remarks.missing_senders > 0 {
             self.remarks.missing_senders = 0;
@@ -319,14 +364,14 @@ impl Arrivals {
                 simulated(span_ms),
                 first.line,
                 simulated(max_ms),
-                strays.as_deref().unwrap_or("Select a part with traffic.period=FROM..TO")
+                strays.as_deref().unwrap_or("Set traffic.period=FROM..TO, or correct traffic.time_format")
             )
         } else if last.row.spread_us == 0 && self.read_columns.contains_key(&Field::Count) {
-            "a count lasts until the next time, but there is none; add a last row with a count of 0"
+            "a count lasts until the next time, but there is none; add a last row with a count of 0, or set traffic.columns=count="
                 .to_owned()
         } else if let Some(unit) = self.unit_unless_spreadsheet_days(form) {
             format!(
-                "the times could be {unit}, or the days of a spreadsheet; name the column time_{unit} or time_days"
+                "the times could be {unit}, or the days of a spreadsheet; set traffic.time_format to {unit} or days"
             )
         } else {
             if let Some(advice) = strays {
@@ -341,6 +386,7 @@ impl Arrivals {
     fn unit_unless_spreadsheet_days(&self, form: Form) -> Option<&'static str> {
         let column = self.read_columns[&Field::Time].trim_matches('`');
         let unit = match form {
+            _ if self.columns.time_format != TimeFormat::Detected => return None,
             Form::AssumedSeconds => "seconds",
             // Such a column often holds dates, and whole numbers otherwise.
             Form::Elapsed if self.coarse_unit_us.is_none() && keywords::is_same(column, "minute") => {
@@ -359,6 +405,7 @@ impl Arrivals {
         text += &format!(", {} skipped", count(skipped.len() as u64));
         if !skipped.is_empty() {
             let missing = if self.server.is_some() { "request" } else { "time" };
+            let missing = if self.columns.pattern.is_empty() { missing } else { "match with a time" };
             text += &format!(" (no {missing} in line {})", first_of(skipped, MAX_LISTED));
         }
         text += &format!(
@@ -447,7 +494,7 @@ fn whole_number(text: &str, field: Field, unit: Unit) -> Result<u64, String> {
     match unit.parse(&plain).map(u64::try_from) {
         Ok(Ok(number)) if !is_ambiguous => Ok(number),
         _ => Err(format!(
-            "the {} {} is invalid: expected a whole number without separators",
+            "the {0} {1} is invalid: expected a whole number without separators; to ignore it, set traffic.columns={0}=",
             field.name(),
             quoted(text)
         )),

@@ -3,9 +3,11 @@
 
 use super::remarks::MIN_RISING_COUNTS;
 use super::servers::Server;
-use super::times;
+use super::time_format::TimeFormat;
+use super::{free_text, times};
 use crate::input::logs::mapping::{self, Pairs};
 use crate::input::logs::{keywords, spellings};
+use regex_lite::Regex;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What a column can hold.
@@ -59,7 +61,7 @@ pub type Layout = BTreeMap<Field, usize>;
 /// The names of a row's values, and those values.
 pub type NamedRow = (Vec<String>, Vec<String>);
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Columns {
     /// The columns that the user or a server's layout has named. A field with an empty name is not read.
     named: BTreeMap<Field, String>,
@@ -67,10 +69,15 @@ pub struct Columns {
     filled: BTreeSet<String>,
     /// Whether the user has set the number of senders, which outweighs an address that is only guessed to be one.
     pub has_given_senders: bool,
+    /// The indices of the columns that are named by their position.
+    pub(super) positions: Layout,
+    /// A valid regular expression whose groups are the columns, or else empty.
+    pub(super) pattern: String,
+    pub time_format: TimeFormat,
 }
 
 pub fn is_value(text: &str) -> bool {
-    !text.is_empty() && !spellings::is_null(text)
+    text.as_bytes().first().is_some_and(|first| first.is_ascii_digit() || !spellings::is_null(text))
 }
 
 impl Columns {
@@ -90,6 +97,37 @@ impl Columns {
             }
         }
         Ok(Self { named, ..Self::default() })
+    }
+
+    pub fn set_pattern(&mut self, pattern: String) -> Result<(), String> {
+        let regex = Regex::new(&pattern).map_err(|cause| format!("invalid regular expression: {cause}"))?;
+        for group in regex.capture_names().flatten() {
+            let field = Field::ALL.into_iter().find(|field| field.name() == group);
+            let unknown = || format!("the group `{group}` is not time, date, sender, size, class or count");
+            self.named.entry(field.ok_or_else(unknown)?).or_insert_with(|| group.to_owned());
+        }
+        if !pattern.is_empty() && !self.is_named(Field::Time) {
+            return Err(r"it needs a group for the time, such as (?<time>\S+)".to_owned());
+        }
+        self.pattern = pattern;
+        Ok(())
+    }
+
+    /// Takes numbers as positions, unless `first_line` is a header with those names, as pandas writes it.
+    pub(super) fn find_positions(&mut self, first_line: &str) {
+        let words = Vec::from_iter(first_line.split([',', ';', '|', '\t', ' ', '"', '=']));
+        let is_name = |name: &str| words.contains(&name) && !free_text::has_timestamp(first_line);
+        if self.named().any(|(_, name)| spellings::is_digits(name) && !is_name(name)) {
+            let index = |name: &str| name.parse::<usize>().ok()?.checked_sub(1);
+            self.positions = self.named().filter_map(|(field, name)| Some((field, index(name)?))).collect();
+        }
+    }
+
+    /// The field that each of the columns with these `names` holds.
+    pub(super) fn fields_of(&self, names: &[String]) -> Vec<Option<Field>> {
+        let by_position = |index| self.positions.keys().copied().find(|field| self.positions[field] == index);
+        let by_name = |name: &str| self.field_of(name).filter(|field| !self.positions.contains_key(field));
+        names.iter().enumerate().map(|(index, name)| by_position(index).or_else(|| by_name(name))).collect()
     }
 
     pub fn ignore_classes(&mut self) {
@@ -130,6 +168,13 @@ impl Columns {
             if 2 * values.iter().filter(|value| is_value(value)).count() > rows.len() {
                 self.filled.insert((*name).to_owned());
             }
+        }
+        // Another column for the sender, or a given number of senders, outweighs this one.
+        let has_sender = self.has_given_senders
+            || values_by_name.keys().any(|name| self.field_of(name) == Some(Field::Sender));
+        let is_user = |name: &&String| keywords::is_same(name, "username") && self.field_of(name).is_none();
+        if !has_sender && let Some(name) = self.filled.iter().find(is_user) {
+            self.named.entry(Field::Sender).or_insert_with(|| name.clone());
         }
         if self.named.contains_key(&Field::Count) {
             return None;
@@ -176,7 +221,7 @@ impl Columns {
     }
 
     pub(super) fn layout(&self, names: &[String]) -> Result<Layout, String> {
-        let fields = Vec::from_iter(names.iter().map(|name| self.field_of(name)));
+        let fields = self.fields_of(names);
         let mut layout = Layout::new();
         for field in Field::ALL {
             let mut candidates =

@@ -6,11 +6,11 @@ use super::free_text::{self, ANY_SERVER, FreeText};
 use super::lines::Line;
 use super::servers::{LINE_FORMATS, LineFormat, RECORD_SERVERS, Server, W3C};
 use super::table::Table;
-use super::times;
 use crate::input::logs::mapping::{self, Pairs};
 use crate::input::logs::record::Record;
 use crate::input::logs::splitter::DELIMITERS;
 use crate::input::logs::{keywords, logfmt};
+use regex_lite::Regex;
 use serde_json::Value;
 
 /// A header is at most this many lines below the first line that could be a header or a row.
@@ -32,10 +32,14 @@ pub enum Format {
     Times,
     Table(Table),
     FreeText(FreeText),
+    Pattern(Regex),
 }
 
 /// Chooses the format of the first lines of a log. Also returns the number of lines above its header.
 pub fn choose(sample: &[Line], columns: &Columns) -> Option<(Format, usize)> {
+    if !columns.pattern.is_empty() {
+        return Some((Format::Pattern(Regex::new(&columns.pattern).expect("it was checked")), 0));
+    }
     let (known, known_lines) = choose_known(sample, columns);
     // A time with a zone is still a time if a message follows it.
     let only_times = matches!(known, Some((Format::Times, _)));
@@ -49,7 +53,7 @@ pub fn choose(sample: &[Line], columns: &Columns) -> Option<(Format, usize)> {
     if 2 * objects.count() > sample.len() {
         return Some((Format::Json, 0));
     }
-    let text = FreeText::new(sample);
+    let text = FreeText::new(sample, &columns.time_format);
     let events = sample.iter().filter(|line| text.is_event(&line.text)).count();
     if outweighs(events) && !has_header(sample, &text) { Some((Format::FreeText(text), 0)) } else { known }
 }
@@ -133,7 +137,7 @@ fn header_at(lines: &[Line]) -> (String, usize) {
 
 impl Format {
     fn is_row(&mut self, line: &str, columns: &Columns) -> bool {
-        let is_time = |text: &str| times::parse(text, None).is_ok();
+        let is_time = |text: &str| columns.time_format.is_time(text);
         let has_time = |pairs: Pairs| {
             let by_path =
                 columns.named().any(|(field, path)| field == Field::Time && mapping::exists(path, &pairs));
@@ -153,6 +157,7 @@ impl Format {
             Self::Times => !line.contains([',', '\t', '=', '"']) && is_time(line.trim()),
             Self::Table(table) => table.has_time(line),
             Self::FreeText(text) => text.is_event(line),
+            Self::Pattern(pattern) => pattern.is_match(line),
         }
     }
 
@@ -168,7 +173,7 @@ impl Format {
                 // It may log other events to the same file.
                 servers.first().copied().filter(|_| servers.len() * 10 >= sample.len())
             }
-            Self::Times => None,
+            Self::Times | Self::Pattern(_) => None,
             Self::FreeText(_) => Some(&ANY_SERVER),
         }
     }

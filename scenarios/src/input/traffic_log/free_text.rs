@@ -2,9 +2,15 @@
 
 use super::columns::Field;
 use super::lines::Line;
+use super::remarks::{MAX_LISTED, quoted};
 use super::servers::{Server, without_port};
+use super::time_format::TimeFormat;
 use super::times::{self, Form};
 use crate::input::logs::spellings;
+use groundhog_reports::first_of;
+use jiff::fmt::strtime::BrokenDownTime;
+use regex_lite::{Regex, escape};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::ops::Range;
 
@@ -32,18 +38,19 @@ struct Timestamp {
 pub struct FreeText {
     /// That of most timestamps. A line with another one continues a message, as a stack trace does.
     form: Option<Form>,
+    time_format: TimeFormat,
 }
 
 impl FreeText {
-    pub fn new(sample: &[Line]) -> Self {
-        let forms = Vec::from_iter(sample.iter().filter_map(|line| first_timestamp(&line.text)?.form));
+    pub fn new(sample: &[Line], format: &TimeFormat) -> Self {
+        let forms = Vec::from_iter(sample.iter().filter_map(|line| timestamp(&line.text, format)?.form));
         let lines_with = |form: &Form| forms.iter().filter(|other| *other == form).count();
-        Self { form: forms.iter().copied().max_by_key(lines_with) }
+        Self { form: forms.iter().copied().max_by_key(lines_with), time_format: format.clone() }
     }
 
     /// The timestamp and the address of a line. The address is empty if it has none.
     pub fn values<'l>(&self, line: &'l str) -> Option<[&'l str; 2]> {
-        let Timestamp { span, form } = first_timestamp(line)?;
+        let Timestamp { span, form } = timestamp(line, &self.time_format)?;
         if line.starts_with('#') || (form.is_some() && form != self.form) {
             return None;
         }
@@ -59,30 +66,75 @@ impl FreeText {
             !address.is_empty() || (has_words && !rest.starts_with([',', ';']))
         })
     }
+
+    /// A warning if these lines seem to record different events, because different words precede their addresses.
+    pub fn doubt(&self, lines: &[String]) -> Option<String> {
+        let label_at_end = Regex::new(r"\b[a-zA-Z]+[ =:]+$").expect("it is valid");
+        let mut labels = BTreeMap::<&str, usize>::new();
+        let mut first = None;
+        for line in lines {
+            let Some([time, address]) = self.values(line) else { continue };
+            let before = if address.is_empty() { "" } else { &line[..span_of(address, line).start] };
+            let label = label_at_end.find(before).map(|label| label.as_str());
+            *labels.entry(label.unwrap_or_default()).or_default() += 1;
+            first = first.or(label.map(|label| (time, label)));
+        }
+        let (Some((time, label)), 2..) = (first, labels.len()) else { return None };
+        let name = |label: &str| if label.is_empty() { "no label".to_owned() } else { quoted(label.trim()) };
+        let shapes = Vec::from_iter(labels.iter().map(|(label, rows)| format!("{} in {rows}", name(label))));
+        let time = Regex::new(r"\w+").expect("it is valid").replace_all(&escape(time), r"\w+").into_owned();
+        let pattern = format!(r"(?<time>{time}).*\b{label}(?<sender>[\d.]{{7,}}|\S*:\S*:\S*)");
+        Some(format!(
+            "The addresses come from lines of different shapes: they follow {} of the log's first lines. If only some \
+             are messages, select them, as in traffic.pattern='{}'.",
+            first_of(&shapes, MAX_LISTED),
+            Vec::from_iter(pattern.split_whitespace()).join(r"\s+")
+        ))
+    }
 }
 
 pub fn has_timestamp(line: &str) -> bool {
     first_timestamp(line).is_some()
 }
 
+/// The first timestamp in `format`.
+fn timestamp(line: &str, format: &TimeFormat) -> Option<Timestamp> {
+    let stated = |text: &str| {
+        let (_, form) = format.read(text, None).ok()?;
+        Some(Timestamp { span: span_of(text, line), form: Some(form) })
+    };
+    match format {
+        TimeFormat::Detected => first_timestamp(line),
+        TimeFormat::Unit(_) => first_timestamp(line).or_else(|| line.split(SEPARATORS).find_map(stated)),
+        TimeFormat::Directives(directives) => line.char_indices().find_map(|(start, first)| {
+            let (before, rest) = line.split_at(start);
+            if first == ' ' || before.ends_with(|last: char| last.is_ascii_digit()) {
+                return None;
+            }
+            stated(rest.get(..BrokenDownTime::parse_prefix(directives, rest).ok()?.1)?)
+        }),
+    }
+}
+
+fn span_of(word: &str, line: &str) -> Range<usize> {
+    let start = word.as_ptr().addr() - line.as_ptr().addr();
+    start..start + word.len()
+}
+
 fn first_timestamp(line: &str) -> Option<Timestamp> {
     let words = line.split(|next| next == '=' || SEPARATORS.contains(&next)).flat_map(cells);
     let mut words = words.map(|word| word.trim_end_matches([',', ':', '.'])).filter(|word| !word.is_empty());
-    let span_of = |word: &str| {
-        let start = word.as_ptr().addr() - line.as_ptr().addr();
-        start..start + word.len()
-    };
     let mut starts = Vec::new();
     while let Some(word) = words.next() {
         if is_unix_time(word) {
-            return Some(Timestamp { span: span_of(word), form: Some(Form::Absolute) });
+            return Some(Timestamp { span: span_of(word, line), form: Some(Form::Absolute) });
         }
-        starts.push(span_of(word).start);
+        starts.push(span_of(word, line).start);
         if !has_clock(word) {
             continue;
         }
         let zone = words.clone().take(MAX_ZONE_WORDS).take_while(|word| may_follow_clock(word));
-        let ends = Vec::from_iter([word].into_iter().chain(zone).map(|word| span_of(word).end));
+        let ends = Vec::from_iter([word].into_iter().chain(zone).map(|word| span_of(word, line).end));
         let starts = &starts[starts.len().saturating_sub(1 + MAX_DATE_WORDS)..];
         if let Some(timestamp) = longest_timestamp(line, starts, &ends) {
             return Some(timestamp);

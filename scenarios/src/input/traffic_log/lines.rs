@@ -74,6 +74,9 @@ impl<R: BufRead> Lines<R> {
 
 /// Removes the escape sequences that a logger writes for a terminal.
 fn without_colours(text: &str) -> String {
+    if !text.contains('\x1b') {
+        return text.to_owned();
+    }
     let mut parts = text.split("\x1b[");
     let first = parts.next().unwrap_or_default();
     let is_parameter = |next: char| next.is_ascii_digit() || next == ';';

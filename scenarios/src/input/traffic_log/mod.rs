@@ -17,10 +17,12 @@ mod spreads;
 mod table;
 #[cfg(test)]
 mod tests;
+mod time_format;
 mod times;
 
 pub use columns::Columns;
 pub use period::Period;
+pub use time_format::TimeFormat;
 
 use crate::process::print::text;
 use groundhog_reports::{input, one_line};
@@ -34,6 +36,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 struct Reading {
     log: Arc<Log>,
     summary: String,
+    /// Lines that show how a row was read, and the keys that change it.
+    example: String,
     doubts: String,
 }
 
@@ -55,12 +59,10 @@ pub fn load(path: &Path, columns: &Columns, period: &Period) -> Result<Arc<Log>,
         .and_then(input::decode)
         .map_err(|error| format!("cannot read {name}: {error}"))?;
     let reading = parse(input, columns, period).map_err(|cause| format!("{name}: {cause}"))?;
-    let mut paragraphs = vec![format!("Read {name}: {}", reading.summary)];
+    let wrapped = |paragraph: String| text::wrapped(&paragraph, text::width(), 0) + "\n";
+    text::err(wrapped(format!("Read {name}: {}", reading.summary)) + &reading.example);
     if !reading.doubts.is_empty() {
-        paragraphs.push(format!("warning:{}", reading.doubts));
-    }
-    for paragraph in paragraphs {
-        text::err(text::wrapped(&paragraph, text::width(), 0) + "\n");
+        text::err(wrapped(format!("warning:{}", reading.doubts)));
     }
     let log = Arc::clone(&reading.log);
     loaded.push((source, reading));

@@ -7,8 +7,10 @@ use super::free_text::ANY_SERVER;
 use super::json_fields;
 use super::lines::{self, Line, Lines};
 use super::period::Period;
+use super::remarks::{PATTERN_ADVICE, excerpt};
 use super::servers::{self, Server};
 use super::table::{MAX_ROW_LINES, Table};
+use super::time_format::TIME_ADVICE;
 use serde::de::IgnoredAny;
 use std::io::{BufRead, BufReader, Cursor, Read};
 
@@ -29,7 +31,7 @@ pub fn read(mut input: impl Read, columns: &Columns, period: &Period) -> Result<
     let is_indented = text.split(|byte| *byte == b'\n').next().is_some_and(|line| line.trim_ascii() == b"{");
     let ending = if start.contains(&b'\r') && !start.contains(&b'\n') { b'\r' } else { b'\n' };
     let input = Cursor::new(start).chain(input);
-    if is_array || is_indented {
+    if (is_array || is_indented) && columns.pattern.is_empty() {
         read_objects(&lines::read_all(input)?, columns, period)
     } else {
         read_lines(Lines::new(BufReader::new(input), ending), columns, period)
@@ -64,14 +66,21 @@ fn read_lines(
 ) -> Result<Arrivals, String> {
     let sample = lines.peek(SAMPLE_LINES)?;
     let first = sample.first().ok_or("the file is empty")?;
+    let columns = &mut columns.clone();
+    columns.find_positions(&first.text);
     let (format, titles) = formats::choose(sample, columns).ok_or_else(|| {
         format!(
-            "line {}: found no time in `{:.80}` or below it. If it is a row, add a header such as `sender time` above \
-             it. If it is a header, name its columns with --set traffic.columns=time=NAME,sender=NAME,size=NAME",
+            "line {}: found no time in the log, which starts with\n{}  \
+             For a table, give the columns by name or position, as in traffic.columns=time=1,sender=2.\n  \
+             If a column holds the number of messages, give it as the count, as in traffic.columns=time=1,count=2.\n  \
+             For other lines, {PATTERN_ADVICE}.\n  For unusual times, {TIME_ADVICE}.",
             first.number,
-            first.text.escape_debug().to_string()
+            String::from_iter(sample.iter().take(2).map(|line| format!("    {}\n", excerpt(&line.text)))),
         )
     })?;
+    if !matches!(format, Format::Table(_) | Format::Times) {
+        columns.positions.clear();
+    }
     let mut reader = Reader::new(format, &sample[titles..], columns, period)?;
     for _ in 0..titles {
         let title = lines.next()?.expect("it is in the sample");
@@ -136,13 +145,11 @@ impl Reader {
                 }
             }
             Format::FreeText(text) => {
-                let mut events = Vec::from_iter(texts.iter().filter_map(|line| text.values(line)));
                 if columns.has_given_senders {
                     arrivals.columns.name(Field::Sender, "");
-                    events.iter_mut().for_each(|[_, address]| *address = "");
+                } else if let Some(doubt) = text.doubt(&texts) {
+                    arrivals.remarks.doubt(&doubt);
                 }
-                let example = events.iter().find(|[_, address]| !address.is_empty()).or(events.first());
-                arrivals.remarks.example = example.map(|values| values.map(str::to_owned));
             }
             _ => {}
         }
@@ -171,10 +178,10 @@ impl Reader {
         if let Format::Table(table) = &self.format {
             self.arrivals.set_names(&table.header)?;
         }
-        match self.split(text)? {
+        match self.split(text).map_err(|cause| format!("{cause}; correct it, or {PATTERN_ADVICE}"))? {
             Some((names, values)) => {
                 self.arrivals.set_names(&names)?;
-                self.arrivals.add(*number, &values)
+                self.arrivals.add(*number, text, &values)
             }
             None => Ok(()),
         }
@@ -206,6 +213,12 @@ impl Reader {
             Format::FreeText(text) => {
                 let values = text.values(row);
                 (owned(ANY_SERVER.marks), values.map(|values| owned(&values)).unwrap_or_default())
+            }
+            Format::Pattern(pattern) => {
+                let groups = Vec::from_iter(pattern.capture_names().flatten());
+                let found = pattern.captures(row);
+                let value = |group: &&str| Some(found.as_ref()?.name(group)?.as_str().trim().to_owned());
+                (owned(&groups), groups.iter().map(|group| value(group).unwrap_or_default()).collect())
             }
             Format::Times => (owned(&[Field::Time.name()]), owned(&[row.trim()])),
             Format::Json | Format::Logfmt => {

@@ -7,6 +7,8 @@ use std::ops::RangeInclusive;
 
 pub const MAX_LISTED: usize = 5;
 
+pub const PATTERN_ADVICE: &str = r"set traffic.pattern, such as '^(?<time>\S+ \S+) .*user=(?<sender>\S+)'";
+
 /// The end of summer time moves a clock back by an hour, less the gap between two rows. A server writes its
 /// rows slightly out of order, which can add to it.
 const CLOCK_CHANGE_US: RangeInclusive<i64> = 1_800 * SECOND_US..=3_720 * SECOND_US;
@@ -26,8 +28,6 @@ pub struct Remarks {
     /// Whether the counts have gaps that were taken as idle.
     pub omits_intervals: bool,
     pub rows_outside_period: usize,
-    /// A timestamp and an address that the general rule has found.
-    pub example: Option<[String; 2]>,
     /// The fields with addresses, if none is the sender.
     pub address_fields: Vec<String>,
     /// Whether a time looks like `1.250`, in a unit so small that the point may separate thousands.
@@ -51,10 +51,16 @@ struct Steps {
     long: usize,
     /// The line of the first step that could be a change of the clock.
     clock_change: Option<usize>,
+    first_long: Option<usize>,
 }
 
 pub fn quoted(text: &str) -> String {
     format!("`{:.80}`", text.escape_debug().to_string())
+}
+
+/// The start of a line. Its quotes and spaces stay as they are, because a pattern must match them.
+pub fn excerpt(line: &str) -> String {
+    format!("{line:.200}").replace(|next: char| next.is_control() && next != '\t', "\u{fffd}")
 }
 
 impl Remarks {
@@ -66,27 +72,26 @@ impl Remarks {
     pub fn step(&mut self, line: usize, step_us: i64) {
         let steps = if step_us < 0 { &mut self.backward } else { &mut self.forward };
         steps.all += usize::from(step_us != 0);
-        steps.long += usize::from(step_us.abs() >= *CLOCK_CHANGE_US.start());
+        if step_us.abs() >= *CLOCK_CHANGE_US.start() {
+            steps.long += 1;
+            steps.first_long.get_or_insert(line);
+        }
         if CLOCK_CHANGE_US.contains(&step_us.abs()) {
             steps.clock_change.get_or_insert(line);
         }
     }
 
-    /// The line at which summer time seems to end. An unsorted log has too many long steps to tell.
-    fn end_of_summer_time(&self) -> Option<usize> {
+    /// The steps against the order of the log. An unsorted log has too many long ones to conclude anything.
+    fn against_order(&self) -> Option<&Steps> {
         let is_newest_first = self.backward.all > self.forward.all;
         let (with_order, against_order) =
             if is_newest_first { (&self.backward, &self.forward) } else { (&self.forward, &self.backward) };
-        against_order.clock_change.filter(|_| against_order.long <= 1 + with_order.all / 20)
+        (against_order.long <= 1 + with_order.all / 20).then_some(against_order)
     }
 
     /// Sentences about what was changed, each after a space.
     pub fn describe(&self) -> String {
         let mut text = String::new();
-        if let Some([time, address]) = &self.example {
-            let address = if address.is_empty() { "no address".to_owned() } else { quoted(address) };
-            text += &format!(" Each line is one message, such as that with {} and {address}.", quoted(time));
-        }
         if !self.address_fields.is_empty() {
             let fields = first_of(&self.address_fields, MAX_LISTED);
             text +=
@@ -132,10 +137,15 @@ impl Remarks {
                 " {skipped} of the log's {all} rows ({percent:.1} %) were skipped, so the real load may be higher."
             );
         }
-        if let Some(line) = self.end_of_summer_time() {
+        if let Some(line) = self.against_order().and_then(|steps| steps.clock_change) {
             text += &format!(
                 " The log's times have no zone and step back by about an hour in line {line}, as at the end of summer \
                  time. That hour then has twice its load; export the times in UTC."
+            );
+        } else if let Some(line) = self.against_order().and_then(|steps| steps.first_long) {
+            text += &format!(
+                " The log's times go back by half an hour or more in line {line}. If that is because their date was \
+                 missed or misread, set traffic.time_format or traffic.pattern."
             );
         }
         if let Some(column) = &self.rising_counts {

@@ -2,6 +2,7 @@
 
 use super::columns::{Columns, Field};
 use super::lines::Line;
+use super::time_format::TimeFormat;
 use super::times;
 use crate::input::logs::splitter::Splitter;
 
@@ -20,6 +21,7 @@ pub struct Table {
     pub is_w3c: bool,
     time_index: usize,
     has_date_column: bool,
+    times: TimeFormat,
     /// Whether its writer is known to quote cells.
     pub uses_quotes: bool,
 }
@@ -40,6 +42,15 @@ impl Table {
         tables.reverse();
         let names = owned(words(line.trim_start_matches(['#', '%'])));
         tables.extend(Self::new(None, names, columns));
+        for table in &mut tables {
+            let cells = table.cells(line);
+            let time = columns.positions.get(&Field::Time).and_then(|index| cells.get(*index));
+            // With a time, the line is a row of a table without a header.
+            if time.is_some_and(|time| time.starts_with(char::is_numeric) || table.times.is_time(time)) {
+                table.header = (1..=cells.len()).map(|position| format!("column {position}")).collect();
+            }
+        }
+        tables.retain(|table| columns.positions.values().all(|index| *index < table.header.len()));
         tables
     }
 
@@ -50,12 +61,14 @@ impl Table {
     }
 
     fn new(splitter: Option<Box<Splitter>>, header: Vec<String>, columns: &Columns) -> Option<Self> {
-        let index_of = |field| header.iter().position(|name| columns.field_of(name) == Some(field));
+        let fields = columns.fields_of(&header);
+        let index_of = |field| fields.iter().position(|other| *other == Some(field));
         let date_index = index_of(Field::Date);
         let own_time_index = index_of(Field::Time);
         let time_index = own_time_index.or(date_index)?;
         let has_date_column = own_time_index.is_some() && date_index.is_some();
-        Some(Self { splitter, header, is_w3c: false, time_index, has_date_column, uses_quotes: false })
+        let times = columns.time_format.clone();
+        Some(Self { splitter, header, is_w3c: false, time_index, has_date_column, times, uses_quotes: false })
     }
 
     /// The cells of a row. Its quotes are data if they are open, or if they would hide a column.
@@ -86,7 +99,7 @@ impl Table {
         while !self.has_date_column && cells.len() > index + 1 {
             let joined = format!("{} {}", cells[index], cells[index + 1]);
             let lacks_clock = !cells[index].contains(':') && joined.contains(':');
-            if !(lacks_clock || cells.len() > self.header.len()) || times::parse(&joined, None).is_err() {
+            if !(lacks_clock || cells.len() > self.header.len()) || !self.times.is_time(&joined) {
                 break;
             }
             // The parser ignores whatever follows a zone.
@@ -101,7 +114,7 @@ impl Table {
     fn is_timed_row(&self, cells: &[String]) -> bool {
         // Any sentence has words, so they are a header only if the rows have as many.
         let has_all_cells = self.splitter.is_some() || cells.len() >= self.header.len();
-        has_all_cells && cells.get(self.time_index).is_some_and(|time| times::parse(time, None).is_ok())
+        has_all_cells && cells.get(self.time_index).is_some_and(|time| self.times.is_time(time))
     }
 
     /// Whether `row` has a quoted cell that ends in it.
@@ -154,7 +167,8 @@ impl Table {
     /// Whether a cell of `row` is a label such as `Total:` or `Total (60 rows)`.
     pub fn names_total(&self, row: &str) -> bool {
         let delimiter = self.splitter.as_ref().map_or(' ', |splitter| splitter.delimiter());
-        row.split([delimiter, '\t']).any(|cell| {
+        let may_be_label = |cell: &&str| !matches!(cell.as_bytes(), [b'0'..=b'9', ..] | [_, b'0'..=b'9', ..]);
+        row.split(delimiter).flat_map(|cell| cell.split('\t')).filter(may_be_label).any(|cell| {
             let (label, _) = cell.split_once([':', '(']).unwrap_or((cell, ""));
             let label = label.trim_matches(['"', ' ']);
             TOTALS.iter().any(|total| label.eq_ignore_ascii_case(total))

@@ -5,13 +5,17 @@ fn read(text: &str, columns: &str) -> Result<(Arc<Log>, String), String> {
 }
 
 fn read_period(text: &str, columns: &str, period: &str) -> Result<(Arc<Log>, String), String> {
-    let Reading { log, summary, doubts } =
+    let Reading { log, summary, doubts, .. } =
         parse(text.as_bytes(), &Columns::parse(columns)?, &Period::parse(period)?)?;
     Ok((log, summary + &doubts))
 }
 
 /// Each has a message in its first second, and one of another sender 61 seconds later.
-const SAMPLES: [(&str, &str); 39] = [
+const SAMPLES: [(&str, &str); 43] = [
+    ("2026-01-31_12:00:00 from 10.0.0.1\n2026-01-31_12:01:01 from 10.0.0.2", ""),
+    ("I0131 23:59:00.000000 1 a.go:4] from 10.0.0.1\nW0201 00:00:01.000000 1 a.go:4] from 10.0.0.2", ""),
+    ("time,UserName\n0,a\n61,b", ""),
+    ("time,username,ip\n0,x,a\n61,x,b", ""),
     // Lines of no known format.
     (
         "[2026-01-31T12:00:00Z] \"GET /?ip=10.9.9.9\" \"Chrome/1.0.0.0\" \"10.0.0.1\" \"10.1.0.1:80\"\n\
@@ -111,6 +115,128 @@ fn every_format_gives_the_same_arrivals() {
         assert_eq!(log.senders, Some(2), "{text}");
         assert!(summary.contains("spread over its second"), "{summary}");
     }
+}
+
+#[test]
+fn a_number_is_the_position_of_a_column_unless_it_is_a_name() {
+    for (text, columns) in [
+        ("2026-01-31T12:00:00Z,1,2\n2026-01-31T12:01:01Z,7,2", "time=1,sender=2"),
+        (",0\n2026-01-31 12:00:00,a\n2026-01-31 12:01:01,b", "time=1,sender=2"),
+        ("a;0\nb;61", "time=2,sender=1"),
+        ("2026-01-31 12:00:00 a\n2026-01-31 12:01:01 b", "time=1,sender=2"),
+        ("1,2,0\na,x,0\nb,x,61", "time=0,sender=1"),
+    ] {
+        let (log, summary) = read(text, columns).expect(text);
+        assert_eq!((log.messages, log.senders, log.length_us), (2, Some(2), 62_000_000), "{summary}");
+    }
+}
+
+fn read_stated(text: &str, pattern: &str, time_format: &str) -> Result<Reading, String> {
+    let mut columns = Columns::default();
+    columns.set_pattern(pattern.to_owned())?;
+    columns.time_format = TimeFormat::parse(time_format)?;
+    parse(text.as_bytes(), &columns, &Period::default())
+}
+
+#[test]
+fn a_time_format_applies_to_every_kind_of_log() {
+    for (format, first, second) in [
+        ("ms", "0", "61000"),
+        ("%d/%m/%Y %H:%M:%S", "01/02/2026 23:59:00", "02/02/2026 00:00:01"),
+        ("%m-%d %T%.f", "02-28 23:59:00.000", "02-29 00:00:01"),
+        ("%y%m%d-%H%M%S%z", "260131-120000+0000", "260131-130101+0100"),
+        ("%Hh%Mm%S", "12h00m00", "12h01m01"),
+    ] {
+        for (header, row, pattern) in [
+            ("time,ip\n", "TIME,IP", ""),
+            ("time ip\n", "TIME IP", ""),
+            ("", r#"{"ts":"TIME","ip":"IP"}"#, ""),
+            ("", r#"ts="TIME" ip=IP"#, ""),
+            ("", "INFO [TIME] from IP", ""),
+            ("noise\n", "IP 7 <TIME>", r"^(?<sender>\S+) 7 <(?<time>.*)>"),
+        ] {
+            let row = |time, address| row.replace("TIME", time).replace("IP", address);
+            let text = format!("{header}{}\n{}", row(first, "10.0.0.1"), row(second, "10.0.0.2"));
+            let log = read_stated(&text, pattern, format).expect(&text).log;
+            let times = Vec::from_iter(log.rows.iter().map(|row| row.at_us));
+            assert_eq!((times, log.senders), (vec![0, 61_000_000], Some(2)), "{text}");
+        }
+    }
+}
+
+#[test]
+fn a_time_format_covers_a_separate_date() {
+    let text = "date,time\n01/02/2026,23:59:00\n02/02/2026,00:00:01";
+    assert_eq!(read_stated(text, "", "%d/%m/%Y %T").unwrap().log.rows[1].at_us, 61_000_000);
+}
+
+#[test]
+fn a_unix_time_keeps_its_fraction() {
+    assert_eq!(read_stated("time\n1769860800.25", "", "%s%.f").unwrap().log.rows[0].at_us, 250_000);
+}
+
+#[test]
+fn a_pattern_reads_each_group_and_counts_the_other_lines() {
+    let pattern = r"(?<time>\d+): (?<count>\d+) (?<class>\w+) of (?<size>\d+)";
+    let reading = read_stated("0: 5 storage of 70\nrestart\n9: 2 e2e of 8", pattern, "").unwrap();
+    let rows =
+        Vec::from_iter(reading.log.rows.iter().map(|row| (row.count, row.bytes, row.class.unwrap().id())));
+    assert_eq!(rows, [(5, Some(70), "storage"), (2, Some(8), "e2e")]);
+    assert!(reading.summary.starts_with("2 rows, 1 skipped (no match with a time in line 2)"));
+}
+
+#[test]
+fn a_stated_format_that_does_not_fit_is_refused() {
+    for (pattern, time_format, expected) in [
+        ("(?<time>", "", "invalid regular expression"),
+        ("(?<sender>a)", "", "it needs a group for the time"),
+        ("(?<time>.)(?<user>.)", "", "the group `user` is not time"),
+        ("(?<time>never)", "", "check traffic.columns, traffic.pattern"),
+        ("", "HH:mm", "expected ns, us, ms"),
+        ("", "ms", "line 2: the time `12:00:00` is invalid: expected a number"),
+        ("", "%F", "line 2: the time `12:00:00` is invalid"),
+    ] {
+        let error = read_stated("time\n12:00:00", pattern, time_format).unwrap_err();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn a_guess_is_shown_and_its_warning_has_a_pattern_that_works() {
+    let text = lines("", |index| match index % 2 {
+        0 => format!("Jan  5 08:00:{:02} query from 10.0.0.{}", index / 2, index % 4),
+        _ => format!("Jan  5 08:00:{:02} reply is 10.1.0.{index}", index / 2),
+    });
+    let Reading { example, doubts, .. } = read_stated(&text, "", "").unwrap();
+    let shown = "  line 2    Jan  5 08:00:00 query from 10.0.0.0\n  time      `Jan  5 08:00:00`, read as Jan 05 08:00:00\n  \
+                 sender    `10.0.0.0`\n  busiest   `10.0.0.0` with 25, `10.0.0.2` with 25, `10.1.0.1` with 1\n  \
+                 if wrong  set traffic.pattern";
+    assert!(example.starts_with(shown), "{example}");
+    let pattern = doubts.rsplit('\'').nth(1).expect(&doubts);
+    let log = read_stated(&text, pattern, "").unwrap().log;
+    assert_eq!((log.messages, log.senders), (50, Some(2)));
+    assert_eq!(read_stated(&text.replace(" is ", " from "), "", "").unwrap().doubts, "");
+}
+
+#[test]
+fn a_missed_date_or_unit_is_doubted() {
+    let days =
+        lines("", |index| format!("01-0{} 1{}:00:{:02} up", 1 + index / 50, index % 50 / 10, index % 50));
+    let elapsed = lines("time", |index| (index * 3_001).to_string());
+    for (text, doubt, time_format) in
+        [(days, "go back by half an hour or more in line 52", "%m-%d %T"), (elapsed, "have no unit", "ms")]
+    {
+        assert!(read_stated(&text, "", "").unwrap().doubts.contains(doubt), "{doubt}");
+        assert_eq!(read_stated(&text, "", time_format).unwrap().doubts, "");
+    }
+}
+
+#[test]
+fn a_given_number_of_senders_outweighs_a_username() {
+    let mut columns = Columns::default();
+    columns.has_given_senders = true;
+    let reading = parse("time,username\n0,a".as_bytes(), &columns, &Period::default()).unwrap();
+    assert_eq!(reading.log.senders, None);
 }
 
 #[test]
@@ -278,9 +404,9 @@ fn an_ambiguous_or_oversized_log_is_refused_with_its_line_and_cause() {
         ("time,count\n0,10000001", "line 2: a log may have 10,000,000 messages"),
     ] {
         let error = read(text, "").unwrap_err();
-        assert!(error.starts_with(expected), "{error}");
+        assert!(error.starts_with(expected) && error.contains("traffic."), "{error}");
     }
-    assert_eq!(read("time\n1", "sender=who").unwrap_err(), "it has no column `who`, only `time`");
+    assert!(read("time\n1", "sender=who").unwrap_err().starts_with("it has no column `who`, only `time`;"));
 }
 
 #[test]

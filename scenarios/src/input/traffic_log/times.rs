@@ -11,6 +11,9 @@ pub const MINUTE_US: i64 = 60 * SECOND_US;
 pub const HOUR_US: i64 = 60 * MINUTE_US;
 pub const DAY_US: i64 = 24 * HOUR_US;
 
+/// The year of a date that has none.
+pub const LEAP_YEAR: i16 = 2000;
+
 /// The ways in which a column's name gives its unit, and that unit in microseconds.
 const UNITS: [(&[&str], f64); 7] = [
     (&["nanoseconds", "ns", "nanos"], 1e-3),
@@ -119,6 +122,10 @@ pub fn unit_of(column: &str) -> Option<f64> {
 
 /// A time in microseconds, with its form. `unit_us` is that of its column.
 pub fn parse(text: &str, unit_us: Option<f64>) -> Result<(i64, Form), &'static str> {
+    // This is only faster than the general case below. A compact date has more digits.
+    if let Ok(number @ ..10_000_000_000_000) = text.parse::<u64>() {
+        return from_number(number as f64, unit_us);
+    }
     let text = text.trim_matches(['[', ']']);
     // Java and JavaScript append the name of the zone to its offset, as in `+01:00[Europe/Paris]`.
     let text = text.split_once('[').filter(|(time, _)| !time.ends_with(' ')).map_or(text, |(time, _)| time);
@@ -145,7 +152,7 @@ pub fn parse(text: &str, unit_us: Option<f64>) -> Result<(i64, Form), &'static s
         return Ok((time.as_microsecond(), Form::Absolute));
     }
     if let Some(time) = time_of_day(text) {
-        return Ok((time.duration_since(Time::midnight()).as_micros() as i64, Form::TimeOfDay));
+        return Ok(since_midnight(time));
     }
     if let Some((local, zone)) = text.rsplit_once(' ')
         && let Some((_, hours)) = ZONES.iter().find(|(name, _)| *name == zone)
@@ -156,10 +163,19 @@ pub fn parse(text: &str, unit_us: Option<f64>) -> Result<(i64, Form), &'static s
     if let Ok(time) = DateTime::strptime("%a %b %d %T%.f %Y", text) {
         return without_zone(time);
     }
-    if let Ok(time) = DateTime::strptime("%Y %b %d %T%.f", format!("2000 {text}")) {
+    // glog and klog write the level, the month and the day as one word, such as `I0131`.
+    let (format, date) = match text.strip_prefix(['I', 'W', 'E', 'F']) {
+        Some(date) if date.split(' ').next().is_some_and(|word| word.len() == 4) => ("%Y %m%d %T%.f", date),
+        _ => ("%Y %b %d %T%.f", text),
+    };
+    if let Ok(time) = DateTime::strptime(format, format!("{LEAP_YEAR} {date}")) {
         return without_zone(time).map(|(us, _)| (us, Form::WithoutYear));
     }
     local_date(text)
+}
+
+pub fn since_midnight(time: Time) -> (i64, Form) {
+    (time.duration_since(Time::midnight()).as_micros() as i64, Form::TimeOfDay)
 }
 
 /// The second of a time, as [`parse`] reads it.
@@ -212,7 +228,7 @@ fn time_of_day(text: &str) -> Option<Time> {
 fn local_date(text: &str) -> Result<(i64, Form), &'static str> {
     let mut readings = DATE_FORMATS.iter().filter_map(|format| {
         let (parts, length) = jiff::fmt::strtime::BrokenDownTime::parse_prefix(format, text).ok()?;
-        let clock = text.get(length..)?.trim_start_matches([' ', 'T', ',', '@', '-']);
+        let clock = text.get(length..)?.trim_start_matches([' ', 'T', ',', '@', '-', '_']);
         let time = if clock.is_empty() { Time::midnight() } else { time_of_day(clock)? };
         // A year of two digits could be the day.
         parts.to_date().ok().filter(|date| date.year() >= 100).map(|date| date.to_datetime(time))
@@ -223,7 +239,7 @@ fn local_date(text: &str) -> Result<(i64, Form), &'static str> {
         return Ok((time.as_microsecond(), Form::WithoutZone));
     };
     if readings.any(|other| other != first) {
-        return Err("either number could be the month; write dates as 2026-01-31");
+        return Err("either number could be the month, unlike in 2026-01-31");
     }
     without_zone(first)
 }

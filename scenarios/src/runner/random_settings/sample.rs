@@ -9,7 +9,7 @@ use crate::input::small_limits;
 use groundhog_sim::plan::generator::generate_within;
 use groundhog_sim::plan::keys::{MACHINES, TIME};
 use groundhog_sim::plan::script::Script;
-use groundhog_sim::plan::{Dice, Draw, Key, Plan, Scenario, generate};
+use groundhog_sim::plan::{Dice, Draw, Key, Notation, Plan, Scenario, generate};
 use groundhog_sim::program::GUARANTEE_SECTION;
 use groundhog_sim::protection::Vocabulary;
 use groundhog_sim::traffic::LOG_KEYS;
@@ -189,8 +189,7 @@ fn choose_keys(vocabulary: &Vocabulary, dice: &mut Dice) -> Vec<&'static Key> {
         }
         // Select by path, because a released section lacks the keys that were added to it.
         let in_section = |key: &&Key| key.path.split('.').next() == Some(section.name);
-        let candidates: Vec<_> =
-            vocabulary.keys().filter(in_section).filter(|key| !LOG_KEYS.contains(&key.path)).collect();
+        let candidates: Vec<_> = vocabulary.keys().filter(in_section).filter(|key| !needs_log(key)).collect();
         for _ in 0..dice.between(1, MAX_KEYS_PER_SECTION) {
             let Some(&key) = dice.pick(&candidates) else { break };
             let enabling_key = choose_enabling_key(vocabulary, key, dice);
@@ -280,6 +279,11 @@ pub fn estimate_work(plan: &Plan) -> u64 {
     actions.fold(fixed_work as u64, u64::saturating_add)
 }
 
+/// The released [`LOG_KEYS`] lacks the later keys, which all hold text.
+fn needs_log(key: &Key) -> bool {
+    LOG_KEYS.contains(&key.path) || key.notation() == Notation::Text
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -294,7 +298,7 @@ mod tests {
             let vocabulary = protection.vocabulary();
             let chosen: Vec<_> =
                 (0..2_000).flat_map(|_| choose_keys(vocabulary, &mut dice)).map(|key| key.path).collect();
-            for key in vocabulary.keys().filter(|key| !LOG_KEYS.contains(&key.path)) {
+            for key in vocabulary.keys().filter(|key| !needs_log(key)) {
                 assert!(chosen.contains(&key.path), "{}", key.path);
             }
         }
