@@ -33,6 +33,7 @@ use crate::units::{MonotonicNs, Sequence, WallMs, count};
 use futures_util::future::BoxFuture;
 use std::num::NonZeroU64;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The default maximum number of streams in each table.
 pub const STREAM_CAPACITY: usize = 16_384;
@@ -456,6 +457,12 @@ impl Streams {
     pub(super) fn fits_window(&self, message: &Verified) -> bool {
         let sequence = message.transaction().sequence;
         self.read(|tables| tables.fits_window(message.stream(), sequence)).unwrap_or(false)
+    }
+
+    /// How long until the message quota allows a transaction of `stream`.
+    pub(super) fn time_to_token(&self, stream: &StreamKey) -> Duration {
+        let payer = payer(stream, self.config.account);
+        self.read(|tables| tables.time_to_token(&payer, self.host.monotonic_now())).unwrap_or(Duration::MAX)
     }
 
     /// Copies the tables. Returns `None` if the node has no store.

@@ -73,11 +73,13 @@ pub(super) struct Backlog<Tag> {
     pub set_aside: BTreeSet<Sequence>,
     /// Whether a limit refuses all new mail of the stream.
     pub is_paused: bool,
+    /// Whether the message quota has refused a mail, so that the others wait for a token before they are tried.
+    pub is_throttled: bool,
 }
 
 impl<Tag> Default for Backlog<Tag> {
     fn default() -> Self {
-        Self { due: VecDeque::new(), set_aside: BTreeSet::new(), is_paused: false }
+        Self { due: VecDeque::new(), set_aside: BTreeSet::new(), is_paused: false, is_throttled: false }
     }
 }
 

@@ -16,6 +16,7 @@ use crate::streams::{Streams, StreamsConfig, Tuning};
 use crate::units::WallMs;
 use bytes::Bytes;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 /// Admitting this sequence makes sequence 0 stale.
 const FAR: u64 = 32;
@@ -143,6 +144,44 @@ async fn the_message_quota_refuses_a_stream_once_in_a_pass() {
     let pass = Pass::run(&node, (0..64).map(mail).chain([other_mail(99)])).await;
     assert_eq!(*locked(&pass.dispatched), [0, 1, 99]);
     assert_eq!(*locked(&pass.refused), [2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stream_goes_on_at_its_next_turn_once_its_quota_has_refilled() {
+    struct SlowFor99(Pass, Arc<TestMachine>);
+    impl Application<()> for SlowFor99 {
+        async fn dispatch(&self, (): &(), mail: &Verified, verdict: VerdictKind) {
+            if mail.transaction().sequence.0 == 99 {
+                self.1.host().sleep(Duration::from_millis(125)).await;
+            }
+            self.0.dispatch(&(), mail, verdict).await;
+        }
+    }
+    let quota = QuotaConfig::new([LaneQuota { message_burst: 2, ..LaneQuota::DEFAULT }; 4]).unwrap();
+    let slow = SlowFor99(Pass::default(), TestMachine::new());
+    let node = boot(&slow.1, Some(quota)).await;
+    let inbox = vec![mail(0), mail(1), mail(2), other_mail(99), mail(3), other_mail(100)];
+    node.drain_inbox(inbox, &slow, drop).await;
+    assert_eq!(*locked(&slow.0.dispatched), [0, 1, 99, 2, 100]);
+    assert_eq!(node.streams().counters().quota.total(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pass_ends_by_waiting_for_a_quota_that_refills_quickly() {
+    let lane = LaneQuota { messages_per_s: 100, message_burst: 2, ..LaneQuota::DEFAULT };
+    let node = boot(&TestMachine::new(), Some(QuotaConfig::new([lane; 4]).unwrap())).await;
+    let pass = Pass::run(&node, (0..5).map(mail).chain([other_mail(99)])).await;
+    assert_eq!(*locked(&pass.dispatched), [0, 1, 99, 2, 3, 4]);
+    assert_eq!(*locked(&pass.refused), [2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stream_goes_on_once_the_quota_has_a_record_for_it() {
+    let lane = LaneQuota { messages_per_s: 100, records: 1, ..LaneQuota::DEFAULT };
+    let node = boot(&TestMachine::new(), Some(QuotaConfig::new([lane; 4]).unwrap())).await;
+    let pass = Pass::run(&node, [other_mail(99), mail(0), mail(1)]).await;
+    assert_eq!(*locked(&pass.dispatched), [99, 0, 1]);
+    assert_eq!(*locked(&pass.refused), [0]);
 }
 
 /// Returns the number of mails that arrive if 20 are held ahead, and 64 is ready and has these 20 followers.

@@ -12,6 +12,7 @@ use crate::streams::key::StreamKey;
 use crate::units::MonotonicNs;
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
+use std::time::Duration;
 
 /// Fixed-point units per token.
 const UNITS_PER_TOKEN: u128 = 1_000_000_000;
@@ -185,6 +186,22 @@ impl OriginQuota {
         }
         lane.replace(*stream, Some(new_buckets));
         (result, Some(QuotaUndo { key: *stream, previous, evicted }))
+    }
+
+    /// How long until the stream has a record with a message token. Asking changes nothing.
+    pub(in crate::streams) fn time_to_token(&self, stream: &StreamKey, now: MonotonicNs) -> Duration {
+        let Lane { limits, buckets, eviction_queue } = &self.lanes[stream.class.index()];
+        let token = Tokens::from_whole(1);
+        let wait_ns = match (buckets.get(stream), eviction_queue) {
+            (Some(record), _) => limits.refilled(record, now).map_or(u128::MAX, |refilled| {
+                refilled.messages.min(token).refill_time_ns(limits.messages_per_s, token)
+            }),
+            (None, Some(queue)) if buckets.len() >= limits.records => {
+                queue.first_full_at_ns().saturating_sub(now.0.into())
+            }
+            (None, _) => 0,
+        };
+        u64::try_from(wait_ns).map_or(Duration::MAX, Duration::from_nanos)
     }
 
     /// Undoes one reservation, including any eviction that it caused. Later reservations must be undone

@@ -29,6 +29,8 @@ enum Attempt {
     Failed,
     /// It exceeds the byte quota, which smaller mail may not.
     TooLarge,
+    /// The quota has no message token or no record for its stream, which can change during the pass.
+    Throttled,
     /// Any other new mail of its stream would be refused too.
     StreamRefused,
     /// It can never be delivered.
@@ -48,6 +50,8 @@ pub struct DrainedMail {
     attempt: Attempt,
     /// The refusals that did not concern its whole stream.
     refusals: usize,
+    /// Whether any attempt was [`Attempt::Throttled`].
+    was_throttled: bool,
     is_retried_in_vain: bool,
     pub is_deleted: bool,
 }
@@ -59,6 +63,7 @@ impl DrainedMail {
             awaits_application,
             attempt: Attempt::NotTried,
             refusals: 0,
+            was_throttled: false,
             is_retried_in_vain: false,
             is_deleted: false,
         }
@@ -106,10 +111,15 @@ impl DrainedMail {
                 AdmitError::Refused(Refusal::Quota(QuotaError::ByteRateExhausted { .. })) => {
                     Attempt::TooLarge
                 }
+                AdmitError::Refused(Refusal::Quota(_)) => Attempt::Throttled,
                 _ => Attempt::StreamRefused,
             },
             _ => Attempt::Keep,
         };
+        if self.attempt == Attempt::Throttled {
+            self.is_retried_in_vain |= self.was_throttled;
+            self.was_throttled = true;
+        }
         self.refusals += usize::from(matches!(self.attempt, Attempt::Failed | Attempt::TooLarge));
     }
 }
@@ -123,7 +133,7 @@ pub fn check_pass(
 ) -> Vec<Option<Wait>> {
     for mail in mails {
         auditor.require_deletion("a mail", mail.is_deleted, mail.attempt == Attempt::Delete);
-        auditor.require(!mail.is_retried_in_vain, "a pass tried a mail again that a limit had refused");
+        auditor.require(!mail.is_retried_in_vain, "a pass tried a mail again that a limit still refused");
     }
     let count = |attempt| mails.iter().filter(|mail| mail.attempt == attempt).count();
     let is_going_down = count(Attempt::Unscheduled) > 0;
@@ -133,9 +143,11 @@ pub fn check_pass(
     let neglected = if is_node_full { Vec::new() } else { neglected_origins(mails, clock_at_start) };
     auditor.require(neglected.is_empty(), "the node left more mail of a stream waiting than it had to");
     let wait_of = |mail: &&DrainedMail| match mail.attempt {
-        Attempt::Failed | Attempt::TooLarge | Attempt::StreamRefused | Attempt::CustodyFull => {
-            Some(Wait::Refused)
-        }
+        Attempt::Failed
+        | Attempt::TooLarge
+        | Attempt::Throttled
+        | Attempt::StreamRefused
+        | Attempt::CustodyFull => Some(Wait::Refused),
         _ if !mail.is_skipped_although_due(clock_at_start) => None,
         _ if !neglected.is_empty() && neglected.contains(&mail.origin()) => Some(Wait::Neglected),
         _ => Some(Wait::Behind),
@@ -156,7 +168,7 @@ fn neglected_origins(mails: &[&DrainedMail], clock_at_start: Option<WallMs>) -> 
             *reasons.entry(mail.origin()).or_default() += mail.refusals.max(1);
         }
     }
-    for mail in mails.iter().filter(|mail| mail.attempt == Attempt::StreamRefused) {
+    for mail in mails.iter().filter(|mail| mail.was_throttled || mail.attempt == Attempt::StreamRefused) {
         skipped.remove(&mail.origin());
     }
     skipped.retain(|origin, skipped| *skipped > reasons.get(origin).copied().unwrap_or(0));
