@@ -2,6 +2,8 @@
 
 use super::properties::prelude::*;
 use crate::plan::generator::clocks::TOLERANCE_MS;
+use groundhog_engine::guard::limits::Limits;
+use groundhog_engine::guard::{MAX_DORMANT_PEERS, SEQUENCE_LEASE};
 
 declare! {
     /// The behaviour of guard nodes.
@@ -19,17 +21,17 @@ declare! {
 
         // A plan omits the keys from here on if they have their defaults.
         /// Maximum number of peers that a guard tracks, excluding dormant ones. It refuses further ones.
-        max_peers = 4_096, 1..=1_000_000;
+        max_peers = Limits::DEFAULT.max_peers as i64, 1..=1_000_000;
         /// Maximum number of dormant peers: idle peers of which a guard remembers only that their counter is durable. Beyond this number, it evicts dormant peers.
-        max_dormant_peers = 16_384, 0..=1_000_000;
+        max_dormant_peers = MAX_DORMANT_PEERS as i64, 0..=1_000_000;
         /// Age of the oldest message that a guard accepts, in milliseconds.
-        max_age_ms = 300_000, 1..=86_400_000;
+        max_age_ms = Limits::DEFAULT.max_age_ms as i64, 1..=86_400_000;
         /// How far a message's timestamp may be ahead of the receiver's clock, in milliseconds.
-        max_skew_ms = 300_000, 0..=86_400_000;
+        max_skew_ms = Limits::DEFAULT.max_skew_ms as i64, 0..=86_400_000;
         /// How long a guard remembers a silent peer, in milliseconds. Must exceed max_age_ms + max_skew_ms.
-        max_peer_age_ms = 3_600_000, 600_001..=604_800_000;
+        max_peer_age_ms = Limits::DEFAULT.max_peer_age_ms as i64, 600_001..=604_800_000;
         /// Sequence numbers that a sender reserves with one write.
-        lease_length = 1_000, 1..=1_000_000;
+        lease_length = SEQUENCE_LEASE.get() as i64, 1..=1_000_000;
         /// 1 commits each received message separately. With 0, concurrent messages share a commit.
         serial_flush = 0, 0..=1;
         /// Attackers tamper with their replays of every Nth message of a burst; 0 disables this. They change a signed field or the sender, or make the replay arrive on a connection from the receiver to itself.

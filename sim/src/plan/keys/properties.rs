@@ -127,7 +127,7 @@ macro_rules! declare {
         #[doc = $about:literal] $static_name:ident $type:ident $section:ident {
             $(
                 #[doc = $key_about:literal]
-                $key:ident = $default:literal, $range:expr
+                $key:ident = $default:expr, $range:expr
                     $(=> $kind:literal x $heavy:literal $($kind_about:literal)? $(with $($with:ident)+)?)?
                     $(, $property:ident: $value:expr)*;
             )*

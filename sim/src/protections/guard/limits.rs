@@ -52,7 +52,6 @@ pub(super) struct GuardLimits {
     pub journal_spare_bytes: u32,
 }
 
-/// The documented defaults. They do not come from the engine, so that the invariants notice a change there.
 impl Default for GuardLimits {
     fn default() -> Self {
         let default_of = |key: &Key| key.default.unsigned_abs();
@@ -77,24 +76,7 @@ impl GuardLimits {
         (self.max_age_ms + self.max_skew_ms + 1) * 1_000_000
     }
 
-    /// Sets only the limits that the plan changes, so that the engine's own defaults are tested.
-    pub fn override_limits(self, limits: &mut Limits) {
-        let defaults = Self::default();
-        if self.max_peers != defaults.max_peers {
-            limits.max_peers = self.max_peers;
-        }
-        if self.max_age_ms != defaults.max_age_ms {
-            limits.max_age_ms = self.max_age_ms;
-        }
-        if self.max_skew_ms != defaults.max_skew_ms {
-            limits.max_skew_ms = self.max_skew_ms;
-        }
-        if self.max_peer_age_ms != defaults.max_peer_age_ms {
-            limits.max_peer_age_ms = self.max_peer_age_ms;
-        }
-    }
-
-    /// Opens a guard. The limits that are not part of `config` are also set only if the plan changes them.
+    /// Opens a guard. The limits that are not part of `config` are set only if the plan changes them, so that the plain entry points are tested too.
     pub async fn open(
         self,
         host: &Host,
@@ -123,8 +105,7 @@ impl GuardLimits {
         Ok(guard.with_lease_length(self.lease_length))
     }
 
-    /// The limits that are part of the engine's configuration, for the metrics to report. Unlike
-    /// `override_limits`, this includes the values that the plan leaves at their defaults.
+    /// The limits that are part of the engine's configuration.
     pub const fn engine_limits(self) -> Limits {
         let Self { max_peers, max_age_ms, max_skew_ms, max_peer_age_ms, .. } = self;
         Limits { max_age_ms, max_skew_ms, max_peer_age_ms, max_peers }

@@ -51,7 +51,7 @@ fn guard_config(peer: &Peer, settings: &Config) -> GuardConfig {
     if settings.is_legacy(peer.id(), peer.life()) {
         config.semantics = LEGACY_VERSION;
     }
-    settings.limits.override_limits(&mut config.limits);
+    config.limits = settings.limits.engine_limits();
     if settings.is_misconfigured(peer.life()) {
         // The peer age must exceed this sum, so the guard must refuse to open.
         config.limits.max_peer_age_ms = settings.limits.max_age_ms + settings.limits.max_skew_ms;

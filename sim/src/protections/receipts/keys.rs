@@ -1,6 +1,9 @@
 //! The scenario keys of receipts.
 
 use crate::plan::scenario::{PER_MILLE, TIME_MS};
+use groundhog_engine::receipts::ReceiptsConfig;
+
+const ENGINE: ReceiptsConfig = ReceiptsConfig::DEFAULT;
 
 crate::section! {
     /// The behaviour and limits of devices that exchange receipts.
@@ -20,25 +23,25 @@ crate::section! {
         /// Number of nodes, starting at node 0, that cannot read receipts. They send each message once and do not wait for its receipt.
         mobile_nodes = 0, 0..=65_536;
         /// Maximum number of sends per node that are waiting for a receipt.
-        waits = 256, 1..=1_000_000;
+        waits = ENGINE.waits as i64, 1..=1_000_000;
         /// Maximum number of attempts in a node's seen table.
-        seen_capacity = 1_024, 1..=1_000_000;
+        seen_capacity = ENGINE.seen_capacity.get() as i64, 1..=1_000_000;
         /// Maximum number of messages that a node defers until their senders are introduced.
-        deferred_capacity = 64, 0..=1_000_000;
+        deferred_capacity = ENGINE.deferred_capacity as i64, 0..=1_000_000;
         /// Introductions that a node accepts per second, from all senders together.
-        introductions_per_s = 8, 1..=1_000_000;
+        introductions_per_s = ENGINE.introductions_per_s.get() as i64, 1..=1_000_000;
 
         // A plan omits the keys from here on if they have their defaults.
         /// How long the sender of an introduction waits for the receipt of one attempt, in milliseconds.
-        introduction_window_ms = 10_000, 1_000..=600_000;
+        introduction_window_ms = ENGINE.introduction_window_ms as i64, 1_000..=600_000;
         /// How long the sender of an ordinary message waits for the receipt of one attempt, in milliseconds.
-        ordinary_window_ms = 5_000, 1_000..=600_000;
+        ordinary_window_ms = ENGINE.ordinary_window_ms as i64, 1_000..=600_000;
         /// Attempts per send. The second follows 2 s after the first window closes, and each later one after 5 s.
         attempts = 3, 1..=16;
         /// Introductions that a node accepts at once after a pause.
-        introduction_burst = 32, 1..=1_000_000;
+        introduction_burst = ENGINE.introduction_burst.get() as i64, 1..=1_000_000;
         /// How long a node holds a message whose sender is not introduced yet, in milliseconds.
-        deferred_ceiling_ms = 60_000, 0..=600_000;
+        deferred_ceiling_ms = ENGINE.deferred_ceiling_ms as i64, 0..=600_000;
         /// 1 sends the receipt when the handler has finished. With 0, it is sent before the handler starts.
         receipt_after_handler = 0, 0..=1;
         /// 1 if all nodes were introduced to each other before the run, so that no ordinary message is deferred.

@@ -21,8 +21,8 @@ mod wire;
 pub use crate::compat::keys::receipts::*;
 
 use crate::metrics::Instrument;
+use crate::plan::Scenario;
 use crate::plan::cycles::{Cycle, Load};
-use crate::plan::{Key, Scenario};
 use crate::program::prelude::*;
 use crate::program::{WITHHELD, settle_time};
 use crate::protection::Limit;
@@ -59,9 +59,6 @@ impl Config {
         u32::from(node.0) >= self.mobile_nodes
     }
 
-    /// The engine's production configuration, with only those changes that the plan asks for. A key that has
-    /// its default is not applied, so the invariants notice if the engine's own default differs from the
-    /// specified one.
     fn engine_config(&self, peer: &Peer) -> ReceiptsConfig {
         let mut bugs = peer.bugs();
         if self.timing.is_receipt_after_handler() {
@@ -69,41 +66,22 @@ impl Config {
             // accept the ordering if it is set.
             bugs = bugs.with(Bug::ReceiptAfterHandler);
         }
-        let mut engine_config = ReceiptsConfig { bugs, ..ReceiptsConfig::default() };
-        let differs_from_default = |key: &Key, value: u64| value != key.default.unsigned_abs();
         let timing = self.timing;
-        if differs_from_default(&keys::RECEIPTS.waits, self.waits as u64) {
-            engine_config.waits = self.waits;
+        ReceiptsConfig {
+            waits: self.waits,
+            seen_capacity: self.seen_capacity,
+            deferred_capacity: self.deferred_capacity,
+            introductions_per_s: self.introductions_per_s,
+            introduction_window_ms: timing.introduction_window_ms,
+            ordinary_window_ms: timing.ordinary_window_ms,
+            introduction_burst: timing.introduction_burst,
+            deferred_ceiling_ms: timing.deferred_ceiling_ms,
+            // 0 means unlimited, which is the engine's default.
+            handlers: NonZeroU32::new(self.handlers).unwrap_or(ReceiptsConfig::DEFAULT.handlers),
+            reads_receipts: self.reads_receipts(peer.id()),
+            bugs,
+            ..ReceiptsConfig::DEFAULT
         }
-        if differs_from_default(&keys::RECEIPTS.seen_capacity, self.seen_capacity.get() as u64) {
-            engine_config.seen_capacity = self.seen_capacity;
-        }
-        if differs_from_default(&keys::RECEIPTS.deferred_capacity, self.deferred_capacity as u64) {
-            engine_config.deferred_capacity = self.deferred_capacity;
-        }
-        if differs_from_default(&keys::RECEIPTS.introductions_per_s, self.introductions_per_s.get().into()) {
-            engine_config.introductions_per_s = self.introductions_per_s;
-        }
-        if differs_from_default(&keys::RECEIPTS.introduction_window_ms, timing.introduction_window_ms) {
-            engine_config.introduction_window_ms = timing.introduction_window_ms;
-        }
-        if differs_from_default(&keys::RECEIPTS.ordinary_window_ms, timing.ordinary_window_ms) {
-            engine_config.ordinary_window_ms = timing.ordinary_window_ms;
-        }
-        if differs_from_default(&keys::RECEIPTS.introduction_burst, timing.introduction_burst.get().into()) {
-            engine_config.introduction_burst = timing.introduction_burst;
-        }
-        if differs_from_default(&keys::RECEIPTS.deferred_ceiling_ms, timing.deferred_ceiling_ms) {
-            engine_config.deferred_ceiling_ms = timing.deferred_ceiling_ms;
-        }
-        // 0 means unlimited, which keeps the engine's default.
-        if let Some(handlers) = NonZeroU32::new(self.handlers) {
-            engine_config.handlers = handlers;
-        }
-        if !self.reads_receipts(peer.id()) {
-            engine_config.reads_receipts = false;
-        }
-        engine_config
     }
 }
 

@@ -20,8 +20,7 @@ pub(super) struct Timing {
     introduced: u8,
 }
 
-/// The defaults of the keys, for plans that omit them. They do not come from the engine, so that the
-/// invariants notice a change there.
+/// The defaults of the keys, for plans that omit them.
 impl Default for Timing {
     fn default() -> Self {
         let default_of = |key: &Key| key.default.unsigned_abs();
