@@ -7,6 +7,9 @@ use crate::units::{FaultId, NodeId, SimTime};
 /// The kind of every planned crash, whether the process crashes or the power fails.
 const CRASH: &str = "crash";
 
+/// The user has not asked for these crashes, so a requirement on crashes must not count them.
+const CRASH_OF_CUSTODY_STALL: &str = "crash-for-custody-stall";
+
 /// A place at which a fault can affect traffic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Site {
@@ -105,9 +108,15 @@ pub(crate) enum CommonFault {
 }
 
 /// The kind under which the costs of a planned fault are counted.
-pub(crate) fn counted_kind(description: &FaultDescription) -> &'static str {
-    let is_crash = [Death::Process, Death::Power].map(Death::id).contains(&description.kind);
-    if is_crash { CRASH } else { description.kind }
+pub(crate) fn counted_kind(plan: &Plan, fault: &Fault) -> &'static str {
+    let kind = plan.describe_fault(fault).kind;
+    if ![Death::Process, Death::Power].map(Death::id).contains(&kind) {
+        kind
+    } else if plan.is_part_of_entry(fault.id, "custody-stall") {
+        CRASH_OF_CUSTODY_STALL
+    } else {
+        CRASH
+    }
 }
 
 impl Period {
@@ -128,7 +137,7 @@ impl Period {
 
     pub(super) fn of_fault(plan: &Plan, fault: &Fault, from: SimTime) -> Self {
         let description = plan.describe_fault(fault);
-        let kind = counted_kind(&description);
+        let kind = counted_kind(plan, fault);
         let lifetime = match fault.kind {
             FaultKind::Crash { .. } => Lifetime::Downtime,
             // A write-back happens once, although its plan gives a period in which it may happen.

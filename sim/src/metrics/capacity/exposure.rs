@@ -30,7 +30,7 @@ pub(super) fn figure(
     window: &Range<SimTime>,
     idle_faults: &SortedSet<FaultId>,
 ) -> Figure {
-    counts.extend(plan.faults.iter().map(|fault| (counted_kind(&plan.describe_fault(fault)), 0)));
+    counts.extend(plan.faults.iter().map(|fault| (counted_kind(plan, fault), 0)));
     let spans = meter.spans();
     let met = meter.metrics.messages.met_in_window.iter().map(|id| spans.get(*id).parent.unwrap_or(*id));
     let met = SortedSet::from_iter(met);

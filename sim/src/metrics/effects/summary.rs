@@ -103,7 +103,7 @@ impl FaultEffects {
         let Self { causes, mut costs, last_cost_at, other_causes, outages, stalled_links, .. } = self;
         // A kind that never struck is reported too.
         for fault in causes.plan.faults.iter().filter(|fault| causes.spans.of_fault(fault.id).is_none()) {
-            costs.entry(counted_kind(&causes.plan.describe_fault(fault))).or_default();
+            costs.entry(counted_kind(&causes.plan, fault)).or_default();
         }
         let mut spans: SortedMap<&'static str, Vec<Span>> = SortedMap::new();
         let mut recovery_spans: SortedMap<&'static str, Vec<Span>> = SortedMap::new();

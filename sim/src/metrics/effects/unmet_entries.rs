@@ -75,7 +75,7 @@ pub fn unmet_entries(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
         let Some(trace) = plan.extensions().script.get(*index as usize) else { continue };
         let kind = match trace.faults.first().and_then(|id| plan.faults.iter().find(|fault| fault.id == *id))
         {
-            Some(fault) => counted_kind(&plan.describe_fault(fault)),
+            Some(fault) => counted_kind(plan, fault),
             None => &trace.kind,
         };
         let has_hidden_effect = measured

@@ -12,7 +12,7 @@ pub(crate) fn plan_without(original: &Plan, kinds: &[&str]) -> Option<Plan> {
     let is_removed =
         |kind: &str| kinds.contains(&kind) || (kind == MAIL_TAKING && kinds.contains(&CUSTODY_STALL));
     let mut plan = original.clone();
-    plan.faults.retain(|fault| !is_removed(counted_kind(&original.describe_fault(fault))));
+    plan.faults.retain(|fault| !is_removed(counted_kind(original, fault)));
     plan.actions.retain(|action| !original.protection.fault_kind_of(&action.act).is_some_and(is_removed));
     for node in &mut plan.nodes {
         if is_removed("clock-offset") {

@@ -164,6 +164,13 @@ impl Draft {
         episodes.flat_map(scripted_actions).collect()
     }
 
+    /// Traces the faults from the index `first` on to the entry of `episode`.
+    #[cfg(feature = "streams")]
+    pub(crate) fn trace_faults_of_episode(&mut self, episode: &Action, first: usize) {
+        let trace = &mut self.script.traces[(u32::MAX - episode.id.0) as usize];
+        trace.faults.extend(self.faults[first..].iter().map(|fault| fault.id));
+    }
+
     /// Lowers `field` to `limit` in the pending entries of one kind, and reports each change.
     #[cfg(feature = "streams")]
     pub(crate) fn limit_scripted_field(&mut self, kind: &str, field: &str, limit: u64, remedy: &str) {

@@ -105,6 +105,10 @@ impl Plan {
         !self.extensions().script.is_empty()
     }
 
+    pub(crate) fn is_part_of_entry(&self, fault: FaultId, kind: &str) -> bool {
+        self.extensions().script.iter().any(|trace| trace.kind == kind && trace.faults.contains(&fault))
+    }
+
     /// Whether its script has an entry of this kind.
     #[doc(hidden)]
     pub fn has_scripted(&self, kind: &str) -> bool {

@@ -14,7 +14,8 @@ use std::sync::LazyLock;
 const CUSTODY_STALL: &str = "The node's custody fills with 64 mails from its neighbours, which a crash and a loss at \
     the carriers make impossible to take. It then refuses the next mail, and later ones wait in its inbox. The node \
     is offline twice for `mail.away_ms`, and the refusals begin after five times `mail.drain_every_ms`. Other \
-    messages to the node, and a clock that is more than 3 s off at any node, can keep custody from filling.";
+    messages to the node, and a clock that is more than 3 s off at any node, can keep custody from filling. \
+    The costs of its three crashes count as `crash-for-custody-stall`.";
 
 /// An incident happens on the links of production, which have an ordered channel for each class.
 pub(crate) static PRODUCTION_LINKS: [(&Key, i64); 2] =
@@ -58,7 +59,9 @@ pub(super) fn generate(draft: &mut Draft<'_>) {
     }
     for (stall, index) in draft.scripted_episodes().into_iter().zip(0..) {
         let first_action = draft.typed_actions.len();
+        let first_fault = draft.faults.len();
         mail_episodes::add_custody_stall_at(draft, index, stall.node, stall.at_us);
+        draft.trace_faults_of_episode(&stall, first_fault);
         draft.typed_actions[first_action..].iter_mut().for_each(|action| action.id = stall.id);
     }
     // The end of a fault that raised the budget would lower it, and the store could never open again.
