@@ -156,6 +156,14 @@ impl Failure {
     #[doc(hidden)]
     pub const SCENARIO_FILE: &'static str = "scenario file";
 
+    /// The label of the detail that has a command for each seed that a signal has stopped.
+    #[doc(hidden)]
+    pub const RUNNING: &'static str = "was running";
+
+    /// The label of the detail that has the option with which a nightly run accepts the failure.
+    #[doc(hidden)]
+    pub const IF_INTENDED: &'static str = "if intended";
+
     /// Replaces the verdict of a failure that an older build has too.
     #[doc(hidden)]
     pub const KNOWN: &'static str = "KNOWN";
@@ -215,7 +223,7 @@ pub fn labelled_details<'d>(
 ) -> String {
     let render = |(label, value): &(&str, String)| match *label {
         Failure::STDERR => verbatim(label, "| ", value),
-        Failure::SCENARIO_FILE => verbatim(label, "", value),
+        Failure::SCENARIO_FILE | Failure::RUNNING | Failure::IF_INTENDED => verbatim(label, "", value),
         _ => labelled_list(label, value, LABEL_WIDTH, width),
     };
     details.into_iter().map(render).collect()

@@ -6,10 +6,13 @@
 pub use crate::compat::history_names::*;
 
 pub use crate::compat::history_text::figure_words;
+#[doc(hidden)]
+pub use crate::compat::history_text::{RequiredUnit, metric_label};
 
 use crate::compat::history_text::latency_key;
 use crate::failure::{Exit, Failure};
 use crate::report::ScenarioFacts;
+use crate::totals::Totals;
 use groundhog_sim::figures::{LimitUse, Shape};
 use groundhog_sim::latency::{LADDER, Latency, percentile};
 use serde::{Deserialize, Serialize};
@@ -95,9 +98,14 @@ impl NightlyRun {
         self.failures.iter().find(|failure| failure.what == name)
     }
 
-    /// The value that this run recorded for a metric of a scenario.
+    /// The value that this run recorded for a metric of a scenario, if other runs can be compared with it.
     pub(crate) fn value(&self, scenario: &str, metric: &str) -> Option<u64> {
-        self.scenarios.get(scenario)?.figures.get(metric).copied()
+        self.scenarios
+            .get(scenario)
+            .filter(|results| results.is_comparable(metric))?
+            .figures
+            .get(metric)
+            .copied()
     }
 
     /// The abbreviated commit id.
@@ -139,25 +147,31 @@ fn recorded_percentiles(latency: &Latency) -> impl Iterator<Item = (&'static str
     steps.filter_map(move |step| Some((step.label, percentile(&latency.from_intended, *step)?)))
 }
 
+/// The latencies, and the peak use of limits.
+pub(crate) fn recorded_metrics(totals: &Totals) -> BTreeMap<String, u64> {
+    let mut figures = BTreeMap::new();
+    for (id, total) in &totals.figures {
+        match &total.figure.shape {
+            Shape::Latency(latencies) => {
+                for (class, latency) in latencies {
+                    for (label, ns) in recorded_percentiles(latency) {
+                        figures.insert(latency_key(id, class, label), ns);
+                    }
+                }
+            }
+            Shape::Limit { used: LimitUse { most: peak, .. }, .. } => {
+                figures.insert((*id).to_owned(), *peak);
+            }
+            _ => {}
+        }
+    }
+    figures
+}
+
 impl ScenarioResults {
     fn new(scenario: &ScenarioFacts) -> Self {
         let totals = &scenario.totals;
-        let mut figures = BTreeMap::new();
-        for (id, total) in &totals.figures {
-            match &total.figure.shape {
-                Shape::Latency(latencies) => {
-                    for (class, latency) in latencies {
-                        for (label, ns) in recorded_percentiles(latency) {
-                            figures.insert(latency_key(id, class, label), ns);
-                        }
-                    }
-                }
-                Shape::Limit { used: LimitUse { most: peak, .. }, .. } => {
-                    figures.insert((*id).to_owned(), *peak);
-                }
-                _ => {}
-            }
-        }
+        let figures = recorded_metrics(totals);
         Self {
             seeds: totals.seeds,
             failed: totals.seeds - totals.passed,

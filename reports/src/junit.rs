@@ -4,10 +4,10 @@
 //! and GitHub reporters use `message` as the headline. Each [`Failure`] of the report, called a *cause* here,
 //! is therefore a uniquely named case with self-contained text.
 
-use crate::failure::{Exit, Failure, block, exit, known_block};
+use crate::failure::{Failure, block, exit, known_block};
 use crate::format::reserve_unique_name;
 use crate::page::Additions;
-use crate::report::{Report, ScenarioFacts};
+use crate::report::{Report, RowVerdict, ScenarioFacts};
 use crate::text::replace_invalid_xml_characters;
 use maud::html;
 use std::collections::BTreeSet;
@@ -95,7 +95,7 @@ fn groups<'r>(report: &Report<'r>, additions: &Additions<'_>) -> Vec<Group<'r>> 
     let mut groups = Vec::new();
     for (index, part) in report.parts.iter().enumerate() {
         let time_ms = additions.part_times.get(index).map_or(0, Duration::as_millis);
-        let has_passed = part.verdict == Exit::Passed;
+        let has_passed = part.row_verdict() == RowVerdict::PASSED;
         groups.push(Group { class: "groundhog", name: part.what, has_passed, time_ms });
     }
     for (index, scenario) in report.scenarios.iter().enumerate() {
@@ -103,7 +103,7 @@ fn groups<'r>(report: &Report<'r>, additions: &Additions<'_>) -> Vec<Group<'r>> 
         groups.push(Group {
             class: "groundhog.scenario",
             name: &scenario.totals.scenario,
-            has_passed: scenario.exit() == Exit::Passed,
+            has_passed: scenario.row_verdict() == RowVerdict::PASSED,
             time_ms: measured.map_or_else(|| estimated_ms(report, scenario), Duration::as_millis),
         });
     }

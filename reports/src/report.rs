@@ -51,13 +51,16 @@ impl Report<'_> {
         }
     }
 
-    /// Names the scenarios in which most seeds had a known failure, if there are any.
-    pub(crate) fn describe_hardly_tested(&self) -> Option<String> {
+    /// The end of a headline, which names the scenarios in which most seeds had a known failure, if there are any.
+    pub(crate) fn describe_hardly_tested(&self) -> String {
         let all_totals = self.scenarios.iter().map(|scenario| &scenario.totals);
         let hardly_tested = all_totals.filter(|totals| totals.seeds_with_known_failure() > totals.seeds / 2);
         let names = Vec::from_iter(hardly_tested.map(|totals| totals.scenario.as_str()));
-        let reason = "Most seeds had a known failure, which can stop a check and so hide a new failure";
-        (!names.is_empty()).then(|| format!("Hardly tested: {}. {reason}.", first_of(&names, 10)))
+        if names.is_empty() {
+            return String::new();
+        }
+        let reason = "most seeds had a known failure, behind which a new one can pass";
+        format!("; hardly tested: {}, because {reason}", first_of(&names, 10))
     }
 }
 
@@ -83,6 +86,33 @@ pub struct Part {
     pub of: u64,
     /// The overall verdict.
     pub verdict: Exit,
+}
+
+/// The verdict of a group of checks or seeds.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct RowVerdict {
+    pub exit: Exit,
+    pub has_known_failure: bool,
+}
+
+impl RowVerdict {
+    pub const PASSED: Self = Self { exit: Exit::Passed, has_known_failure: false };
+    pub const KNOWN: Self = Self { exit: Exit::Passed, has_known_failure: true };
+}
+
+impl Part {
+    /// Checks that tested nothing are not counted, so in a group that passes, all the others are known failures.
+    pub(crate) fn row_verdict(&self) -> RowVerdict {
+        RowVerdict { exit: self.verdict, has_known_failure: self.passed < self.of }
+    }
+
+    pub(crate) fn describe_counts(&self) -> String {
+        if self.row_verdict() == RowVerdict::KNOWN {
+            format!("{} known, {} passed", count(self.of - self.passed), count(self.passed))
+        } else {
+            format!("{} of {}", count(self.passed), count(self.of))
+        }
+    }
 }
 
 /// How a coverage point compares with its target.
@@ -173,6 +203,10 @@ impl ScenarioFacts {
     pub fn exit(&self) -> Exit {
         let exit = self.totals.exit();
         if self.missed().is_empty() { exit } else { exit.max(Exit::Uncovered) }
+    }
+
+    pub(crate) fn row_verdict(&self) -> RowVerdict {
+        RowVerdict { exit: self.exit(), has_known_failure: self.totals.seeds_with_known_failure() > 0 }
     }
 
     /// The coverage points that missed an enforced target.

@@ -6,7 +6,7 @@
 #
 # Each run costs about 60 runner minutes: `--for` times the number of shards, and a few minutes to start the jobs. A revision of
 # Groundhog that is not in the cache adds about 10 minutes to compile it. To test more, raise `--for`, or extend the matrix and
-# the N of `--shard K/N`. The shards get no history, so work that a run skips is not carried over: raise `--for` if that happens.
+# the N of `--shard K/N`.
 name: nightly
 on:
   schedule:
@@ -14,8 +14,11 @@ on:
   workflow_dispatch:
     inputs:
       accept:
-        description: Count the violations of this revision as known
+        description: Count all violations of this revision as known
         type: boolean
+      failures:
+        description: Accept only the failures with these names, separated by semicolons
+        type: string
 permissions:
   contents: read
 # Overlapping runs would restore the same history, and one of their entries would be lost.
@@ -42,12 +45,20 @@ jobs:
           path: last-green
           key: last-green-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: last-green-
+      - uses: actions/cache/restore@v6
+        with:
+          path: history.jsonl
+          key: history-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: history-
       - if: inputs.accept
         run: install -D "$(command -v groundhog)" last-green/groundhog
       # The run number gives all shards the same seeds, even after midnight or in a rerun, and gives each run new ones.
-      - run: |
+      - env:
+          ACCEPT: ${{ inputs.failures }}
+        run: |
+          groundhog nightly --for 28m --from ${{ github.run_number }}00000000 --history history.jsonl ${ACCEPT:+--accept "$ACCEPT"} --write-list list.json
           [ ! -e last-green/groundhog ] || set -- --with last-green/groundhog
-          exec groundhog nightly --for 28m --from ${{ github.run_number }}00000000 --shard ${{ matrix.shard }}/2 --out shards/${{ matrix.shard }} "$@"
+          exec groundhog nightly --list list.json --shard ${{ matrix.shard }}/2 --out shards/${{ matrix.shard }} "$@"
       - uses: actions/upload-artifact@v7
         if: always()
         with:

@@ -7,7 +7,7 @@
 # Name the image by digest, so that a replacement pod runs the same build.
 # It keeps the executable of the last run that passed in last-green/, so that only new failures fail a run.
 # Settings: TIME (6h), COMMIT (that of the image; HEAD of this script's checkout), and each pod's JOBS (4) and MEMORY (10Gi).
-# A quarter of that is --max-memory, which must allow 600 MiB for each job.
+# A quarter of that is --max-memory, which must allow 600 MiB for each job. Set ACCEPT for the one night after an intended change.
 set -u
 image=${IMAGE:?name the container image}
 duration=${TIME:-6h}
@@ -39,7 +39,8 @@ submit() {
 }
 
 mkdir -p runs && mkdir "runs/$run" &&
-  groundhog nightly --for "$duration" --history history.jsonl ${commit:+--commit "$commit"} --write-list "runs/$run/list.json" &&
+  groundhog nightly --for "$duration" --history history.jsonl ${commit:+--commit "$commit"} ${ACCEPT:+--accept "$ACCEPT"} \
+    --write-list "runs/$run/list.json" &&
   submit &&
   wait_for_job
 # Merge even if a step above failed: that archives the previous report and names the missing shards.

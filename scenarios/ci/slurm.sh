@@ -8,6 +8,7 @@
 # It keeps the executable of the last run that passed in last-green/, so that only new failures fail a run.
 # Settings: TIME (6h), SHARDS (4), SCENARIOS (all), COMMIT (HEAD of this script's checkout), SBATCH_TIMELIMIT (TIME plus
 # 15 minutes) and SBATCH_MEM_PER_NODE (10G). A quarter of that is --max-memory, which must allow 600 MiB for each CPU.
+# Set ACCEPT for the one night after an intended change.
 #SBATCH --job-name=groundhog
 #SBATCH --cpus-per-task=4
 #SBATCH --mem=10G
@@ -31,7 +32,7 @@ create_run() {
     echo "${SHARDS:-4} ${TIME:-6h}" >"$run/settings" &&
     load_run &&
     groundhog nightly --for "$duration" --history history.jsonl --write-list "$run/list.json" \
-      ${commit:+--commit "$commit"} ${SCENARIOS:-}
+      ${commit:+--commit "$commit"} ${ACCEPT:+--accept "$ACCEPT"} ${SCENARIOS:-}
 }
 
 # Without a limit of its own, a task gets the partition's default, which may be shorter than the run.

@@ -1,12 +1,13 @@
-//! Selects the metrics of a repeated baseline that the nightly history keeps for its trend.
+//! Selects the metrics of fixed seeds that the nightly history keeps for its trend.
 
-use crate::compat::history_text::{BASELINE_P50, BASELINE_P99, BASELINE_THROUGHPUT};
+use crate::compat::history_text::{BASELINE_P50, BASELINE_P99, BASELINE_THROUGHPUT, FIXED_SEEDS};
+use crate::history::recorded_metrics;
 use crate::totals::Totals;
 use groundhog_sim::latency::{LADDER, percentile};
 use std::collections::BTreeMap;
 
 impl Totals {
-    /// The latency and throughput of all classes, as entries of a scenario's `figures` in the history.
+    /// The latencies, the throughput and the peak use of limits, as entries of a scenario's `figures` in the history.
     #[doc(hidden)]
     pub fn trend_metrics(&self) -> BTreeMap<String, u64> {
         const MINUTE_US: u64 = 60_000_000;
@@ -21,7 +22,12 @@ impl Totals {
             (BASELINE_P50, latency("p50")),
             (BASELINE_P99, latency("p99")),
             (BASELINE_THROUGHPUT, messages_per_minute()),
+            (FIXED_SEEDS, Some(self.seeds)),
         ];
-        metrics.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect()
+        metrics
+            .into_iter()
+            .filter_map(|(key, value)| Some((key.to_owned(), value?)))
+            .chain(recorded_metrics(self))
+            .collect()
     }
 }

@@ -38,6 +38,9 @@ const NOTHING_DELIVERED: &str = "nothing-delivered";
 /// The id of the metric that counts seeds whose violations an older build has too.
 const KNOWN_FAILURES: &str = "known-failures";
 
+/// The id of the metric that counts seeds which missed a requirement of their scenario.
+const MISSED_REQUIREMENTS: &str = "missed-requirements";
+
 impl Totals {
     #[doc(hidden)]
     pub fn measurements(&self) -> Measurements<'_> {
@@ -139,6 +142,15 @@ impl Totals {
     #[doc(hidden)]
     pub fn record_known_failure(&mut self) {
         self.count_seed(KNOWN_FAILURES, "Seeds with a known failure");
+    }
+
+    pub(crate) fn seeds_with_missed_requirement(&self) -> u64 {
+        self.counted_seeds(MISSED_REQUIREMENTS)
+    }
+
+    #[doc(hidden)]
+    pub fn record_missed_requirement(&mut self) {
+        self.count_seed(MISSED_REQUIREMENTS, "Seeds that missed a requirement");
     }
 
     /// Counts this seed as one whose limits a nightly run has shrunk.

@@ -4,11 +4,11 @@
 
 use super::elements::{page, section, verdict_line};
 use super::headline::{self, Headline};
-use super::{baseline_trend, scenarios};
+use super::{scenarios, trends};
 use crate::failure::Exit;
 use crate::format::{count, counted, simulated};
 use crate::history::{
-    FailurePeriod, KnownPeriod, NightlyRun, ScenarioResults, figure_words as format_metric,
+    FailurePeriod, KnownPeriod, NightlyRun, ScenarioResults, figure_words as format_metric, metric_label,
 };
 use crate::plot::{self, Charts, NightlySeries};
 use crate::sections::Section;
@@ -135,10 +135,10 @@ fn known_periods(known: &[KnownPeriod<'_>]) -> Section {
     Section::plain(vec!["failure and repeat command", "last", "since"], known.iter().map(row).collect())
 }
 
-/// Charts of seeds, failures, coverage points, latency and throughput, with one value for each nightly run.
+/// Charts of latency, throughput, requirements, seeds, failures and coverage points, with one value for each nightly run.
 pub(super) fn trends(nights: &[NightlyRun], charts: &mut Charts) -> Markup {
     let series = |name: &'static str, value_of: fn(&NightlyRun) -> u64| NightlySeries {
-        name,
+        name: name.to_owned(),
         values: nights.iter().map(value_of).map(Some).collect(),
     };
     let seeds = series("seeds", |night| sum_of(night.scenarios.values(), |results| results.seeds));
@@ -151,10 +151,10 @@ pub(super) fn trends(nights: &[NightlyRun], charts: &mut Charts) -> Markup {
         series("missed", |night| night.coverage.values().filter(|times| **times == 0).count() as u64);
     let days: Vec<&str> = nights.iter().map(NightlyRun::day).collect();
     html! {
+        (trends::render(nights, charts))
         (charts.add(&plot::by_night("Seeds per nightly run", &days, &[seeds], count)))
         (charts.add(&plot::by_night("Failures per nightly run", &days, &[failed_seeds, distinct_failures], count)))
         (charts.add(&plot::by_night("Coverage points per nightly run", &days, &[reached, missed], count)))
-        (baseline_trend::render(nights, charts))
     }
 }
 
@@ -165,6 +165,9 @@ fn largest_changes(nights: &[NightlyRun]) -> Section {
     let mut changes = Vec::new();
     for (scenario, results) in &latest.scenarios {
         for (metric, latest_value) in &results.figures {
+            let Some(label) = metric_label(metric).filter(|_| results.is_comparable(metric)) else {
+                continue;
+            };
             let median = median_of_metric(earlier, scenario, metric);
             if median == 0 {
                 continue;
@@ -177,7 +180,7 @@ fn largest_changes(nights: &[NightlyRun]) -> Section {
             let hundredths = (ratio_per_mille + 5) / 10;
             let ratio = format!("{}.{:02}", hundredths / 100, hundredths % 100);
             let row = vec![
-                format!("{scenario}: {metric}"),
+                format!("{scenario}: {label}"),
                 format_metric(metric, *latest_value),
                 format_metric(metric, median),
                 ratio,
@@ -188,8 +191,8 @@ fn largest_changes(nights: &[NightlyRun]) -> Section {
     changes.sort();
     let rows = changes.into_iter().take(MAX_ROWS).map(|(_, row)| row).collect();
     Section::plain(vec!["", "now", "before", "ratio"], rows).with_note(format!(
-        "The latest run compared with the median of up to {COMPARED_RUNS} earlier runs. Each run has other \
-         seeds, so a change can be chance; only baselines show a slowdown. Latencies are in simulated time."
+        "The latest run compared with the median of up to {COMPARED_RUNS} earlier runs. A requirement has other \
+         seeds each night, so its change can be chance. Latencies are in simulated time."
     ))
 }
 

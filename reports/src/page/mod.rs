@@ -4,7 +4,6 @@
 //! The rest of a report is a list of chapters. Every chart in it is also added to [`Charts`], which collects
 //! them as SVG files.
 
-mod baseline_trend;
 mod chapters;
 mod comparison;
 mod diagram;
@@ -17,6 +16,7 @@ mod metrics;
 mod nodes;
 mod scenarios;
 mod search;
+mod trends;
 
 use crate::VERSION;
 use crate::curves::Sizing;
@@ -24,7 +24,7 @@ use crate::failure::{Exit, Failure, worst_first};
 use crate::format::{counted, file_stem, hex, real, reserve_unique_name};
 use crate::history::NightlyRun;
 use crate::plot::{self, Charts};
-use crate::report::{Report, Run, ScenarioFacts};
+use crate::report::{Report, RowVerdict, Run, ScenarioFacts};
 use crate::requirement::RequirementResult;
 use crate::sections::Section;
 use crate::timeline::Timeline;
@@ -98,9 +98,11 @@ pub(crate) fn report_page(
     if !additions.known.is_empty() {
         explanation += &format!("; {}", counted(additions.known.len() as u64, "known failure"));
     }
-    // The table of requirements has said all that their failures say.
-    let is_listed =
-        |failure: &Failure| requirements.iter().any(|requirement| requirement.text == failure.what);
+    explanation += &report.describe_hardly_tested();
+    // The table of requirements has said all that their failures say, unless those have details.
+    let is_listed = |failure: &Failure| {
+        failure.details.is_empty() && requirements.iter().any(|requirement| requirement.text == failure.what)
+    };
     let unlisted = report.failures.iter().filter(|failure| !is_listed(failure)).cloned();
     let (shrunk_failures, other_failures): (Vec<_>, Vec<_>) =
         unlisted.partition(|failure| additions.shrunk_invariants.contains(&failure.what.as_str()));
@@ -135,7 +137,6 @@ pub(crate) fn report_page(
                 several => (headline::of_scenarios(several)),
             }
             (failures(&other_failures, timelines))
-            @if let Some(warning) = report.describe_hardly_tested() { p { (warning) } }
             @if !additions.known.is_empty() { (known_failures(additions.known)) }
             @if let [scenario] = report.scenarios { (effects::table(&scenario.totals, report.run)) }
             nav aria-label="Contents" {
@@ -201,7 +202,7 @@ fn report_title(report: &Report<'_>) -> String {
 /// the element ids that are in use.
 fn folded_scenarios(all: &[ScenarioFacts], taken_ids: &mut BTreeSet<String>, charts: &mut Charts) -> Markup {
     let (passed, mut others): (Vec<_>, Vec<_>) =
-        all.iter().partition(|scenario| scenario.exit() == Exit::Passed);
+        all.iter().partition(|scenario| scenario.row_verdict() == RowVerdict::PASSED);
     others.retain(|scenario| scenario.totals.seeds > 0);
     others.sort_by_key(|scenario| Reverse(scenario.exit()));
     let passed_seeds = passed.iter().map(|scenario| scenario.totals.seeds).sum();

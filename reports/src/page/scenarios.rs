@@ -6,7 +6,7 @@ use super::{effects, headline};
 use crate::failure::Exit;
 use crate::format::{count, counted};
 use crate::overview;
-use crate::report::{Part, Report, ScenarioFacts};
+use crate::report::{Part, Report, RowVerdict, ScenarioFacts};
 use crate::sections::Section;
 use crate::sections::style::{StyledCell, Tone};
 use maud::{Markup, html};
@@ -22,7 +22,9 @@ pub(super) fn summary(report: &Report<'_>) -> Option<Markup> {
     let mut rows: Vec<_> = report.parts.iter().map(phase_row).collect();
     let (started, not_started): (Vec<_>, Vec<_>) =
         report.scenarios.iter().partition(|scenario| scenario.totals.seeds > 0);
-    rows.extend(started.into_iter().filter(|scenario| scenario.exit() != Exit::Passed).map(scenario_row));
+    rows.extend(
+        started.into_iter().filter(|scenario| scenario.row_verdict() != RowVerdict::PASSED).map(scenario_row),
+    );
     let mut notes = Vec::new();
     if !not_started.is_empty() {
         let names: Vec<&str> = not_started.iter().map(|scenario| scenario.totals.scenario.as_str()).collect();
@@ -45,7 +47,7 @@ pub(super) fn summary(report: &Report<'_>) -> Option<Markup> {
 fn phase_row(part: &Part) -> Vec<StyledCell> {
     let Part { what: name, passed, of: total, .. } = *part;
     let texts = [name.to_owned(), count(passed), count(total), String::new(), String::new()];
-    StyledCell::row(texts, part.verdict.into())
+    StyledCell::row(texts, part.row_verdict().into())
 }
 
 fn scenario_row(scenario: &ScenarioFacts) -> Vec<StyledCell> {
@@ -59,17 +61,18 @@ fn scenario_row(scenario: &ScenarioFacts) -> Vec<StyledCell> {
         violated_invariants.to_string(),
         missed_coverage_points.to_string(),
     ];
-    StyledCell::row(texts, scenario.exit().into())
+    StyledCell::row(texts, scenario.row_verdict().into())
 }
 
 /// One line with the scenario's verdict. It unfolds to the chapters, of which only the first is open.
 pub(super) fn folded(id: &str, scenario: &ScenarioFacts, chapters: &[Chapter<'_>]) -> Markup {
     let totals = &scenario.totals;
+    let verdict = StyledCell::from(scenario.row_verdict());
     html! {
         details.scenario id=(id) {
             summary {
                 b { (totals.scenario) } " "
-                span.(Tone::for_exit(scenario.exit()).css_class()) { (scenario.exit().verdict()) } " "
+                span.(verdict.tone.map_or("", Tone::css_class)) { (verdict.text) } " "
                 (count(totals.passed)) " of " (counted(totals.seeds, "seed"))
             }
             (headline::of_scenario(totals))

@@ -36,7 +36,7 @@ fn category_chart(title: &str, names: Vec<String>, x_until: f64, y_axis: Axis, l
 
 /// A named series with one value for each nightly run that measured it.
 pub(crate) struct NightlySeries {
-    pub name: &'static str,
+    pub name: String,
     pub values: Vec<Option<u64>>,
 }
 

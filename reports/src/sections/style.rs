@@ -1,7 +1,8 @@
 //! Table cells with the styling that the HTML report gives them.
 
-use crate::failure::Exit;
+use crate::failure::{Exit, Failure};
 use crate::format::percentage;
+use crate::report::RowVerdict;
 
 /// The colour of a cell or a verdict.
 #[derive(Clone, Copy, Debug)]
@@ -57,6 +58,16 @@ impl StyledCell {
 impl From<String> for StyledCell {
     fn from(text: String) -> Self {
         Self { text, ..Self::default() }
+    }
+}
+
+impl From<RowVerdict> for StyledCell {
+    fn from(verdict: RowVerdict) -> Self {
+        if verdict == RowVerdict::KNOWN {
+            Self::coloured(Failure::KNOWN, Tone::Incomplete)
+        } else {
+            verdict.exit.into()
+        }
     }
 }
 

@@ -94,7 +94,7 @@ fn campaign_summary(
     writer.part_rows(report);
     for scenario in report.scenarios {
         let totals = &scenario.totals;
-        writer.verdict_row(&totals.scenario, scenario.exit(), &describe_scenario_seeds(totals));
+        writer.verdict_row(&totals.scenario, scenario.row_verdict(), &describe_scenario_seeds(totals));
         if totals.seeds > 0 && shows_metrics {
             writer.scenario_metrics(totals, descriptions, "");
             if options.verbose {
@@ -112,10 +112,10 @@ fn campaign_summary(
     if !shows_metrics {
         writer.count_adjusted_scenarios(report);
     }
-    if let Some(warning) = report.describe_hardly_tested() {
-        writer.paragraph(&warning);
-    }
-    writer.finish(report.exit, &(describe_campaign_seeds(report) + &real_time_suffix(report)))
+    writer.finish(
+        report.exit,
+        &(describe_campaign_seeds(report) + &real_time_suffix(report) + &report.describe_hardly_tested()),
+    )
 }
 
 /// Describes how many seeds of one scenario passed, and how many delivered no message.
@@ -128,6 +128,10 @@ fn describe_scenario_seeds(totals: &Totals) -> String {
     let known = totals.seeds_with_known_failure();
     if known > 0 {
         text += &format!(", {} with a known failure", count(known));
+    }
+    let missed = totals.seeds_with_missed_requirement();
+    if missed > 0 {
+        text += &format!(", {} missed a requirement", count(missed));
     }
     let without_delivery = totals.seeds_without_delivery();
     if without_delivery > 0 {

@@ -5,7 +5,7 @@ use super::writer::SummaryWriter;
 use super::{TerminalOptions, describe_scenario_seeds, real_time_suffix, scenarios_with_seeds};
 use crate::failure::{Exit, Failure};
 use crate::format::{count, counted};
-use crate::report::{Report, ScenarioFacts};
+use crate::report::{Report, RowVerdict, ScenarioFacts};
 
 /// The summary of a nightly run, which fits on one screen if it passed: a row for each phase and for each
 /// scenario that did not pass. It ends with a verdict only if no failure will follow.
@@ -22,28 +22,29 @@ pub fn terminal_nightly_with_known(
     let mut writer = SummaryWriter::new(options);
     writer.part_rows(report);
     let verdicts = report.scenarios.iter().map(|scenario| match scenario.totals.seeds {
-        0 => Exit::Incomplete,
-        _ => scenario.exit(),
+        0 => RowVerdict { exit: Exit::Incomplete, has_known_failure: false },
+        _ => scenario.row_verdict(),
     });
     if let Some(worst) = verdicts.max() {
         let mut description = describe_nightly_seeds(report);
-        if worst == Exit::Passed && !known.is_empty() {
+        if worst.exit == Exit::Passed && !known.is_empty() {
             description += "; no new failure";
         }
         writer.verdict_row("new seeds", worst, &description);
     }
     for scenario in report.scenarios {
         let totals = &scenario.totals;
-        if totals.seeds > 0 && scenario.exit() != Exit::Passed {
+        if totals.seeds > 0 && scenario.row_verdict() != RowVerdict::PASSED {
             let indented_name = format!("  {}", totals.scenario);
-            writer.verdict_row(&indented_name, scenario.exit(), &describe_scenario_seeds(totals));
+            writer.verdict_row(&indented_name, scenario.row_verdict(), &describe_scenario_seeds(totals));
         }
     }
     writer.count_adjusted_scenarios(report);
-    if let Some(warning) = report.describe_hardly_tested() {
-        writer.paragraph(&warning);
-    }
-    let description = format!("nightly run{}; -v prints each scenario", real_time_suffix(report));
+    let description = format!(
+        "nightly run{}{}; -v prints each scenario",
+        real_time_suffix(report),
+        report.describe_hardly_tested()
+    );
     if report.failures.is_empty() {
         return writer.finish(report.exit, &description);
     }

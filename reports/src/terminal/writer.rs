@@ -2,9 +2,9 @@
 //! and rows of verdicts.
 
 use super::{MIN_WIDTH, TerminalOptions};
-use crate::failure::Exit;
-use crate::format::{count, counted};
-use crate::report::Report;
+use crate::failure::{Exit, Failure};
+use crate::format::counted;
+use crate::report::{Report, RowVerdict};
 use crate::sections::{Section, counts_with_shares};
 use crate::text::{LABEL_WIDTH, labelled, one_line, table, wrapped};
 use std::collections::BTreeMap;
@@ -78,7 +78,7 @@ impl SummaryWriter {
     }
 
     /// One row of a table of verdicts.
-    pub fn verdict_row(&mut self, name: &str, exit: Exit, description: &str) {
+    pub fn verdict_row(&mut self, name: &str, verdict: RowVerdict, description: &str) {
         const UNFINISHED: &str = "unfinished";
         const INDENT: usize = 2;
         const NARROW_VERDICT_COLUMN: usize = 4;
@@ -91,12 +91,14 @@ impl SummaryWriter {
         } else {
             format!("  {name}\n{:verdict_column$}", "")
         };
-        // The command's own verdict says INCOMPLETE, once.
-        let verdict =
-            if exit == Exit::Incomplete { UNFINISHED.to_owned() } else { exit.coloured(self.options.colour) };
+        let (word, verdict) = match verdict.exit {
+            // The command's own verdict says INCOMPLETE, once.
+            Exit::Incomplete => (UNFINISHED, UNFINISHED.to_owned()),
+            _ if verdict == RowVerdict::KNOWN => (Failure::KNOWN, Failure::KNOWN.to_owned()),
+            exit => (exit.verdict(), exit.coloured(self.options.colour)),
+        };
         // The padding is separate, because colour codes would count towards a format width.
-        let verdict_width = if exit == Exit::Incomplete { UNFINISHED.len() } else { exit.verdict().len() };
-        let padding = " ".repeat(VERDICT_WIDTH - verdict_width);
+        let padding = " ".repeat(VERDICT_WIDTH - word.len());
         let description = wrapped(description, self.width, verdict_column + VERDICT_WIDTH);
         self.text += &format!("{name}{verdict}{padding}{description}\n");
     }
@@ -104,11 +106,7 @@ impl SummaryWriter {
     /// A verdict row for each group of checks other than seeds, such as the regression cases.
     pub fn part_rows(&mut self, report: &Report<'_>) {
         for part in report.parts {
-            self.verdict_row(
-                part.what,
-                part.verdict,
-                &format!("{} of {}", count(part.passed), count(part.of)),
-            );
+            self.verdict_row(part.what, part.row_verdict(), &part.describe_counts());
         }
     }
 

@@ -232,6 +232,8 @@ impl Totals {
             Exit::Incomplete
         } else if self.seeds == 0 || !self.checked_traffic() {
             Exit::NothingChecked
+        } else if self.seeds_with_missed_requirement() > 0 {
+            Exit::Slow
         } else {
             Exit::Passed
         }

@@ -125,7 +125,7 @@ impl BaselineChecks {
         }
         let targets = worker.results.seeds.targets;
         let shard_targets = worker.arguments.shard.select(&Vec::from_iter(0..targets.len()));
-        let (seeds_by_target, missing) =
+        let (mut seeds_by_target, missing) =
             slowdowns::baseline_seeds(targets, &shard_targets, &worker.baselines);
         let item = |(index, seeds): &FixedSeeds| {
             let target = &targets[*index];
@@ -135,13 +135,16 @@ impl BaselineChecks {
         let mut items: Vec<Item> = seeds_by_target.iter().map(item).collect();
         costs::sort_by_cost(&mut items);
         let missing = missing.map(|failure| (failure, shard_targets.len()));
-        Self {
-            waiting: items.clone(),
-            items,
-            seeds_by_target,
-            missing,
-            measurements: Measurements::default(),
+        let mut waiting = items.clone();
+        // These only give the history its trend, so they come last, and it is no failure to skip them.
+        for index in shard_targets.iter().copied() {
+            if worker.spec.has_trend && worker.baselines.for_target(&targets[index]).is_none() {
+                let seeds = (index, slowdowns::fixed_seeds(&targets[index], &worker.baselines));
+                waiting.push(item(&seeds));
+                seeds_by_target.push(seeds);
+            }
         }
+        Self { waiting, items, seeds_by_target, missing, measurements: Measurements::default() }
     }
 
     pub fn items(&self) -> &[Item] {
@@ -173,13 +176,15 @@ impl BaselineChecks {
     pub fn report(self, worker: &Worker<'_>) -> Option<Duration> {
         let Self { items, missing, measurements, .. } = self;
         let estimate = worker.pace().time_for(&items);
-        if items.is_empty() && missing.is_none() {
+        worker.results.phases().trend_metrics.extend(measurements.trends);
+        if items.is_empty() && missing.is_none() && measurements.failures.is_empty() {
             return estimate;
         }
         let targets = worker.results.seeds.targets;
         // A violation distorts the metrics, and is reported by itself.
         let mut comparable = measurements.finished.clone();
         comparable.retain(|measured| !measurements.violating.contains(&measured.scenario));
+        comparable.retain(|measured| items.iter().any(|item| item.name == measured.scenario));
         let baselines = slowdowns::baselines_of(&comparable, targets, &worker.baselines);
         slowdowns::note_noise(&baselines, &comparable);
         let (within_thresholds, mut failures) = slowdowns::judge(&baselines, &comparable, targets);
@@ -191,7 +196,6 @@ impl BaselineChecks {
         let is_skipped = |name: &String| measurements.finished.iter().all(|result| result.scenario != *name);
         let skipped = items.iter().map(|item| item.name.clone()).filter(is_skipped).collect();
         failures.extend(record_skipped(worker, slowdowns::PART, "baselines", skipped, items.len()));
-        worker.results.phases().trend_metrics.extend(measurements.trends);
         let part = Part { what: slowdowns::PART, passed, of: total as u64, verdict: exit(&failures) };
         worker.results.add_triaged_part(Phase::Baselines, part, failures);
         estimate

@@ -90,8 +90,7 @@ impl<'a> Queue<'a> {
     fn next(&mut self, worker: &Worker<'_>, deadline: Instant) -> Option<Job> {
         let time_left = deadline.saturating_duration_since(Instant::now());
         // A program that hangs would cost one timeout for each seed.
-        if time_left.is_zero() || worker.results.tally().has_aborted_program() || worker.monitor.is_stopped()
-        {
+        if time_left.is_zero() || worker.results.tally().is_futile() || worker.monitor.is_stopped() {
             return None;
         }
         if self.may_shrink && worker.results.shrinker().has_unshrunk_failure() {

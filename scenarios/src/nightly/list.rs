@@ -54,6 +54,7 @@ fn derive_list(arguments: &Arguments, now_s: u64) -> Result<List> {
     // Without a time limit nothing is skipped, so the backlog does not matter.
     let backlog = if arguments.seeds.is_some() { Backlog::default() } else { history.backlog() };
     let sweep_turn = history.next_sweep_turn().filter(|_| arguments.seeds.is_none());
+    let last_good_night = history.last_good_night(&targets);
     let past_runs = history.into_runs();
     if arguments.seeds.is_none() {
         shares = seed_list::weighted_by_failures(&targets, &past_runs);
@@ -77,6 +78,9 @@ fn derive_list(arguments: &Arguments, now_s: u64) -> Result<List> {
         ed25519_one_in: Some(seed_list::ED25519_ONE_IN),
         small_limits_one_in: Some(seed_list::SMALL_LIMITS_ONE_IN),
         rest_one_in: Some(seed_list::REST_ONE_IN),
+        last_good_night,
+        has_trend: arguments.history.is_some(),
+        accepted: arguments.accept.clone(),
     };
     let time = time_limit(arguments, None);
     let rounded_up_s = time.as_secs() + u64::from(time.subsec_nanos() > 0);

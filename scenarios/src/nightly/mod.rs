@@ -45,7 +45,7 @@ use crate::runner::results::history::{self, HistoryTarget};
 use crate::runner::results::run_identity::ShardSet;
 use crate::runner::results::saved::{self, Saved};
 use crate::runner::results::{Results, SummaryOptions, merge};
-use crate::runner::seed_list::{self, SEEDS_PER_DAY, Shard};
+use crate::runner::seed_list::{self, NightlySpec, SEEDS_PER_DAY, Shard};
 use crate::runner::self_test::detection_hints;
 use case_sweeps::SweptCase;
 use clap::Args;
@@ -96,6 +96,9 @@ pub struct Arguments {
     /// known, and does not change the exit code. A plan in which it delivers clearly more messages fails the run.
     #[arg(long = "with", value_name = "PROGRAM", conflicts_with = "write_list")]
     older: Option<PathBuf>,
+    /// Count the failures with this name as known, because the change is intended; repeatable, or separated by `;`
+    #[arg(long, value_name = "NAME", value_delimiter = ';')]
+    accept: Vec<String>,
     /// The commit to record [default: git HEAD]
     #[arg(long, value_name = "ID")]
     commit: Option<String>,
@@ -103,7 +106,7 @@ pub struct Arguments {
     #[arg(long, value_name = "FILE")]
     write_list: Option<PathBuf>,
     /// Use a seed list from --write-list, so that all shards share the weights of one history.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["write_list", "scenarios", "history", "from", "seeds", "bug", "commit"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["write_list", "scenarios", "history", "from", "seeds", "bug", "commit", "accept"])]
     list: Option<PathBuf>,
     /// The output folder. Earlier results in it are moved to DIR/earlier.
     #[arg(long, value_name = "DIR", default_value = "out/nightly")]
@@ -174,8 +177,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 
     let work = select_shard_work(arguments, &targets)?;
 
-    let watchdog = arguments.limits.run_time;
-    let older = arguments.older.as_deref().map(|program| OlderBuild::new(program, watchdog)).transpose()?;
+    let older = older_build(arguments, &spec)?;
 
     let monitor = Monitor::listen(arguments.limits)?;
     let repeat = |target: usize, seed: u64| repeat_command(&targets[target], seed, &bugs);
@@ -215,6 +217,27 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         text::out(&detection_hints(&targets, &bugs));
     }
     Ok(exit)
+}
+
+/// The build that decides which failures are known.
+fn older_build(arguments: &Arguments, spec: &NightlySpec) -> Result<Option<OlderBuild>> {
+    let Some(program) = &arguments.older else {
+        if spec.accepted.is_empty() {
+            return Ok(None);
+        }
+        return Err(
+            "--accept needs --with, because later runs know a failure only from an older build".into()
+        );
+    };
+    if spec.last_good_night.is_none() {
+        text::err(
+            "warning: no --history records the scenarios of a run that passed, so a failure that an edit of a scenario causes will count as known\n",
+        );
+    }
+    let mut older = OlderBuild::new(program, arguments.limits.run_time)?;
+    older.last_good_night.clone_from(&spec.last_good_night);
+    older.accepted.clone_from(&spec.accepted);
+    Ok(Some(older))
 }
 
 /// What a nightly run starts from.

@@ -94,11 +94,15 @@ fn whole_run_command(arguments: &Arguments, spec: &NightlySpec, time: Duration) 
     let scenarios = arguments.scenarios.iter().map(String::as_str);
     let base_command =
         command(["nightly"].into_iter().chain(scenarios).chain([option, &value, "--from", &from]));
-    // Repeat `--history` only if it changed the shares, which an empty one does not.
+    // Repeat `--history` only if it changed the shares or decides what is known, which an empty one does not.
     let targets = seed_list::select(&arguments.scenarios);
     let is_weighted = targets.is_ok_and(|targets| shares_of(arguments, &targets) != spec.shares);
-    let options: &[&str] = if is_weighted { &["bug", "corpus", "history"] } else { &["bug", "corpus"] };
+    let decides_known = arguments.older.is_some() && spec.last_good_night.is_some();
+    let options: &[&str] =
+        if is_weighted || decides_known { &["bug", "corpus", "history"] } else { &["bug", "corpus"] };
     with_program(
-        base_command + &passed_options(options) + &passed_options(&["baselines", "random-runs", "with"]),
+        base_command
+            + &passed_options(options)
+            + &passed_options(&["baselines", "random-runs", "with", "accept"]),
     )
 }

@@ -6,7 +6,7 @@
 
 pub use super::metrics::Aggregate;
 use super::metrics::{Measurement, Metric, Metrics, ScopeFacts, is_named, metric_name};
-use super::scope::{Quantity, ScopedMetric};
+use super::scope::{Quantity, ScopedMetric, is_latency};
 use crate::process::registration::{REGISTERED, documented_protections};
 use crate::words::glossary;
 use crate::words::spelling::nearest;
@@ -71,6 +71,20 @@ pub struct Selector {
     pub scoped: Option<ScopedMetric>,
 }
 
+/// Finds the mistakes that need no run to show. A third party's metrics can have any name.
+fn reject_malformed(name: &str, unit: Option<Unit>, is_scoped: bool) -> Result<(), String> {
+    let base = name.split('{').next().unwrap_or_default().trim().to_ascii_lowercase();
+    let is_built_in = is_scoped || REGISTERED.get().is_none();
+    let without_brackets = base.replace(['(', ')'], "");
+    if is_latency(&without_brackets) && without_brackets != base {
+        return Err(format!("unknown metric `{name}`; write `{without_brackets}`"));
+    }
+    if is_built_in && is_latency(&base) && unit.is_some_and(|unit| unit != Unit::Nanoseconds) {
+        return Err(format!("wrong unit for `{name}`: expected a time, such as 100ms"));
+    }
+    Ok(())
+}
+
 impl Selector {
     pub fn new(name: &str, unit: Option<Unit>) -> Result<Self, String> {
         // Reports call the rate of deliveries the throughput.
@@ -83,6 +97,7 @@ impl Selector {
         if unit == Some(Unit::PerSecond) && scoped.as_ref().is_some_and(|metric| !metric.scope.has_end()) {
             return Err("a rate needs a period in its scope, such as at=16s..19s".to_owned());
         }
+        reject_malformed(name, unit, scoped.is_some())?;
         let name = scoped.as_ref().map_or_else(|| name.to_owned(), ScopedMetric::name);
         Ok(Self { name, unit, scoped })
     }

@@ -121,6 +121,10 @@ pub enum Quantity {
     Latency,
 }
 
+pub fn is_latency(metric: &str) -> bool {
+    Quantity::of(metric) == Some(Quantity::Latency)
+}
+
 impl Quantity {
     fn of(metric: &str) -> Option<Self> {
         match metric.split_once('.') {

@@ -15,6 +15,7 @@ use groundhog_reports::timeline::fits;
 use groundhog_reports::{
     Exit, FORMAT, Failure, RunFolder, SequenceDiagram, block, counted, exit, known_block,
 };
+use groundhog_sim::plan::Plan;
 use serde_json::{Value, json};
 use std::fmt::Display;
 use std::path::Path;
@@ -133,13 +134,23 @@ pub fn exit_on_interrupt_within<T>(
     repeat: &str,
     work: impl FnOnce() -> T,
 ) -> Result<T> {
-    let monitor = Monitor::listen(Limits { memory_bytes, ..Limits::NONE })?;
+    watch(Limits { memory_bytes, ..Limits::NONE }, "", repeat, |_| work())
+}
+
+/// Like [`exit_on_interrupt`], and also exits if `work`, which runs `plan`, exceeds a limit.
+pub fn exit_at_limits<T>(limits: Limits, plan: &Plan, repeat: &str, work: impl FnOnce() -> T) -> Result<T> {
+    watch(limits, &plan.scenario, repeat, |monitor| {
+        monitor.track_run(/* worker */ 0, /* target */ 0, plan.seed, work)
+    })
+}
+
+fn watch<T>(limits: Limits, scenario: &str, repeat: &str, work: impl FnOnce(&Monitor) -> T) -> Result<T> {
+    let monitor = Monitor::listen(limits)?;
     let on_forced_exit = || {
         let failure = match monitor.reason() {
-            Some(reason @ Reason::Memory { .. }) => {
+            Some(reason @ (Reason::Memory { .. } | Reason::RunTime { .. })) => {
                 let progress = "part of the run";
-                // The description of a memory failure names no scenario.
-                let (subject, description) = reason.describe(progress, |_| "");
+                let (subject, description) = reason.describe(progress, |_| scenario);
                 Failure::new(Exit::Incomplete, subject, description)
             }
             _ => interrupted("before completion"),
@@ -150,7 +161,7 @@ pub fn exit_on_interrupt_within<T>(
         print_failures(&[failure.repeat(repeat)], has_json_option)
     };
     // There are no partial results to wait for, so exit as soon as the monitor asks to stop.
-    Ok(run_with_watcher(Duration::ZERO, || monitor.poll_stop(), &on_forced_exit, work))
+    Ok(run_with_watcher(Duration::ZERO, || monitor.poll_stop(), &on_forced_exit, || work(&monitor)))
 }
 
 /// Whether `folder` is inside `out`, and so would be archived with it.

@@ -14,6 +14,7 @@ pub mod file_names;
 pub mod incidents;
 #[cfg(feature = "builtin")]
 pub mod judge;
+pub mod last_good_night;
 pub mod node_state;
 pub mod noise;
 pub mod options;

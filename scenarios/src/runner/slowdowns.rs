@@ -10,6 +10,7 @@ use crate::process::print::progress::Progress;
 use crate::process::print::text;
 use crate::runner::baselines::Baselines;
 use crate::runner::campaign::monitor::Monitor;
+use crate::runner::campaign::series::Seeds;
 use crate::runner::campaign::tally::{Tally, TargetResults};
 use crate::runner::campaign::{Campaign, Repeat};
 use crate::runner::results::{causes, failures};
@@ -24,6 +25,10 @@ pub const PART: &str = "baselines";
 
 /// The most slowdowns or scenarios that one failure names.
 const MAX_LISTED: usize = 3;
+
+/// The seeds of a scenario that has no baseline yet. As in `run all --seeds 10`, an expensive scenario runs
+/// only a fraction of them.
+const FIRST_SEEDS: Seeds = Seeds { first: 0, count: Some(10) };
 
 /// The index of a target, and the seeds to run.
 pub type FixedSeeds = (usize, Vec<u64>);
@@ -128,6 +133,15 @@ fn metrics_of(target: &Target, totals: &Totals) -> Measured {
     let options = passed_options(&["baselines"]);
     let check_command = format!("groundhog baseline check {}{options}", quote(&target.argument));
     Measured::of_totals(&totals, &with_program(check_command))
+}
+
+/// The seeds of the target's baseline, or its first seeds if it has no baseline yet.
+pub fn fixed_seeds(target: &Target, baselines: &Baselines) -> Vec<u64> {
+    match baselines.for_target(target) {
+        // Fingerprints are keyed by seed.
+        Some(baseline) => baseline.fingerprints.keys().copied().collect(),
+        None => FIRST_SEEDS.runs(vec![target.seeds_per_thousand()]).map(|(seed, _target)| seed).collect(),
+    }
 }
 
 /// The seeds of each selected target that has a baseline, the cheapest first. A missing baseline is a failure

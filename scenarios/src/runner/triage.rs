@@ -1,7 +1,7 @@
 //! Collects the runs of a nightly run that violate an invariant, and tells new failures from known ones.
 //!
-//! A violation is *known* if the [`OlderBuild`] violates the same [`Rule`] on the same plan, and a run is known if
-//! all its violations are. Every phase passes each such run to [`Judgement::of`], and then to [`Triage::record`].
+//! A violation is *known* if the [`OlderBuild`] violates the same [`Rule`] on the plan that the last good night
+//! would have run, and a run is known if all its violations are. Every phase passes each such run to [`Judgement::of`], and then to [`Triage::record`].
 
 use crate::runner::campaign::check::OlderBuild;
 use crate::runner::campaign::signals;
@@ -86,22 +86,45 @@ pub struct Judgement {
 impl Judgement {
     /// Returns `None` if the run has no violation.
     pub fn of(older: Option<&OlderBuild>, plan: &Plan, outcome: &Outcome, max_polls: u64) -> Option<Self> {
+        Self::against(older, Some(plan), outcome, max_polls)
+    }
+
+    /// Like [`Self::of`], if the older build must run another plan, or could not have made this run at all.
+    pub fn against(
+        older: Option<&OlderBuild>,
+        its_plan: Option<&Plan>,
+        outcome: &Outcome,
+        max_polls: u64,
+    ) -> Option<Self> {
         outcome.violations.first()?;
         let mut violated = BTreeSet::new();
         let mut violations = outcome.violations.clone();
         violations.retain(|violation| violated.insert(Rule::of(violation)));
         let invariants = violations.iter().map(|violation| violation.invariant);
         let kept_outcomes = outcome.cut.is_none() && mechanism::are_all(invariants);
-        let novelty = match older.map(|older| older.violated(plan, outcome.events, max_polls)) {
-            None => Novelty::NotCompared,
-            Some(Err(_)) if signals::is_interrupted() => Novelty::Interrupted,
-            Some(Err(why)) => Novelty::Unanswered(why),
-            Some(Ok(known)) if violated.is_subset(&known) => Novelty::Known,
-            Some(Ok(known)) => {
-                violations.retain(|violation| !known.contains(&Rule::of(violation)));
-                Novelty::New
+        let Some(older) = older else {
+            return Some(Self { novelty: Novelty::NotCompared, violations, kept_outcomes });
+        };
+        let known = match its_plan {
+            Some(plan) => older.violated(plan, outcome.events, max_polls),
+            None => {
+                Err("the scenario or the injected bugs have changed since the last good night".to_owned())
             }
         };
+        let is_new = |violation: &Violation| {
+            !older.accepts(violation.invariant)
+                && !known.as_ref().is_ok_and(|known| known.contains(&Rule::of(violation)))
+        };
+        let new = Vec::from_iter(violations.iter().filter(|violation| is_new(violation)).cloned());
+        let novelty = match known {
+            _ if new.is_empty() => Novelty::Known,
+            Err(_) if signals::is_interrupted() => Novelty::Interrupted,
+            Err(why) => Novelty::Unanswered(why),
+            Ok(_) => Novelty::New,
+        };
+        if !new.is_empty() {
+            violations = new;
+        }
         Some(Self { novelty, violations, kept_outcomes })
     }
 

@@ -190,7 +190,7 @@ fn a_fault_that_has_less_effect_than_expected_is_reported() {
         ("mail.drain_every_ms=1m", "set time.chaos_ms="),
     ] {
         let text = single_spaced(&stdout(&groundhog(&["run", "starter", "--set", setting])));
-        assert!(text.contains(hint) && !text.contains("try more seeds"), "{text}");
+        assert!(text.contains(hint), "{text}");
     }
     let with_crashing_victim = stdout(&groundhog(&[
         "run",

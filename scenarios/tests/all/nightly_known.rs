@@ -2,7 +2,9 @@
 //!
 //! The older build is a script that removes injected bugs from the plan, and then runs this build.
 
-use crate::common::{assert_exit, exit, groundhog_in, run_in_shell_at, single_spaced, stdout, stdout_json};
+use crate::common::{
+    assert_exit, exit, groundhog_in, run_in_shell_at, single_spaced, stderr, stdout, stdout_json,
+};
 use serde_json::Value;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -50,7 +52,7 @@ fn a_bug_of_both_builds_is_known_in_every_output() {
     let text = assert_exit(&first, exit::SUCCESS, "KNOWN   registry/handled-once ");
     assert!(!text.contains("FAILED") && !text.contains("hint"), "{text}");
     for phrase in
-        ["2 seeds: 2 with a known failure, 0 passed; no new failure", "Hardly tested: handler-rejects."]
+        ["2 seeds: 2 with a known failure, 0 passed; no new failure", "hardly tested: handler-rejects,"]
     {
         assert!(single_spaced(&text).contains(phrase), "{text}");
     }
@@ -169,4 +171,27 @@ fn a_failing_baseline_seed_is_counted_under_its_cause_and_can_be_known() {
         let runs = only(&summary, list)["details"]["same_cause"].as_str().unwrap();
         assert!(runs.contains(" baseline seed"), "{runs}");
     }
+}
+
+#[test]
+fn a_violation_that_an_edit_of_the_scenario_causes_is_new_only_with_a_history() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    write_older(folder, &format!("exec '{THIS_BUILD}' \"$@\""));
+    let mut scenario: toml::Table =
+        stdout(&groundhog_in(folder, &["explain", "handler-rejects", "--file"])).parse().unwrap();
+    fs::write(folder.join("s.toml"), scenario.to_string()).unwrap();
+    let options = "s.toml --seeds 2 --history history";
+    assert_exit(&nightly(folder, options), exit::SUCCESS, "PASSED");
+    // The scenario does not tolerate so many restarts.
+    scenario.insert("crashes".to_owned(), toml::toml! { at_time = 8 }.into());
+    fs::write(folder.join("s.toml"), scenario.to_string()).unwrap();
+    assert_exit(&nightly(folder, options), exit::FAILED, "--accept registry/");
+    let misspelt = nightly(folder, &format!("{options} --accept other"));
+    assert_exit(&misspelt, exit::FAILED, "minimal case");
+    assert!(stderr(&misspelt).contains("--accept other matches no failure"));
+
+    let without_history = nightly(folder, "s.toml --seeds 2");
+    assert_exit(&without_history, exit::SUCCESS, "KNOWN");
+    assert!(stderr(&without_history).contains("an edit of a scenario"));
 }

@@ -82,20 +82,15 @@ fn the_trend_names_the_commits_between_which_latency_changed() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     write_scenario(folder, "a", FAST_FLUSH_US);
-    let update = "baseline update --scenario mine --baselines kept --reason first";
-    assert_exit(&run_line(folder, update), exit::SUCCESS, "wrote 1 baseline");
-    // Each run has other new seeds, which must not show as a step.
+    // Each run has other new seeds, which must not show as a step. The trend needs no baseline.
     for (commit, flush_us) in [("one", FAST_FLUSH_US), ("two", FAST_FLUSH_US), ("<three>", 2 * FAST_FLUSH_US)]
     {
         write_scenario(folder, "a", flush_us);
-        run_line(
-            folder,
-            &format!("nightly mine --seeds 1 --baselines kept --history h.jsonl --commit {commit}"),
-        );
+        run_line(folder, &format!("nightly mine --seeds 1 --history h.jsonl --commit {commit}"));
     }
     for name in ["report.html", "nightly.html"] {
         let html = fs::read_to_string(folder.join("out/nightly").join(name)).unwrap();
-        assert!(html.contains("Latency of a") && html.contains("Throughput of a"), "{name}");
+        assert!(html.contains("Latency at p50 of a") && html.contains("Throughput of a"), "{name}");
         assert!(html.contains("two..&lt;three&gt;") && !html.contains("one..two"), "{name}");
         assert!(!html.contains("<three>"), "{name}");
     }

@@ -167,6 +167,13 @@ impl<'a> Reader<'a> {
             return Err(self.error(assignment, assignment.key_offset, message.to_owned()));
         }
         let section = assignment.key.split('.').next().unwrap_or_default();
+        if let Some((_, name)) = assignment.key.split_once('.')
+            && self.known.contains(&name)
+            && !assignment.is_setting
+        {
+            let message = format!("`{name}` is a top-level key; move it above the first [section]");
+            return Err(self.error(assignment, assignment.key_offset, message));
+        }
         let names = self.known.iter().copied().chain(self.sections()).chain([script::SECTION]);
         // Only a script is a list of tables.
         let is_list = assignment.value.get_ref().get(0).is_some_and(|item| item.get_ref().is_table());

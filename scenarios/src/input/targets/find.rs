@@ -65,10 +65,10 @@ pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
 }
 
 /// Parses the TOML of a scenario. `file` names it in errors.
-fn scenario_target(name: &str, file: &str, text: &str, settings: &[Setting]) -> Result<Target, String> {
+pub fn scenario_target(name: &str, file: &str, text: &str, settings: &[Setting]) -> Result<Target, String> {
     let (scenario, requirements) = scenario_file::read_among(protection::all(), file, text, settings)
         .map_err(|error| error.to_string())?;
-    Ok(Target { requirements, ..Target::new(name, Source::Scenario(Box::new(scenario))) })
+    Ok(Target { requirements, text: text.into(), ..Target::new(name, Source::Scenario(Box::new(scenario))) })
 }
 
 /// Parses the JSON of a fixed plan. Fails if there are `settings`, which apply only to scenarios.

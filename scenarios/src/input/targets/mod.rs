@@ -4,7 +4,7 @@ mod find;
 mod requirements;
 mod seeds;
 
-pub use find::{find, read_current_or_archived, read_plan};
+pub use find::{find, read_current_or_archived, read_plan, scenario_target};
 pub use seeds::reordered;
 
 use crate::input::scenario_file::question::FileRequirements;
@@ -16,6 +16,7 @@ use groundhog_sim::plan::{Plan, Scenario};
 use groundhog_sim::protection::Protected;
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
+use std::sync::Arc;
 
 /// A scenario or a fixed plan.
 #[derive(Clone, Debug)]
@@ -23,6 +24,8 @@ pub struct Target {
     /// The name or path, as given on the command line.
     pub argument: String,
     pub source: Source,
+    /// The scenario file, without any settings. Empty for a plan.
+    pub text: Arc<str>,
     /// Whether this is a built-in scenario without any setting changed on the command line.
     pub pristine: bool,
     /// Whether swarm testing is on: each seed sets each fault kind to off, light or heavy.
@@ -61,6 +64,7 @@ impl Target {
         Self {
             argument: argument.to_owned(),
             source,
+            text: Arc::default(),
             pristine: false,
             swarm: false,
             ed25519_one_in: None,

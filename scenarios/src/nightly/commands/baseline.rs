@@ -11,7 +11,6 @@ use crate::process::print::text::{self, wrapped};
 use crate::process::registration::repository_folder;
 use crate::runner::baselines::Baselines;
 use crate::runner::campaign::monitor::{Limits, Monitor};
-use crate::runner::campaign::series::Seeds;
 use crate::runner::exit::{interrupted, print_answer, print_failures};
 use crate::runner::file_names::{hashed_stem, stem_among};
 use crate::runner::noise;
@@ -29,10 +28,6 @@ use std::path::{Path, PathBuf};
 
 /// The baseline folder, relative to the root of the repository.
 const FOLDER: &str = "scenarios/baselines";
-
-/// The seeds of a scenario that has no baseline yet. As in `run all --seeds 10`, an expensive scenario runs
-/// only a fraction of them.
-const FIRST_SEEDS: Seeds = Seeds { first: 0, count: Some(10) };
 
 /// The maximum number of written files that `update` names.
 const MAX_LISTED_FILES: usize = 10;
@@ -164,7 +159,7 @@ fn update(arguments: &Update) -> Result<Exit> {
     let has_baselines = files.any(|file| has_extension(&file.path(), "json"));
     let baselines = Baselines::load(has_baselines.then_some(&*folder))
         .map_err(|error| format!("{error}; restore or delete that baseline first"))?;
-    let seeds_of = |target: &Target| seeds_to_save(target, &baselines);
+    let seeds_of = |target: &Target| slowdowns::fixed_seeds(target, &baselines);
     let seeds_by_target: Vec<FixedSeeds> = targets.iter().map(seeds_of).enumerate().collect();
     let monitor = Monitor::listen(Limits::NONE)?;
     let measure =
@@ -181,15 +176,6 @@ fn update(arguments: &Update) -> Result<Exit> {
     }
     slowdowns::note_noise(&changes.results, &changes.results);
     changes.write(&folder, &arguments.reason)
-}
-
-/// The seeds of the target's baseline, or its first seeds if it has no baseline yet.
-fn seeds_to_save(target: &Target, baselines: &Baselines) -> Vec<u64> {
-    match baselines.for_target(target) {
-        // Fingerprints are keyed by seed.
-        Some(baseline) => baseline.fingerprints.keys().copied().collect(),
-        None => FIRST_SEEDS.runs(vec![target.seeds_per_thousand()]).map(|(seed, _target)| seed).collect(),
-    }
 }
 
 /// The results that replace their baselines, and the file name of each by scenario.

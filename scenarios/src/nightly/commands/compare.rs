@@ -10,8 +10,9 @@ use crate::input::targets;
 use crate::process::invocation::{command, current_command_line};
 use crate::process::print::text;
 use crate::runner::campaign::check::{self, OlderBuild};
+use crate::runner::campaign::monitor::Limits;
 use crate::runner::deliveries::{self, Finding};
-use crate::runner::exit::{claim_folder, exit_on_interrupt, is_within, print_failures, with_verdict};
+use crate::runner::exit::{claim_folder, exit_at_limits, is_within, print_failures, with_verdict};
 use crate::runner::simulate::{RunSettings, simulate};
 use clap::Args;
 use groundhog_reports::{
@@ -45,6 +46,8 @@ pub struct Arguments {
     /// Print JSON.
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    limits: Limits,
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
@@ -62,7 +65,7 @@ fn compare_plan(arguments: &Arguments, program: &Path) -> Result<Exit> {
     }
     let plan = targets::read_plan(&path)?;
     version_of(program)?;
-    let older = OlderBuild::new(program, /* watchdog */ None)?;
+    let older = OlderBuild::new(program, arguments.limits.run_time)?;
     if older.adapted(&plan).is_some() {
         text::err("note: the older build cannot fetch mail at a boot, so neither does in this comparison\n");
     }
@@ -89,7 +92,7 @@ fn compare_plan(arguments: &Arguments, program: &Path) -> Result<Exit> {
     let mut failures = Vec::new();
     let mut json = serde_json::json!({});
     let mut summary = String::new();
-    match exit_on_interrupt(&repeat, run)?? {
+    match exit_at_limits(arguments.limits, &plan, &repeat, run)?? {
         Ok([here, there]) => {
             json["delivered"] = serde_json::json!({ "here": here.delivered, "there": there.delivered });
             let verdict = Exit::Passed.coloured(text::colour());
@@ -125,7 +128,7 @@ fn compare_results(arguments: &Arguments, after_path: &Path) -> Result<Exit> {
         return Err(format!("{before} and {after} have no scenario in common").into());
     }
     let divergence = match &arguments.program {
-        Some(program) => Some(find_divergence(&comparison, &after, program)?),
+        Some(program) => Some(find_divergence(&comparison, &after, program, arguments.limits)?),
         None => None,
     };
     let report = match &arguments.out {
@@ -213,7 +216,12 @@ struct Divergence {
 }
 
 /// Runs the first differing seed with both versions, and describes where they diverge.
-fn find_divergence(comparison: &Comparison<'_>, after: &[Measured], program: &Path) -> Result<Divergence> {
+fn find_divergence(
+    comparison: &Comparison<'_>,
+    after: &[Measured],
+    program: &Path,
+    limits: Limits,
+) -> Result<Divergence> {
     let first_differing =
         comparison.scenarios.iter().find_map(|pair| Some((pair.scenario, pair.first_seed?)));
     let Some((scenario, seed)) = first_differing else {
@@ -230,7 +238,7 @@ fn find_divergence(comparison: &Comparison<'_>, after: &[Measured], program: &Pa
         None => targets::find(scenario, &[])?.remove(0).plan(seed, &[]),
     };
     let plan = plan_for_version(&plan, &version).unwrap_or(plan);
-    let compared = exit_on_interrupt(&current_command_line(), || {
+    let compared = exit_at_limits(limits, &plan, &current_command_line(), || {
         check::event_by_event(program, &plan, &RunSettings::default())
     })?;
     let run_name = format!("{scenario} seed {seed}");

@@ -9,7 +9,7 @@ use crate::runner::exit::print_answer;
 use crate::runner::results::history_file::History;
 use clap::Args;
 use groundhog_reports::history::{
-    FailurePeriod, KnownPeriod, NightlyRun, RecordedFailure, ScenarioResults, figure_words,
+    FailurePeriod, KnownPeriod, NightlyRun, RecordedFailure, ScenarioResults, figure_words, metric_label,
 };
 use groundhog_reports::{Exit, count, counted, labelled, simulated, table};
 use std::collections::BTreeSet;
@@ -21,7 +21,7 @@ pub struct Arguments {
     file: PathBuf,
     /// An invariant, another failure name, or a scenario [default: an overview]
     name: Option<String>,
-    /// A metric of the scenario to show for each run, such as "latency control p99".
+    /// A metric or a requirement of the scenario to show for each run, such as "latency control p99".
     #[arg(value_name = "METRIC")]
     figure: Option<String>,
 }
@@ -184,10 +184,12 @@ fn describe_scenario(runs: &[NightlyRun], name: &str) -> String {
     };
     let seeds = total(|results| results.seeds);
     let failed = total(|results| results.failed);
-    let seeds_line = labelled_line("seeds run", &format!("{seeds}, {failed} failed"));
+    let seeds_line = labelled_line("seeds run", &format!("{seeds}, of which {failed} did not pass"));
     let (last_run, last_results) = entries.next_back().expect("some nightly run included the scenario");
-    let row = |(metric, value): (&String, &u64)| vec![metric.clone(), figure_words(metric, *value)];
-    let rows: Vec<_> = last_results.figures.iter().map(row).collect();
+    let row = |(metric, value): (&String, &u64)| {
+        Some(vec![metric_label(metric)?.to_owned(), figure_words(metric, *value)])
+    };
+    let rows: Vec<_> = last_results.figures.iter().filter_map(row).collect();
     let metrics = table(&["metric", "last"], &rows, text::width());
     format!("{name}\n{seeds_line}{}\n{metrics}", labelled_line("last", &last_run.date_and_commit()))
 }
@@ -196,13 +198,17 @@ fn describe_scenario(runs: &[NightlyRun], name: &str) -> String {
 fn trend(runs: &[NightlyRun], scenario: &str, metric: &str) -> Result<String> {
     let entries = runs.iter().filter_map(|run| Some((run, run.scenarios.get(scenario)?)));
     let row = |(run, results): (&NightlyRun, &ScenarioResults)| {
-        let value = figure_words(metric, *results.figures.get(metric)?);
+        let (key, value) = results.figures.iter().find(|(key, _)| metric_label(key) == Some(metric))?;
+        let note = if results.is_comparable(key) { "" } else { " under random faults" };
+        let value = figure_words(key, *value) + note;
         Some(vec![run.day().to_owned(), run.short_commit().to_owned(), value])
     };
     let rows: Vec<_> = entries.clone().filter_map(row).collect();
     if rows.is_empty() {
-        let available: BTreeSet<_> =
-            entries.flat_map(|(_, results)| results.figures.keys()).map(String::as_str).collect();
+        let available: BTreeSet<_> = entries
+            .flat_map(|(_, results)| results.figures.keys())
+            .filter_map(|key| metric_label(key))
+            .collect();
         let available = available.into_iter().collect::<Vec<_>>().join(", ");
         return Err(format!("{scenario} has no metric `{metric}`; available metrics: {available}").into());
     }

@@ -3,15 +3,16 @@
 use super::monitor::Monitor;
 use super::required::{Required, Standing};
 use super::tally::{RunSummary, Tally};
-use super::{Campaign, Repeat, has_first_violation};
+use super::{Campaign, Repeat, has_first_violation, signals};
 use crate::process::clock::Instant;
 use crate::runner::triage::{Judgement, Novelty, Triage};
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::plan::Plan;
 use std::any::Any;
+use std::cell::LazyCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 /// A campaign in progress. A run is a seed and the index of a target.
@@ -60,20 +61,30 @@ impl<'a> Execution<'a> {
     pub fn execute(&self, worker: usize, (seed, target): (u64, usize)) -> Executed {
         let Campaign { targets, bugs, run_settings, .. } = self.campaign;
         let keep_run = self.tally.lock().is_ok_and(|tally| tally.keep_single_run);
-        catch_unwind(AssertUnwindSafe(|| {
+        let executed = catch_unwind(AssertUnwindSafe(|| {
             if self.must_skip_run() {
                 return None;
             }
             let began = Instant::now();
+            self.lock_tally().unfinished.insert((target, seed));
             let plan = targets[target].plan(seed, bugs);
             let (result, recording) =
                 self.campaign.run_monitored(worker, target, &plan, self.monitor, &self.cut_short)?;
+            let older = self.triage.and_then(|(triage, _)| triage.older);
+            // Only a run that fails needs it.
+            let older_run = LazyCell::new(|| match older?.last_good_night.as_ref() {
+                Some(night) => night.run_of(&targets[target], seed, bugs),
+                None => Some((targets[target].clone(), plan.clone())),
+            });
             let judgement = match (self.triage, &result) {
                 (Some((triage, _)), Ok((outcome, _))) => {
                     if let Some(comparer) = triage.comparer {
                         comparer.offer(&plan, outcome, run_settings);
                     }
-                    Judgement::of(triage.older, &plan, outcome, run_settings.max_polls)
+                    outcome.violations.first().and_then(|_| {
+                        let older_plan = older_run.as_ref().map(|(_, plan)| plan);
+                        Judgement::against(older, older_plan, outcome, run_settings.max_polls)
+                    })
                 }
                 _ => None,
             };
@@ -83,11 +94,21 @@ impl<'a> Execution<'a> {
             let mut required = Required::default();
             if let Ok((outcome, _)) = &result {
                 let requirements = targets[target].requirements_of(&plan);
-                let older = self.triage.and_then(|(triage, _)| triage.older);
-                required =
-                    Required::of_run(requirements, (&plan, outcome), recording.as_ref(), older, run_settings);
+                let is_known = |text: &str| {
+                    let Some(older) = older else { return false };
+                    older.accepts(text)
+                        || older_run.as_ref().is_some_and(|(target, plan)| {
+                            target
+                                .requirements
+                                .of_each_seed
+                                .iter()
+                                .any(|requirement| requirement.text == text)
+                                && older.misses(text, plan, outcome.events, run_settings)
+                        })
+                };
+                required = Required::of_run(requirements, (&plan, outcome), recording.as_ref(), is_known);
                 // The stop may have kept the older build from showing that a miss is known.
-                let has_miss = required.0.values().any(|seeds| seeds.worst.standing == Standing::Missed);
+                let has_miss = required.worst() == Some(Standing::Missed);
                 if has_miss && older.is_some() && self.must_skip_run() {
                     return None;
                 }
@@ -96,17 +117,26 @@ impl<'a> Execution<'a> {
             let judged = judgement.map(|judgement| (judgement, plan.clone()));
             let mut summary =
                 RunSummary::new(plan, result, recording, keep_run, &targets[target].scoped_metrics);
-            if let Ok(summary) = &mut summary
-                && !targets[target].small_limits(seed).is_empty()
-            {
-                summary.record_shrunk_limits();
+            if let Ok(summary) = &mut summary {
+                if !targets[target].small_limits(seed).is_empty() {
+                    summary.record_shrunk_limits();
+                }
+                summary.record_requirements(&required);
             }
             Some(FinishedRun { plan_seed, summary, judged, required, time: began.elapsed() })
-        }))
+        }));
+        if !signals::is_interrupted() {
+            self.lock_tally().unfinished.remove(&(target, seed));
+        }
+        executed
+    }
+
+    fn lock_tally(&self) -> MutexGuard<'_, Tally> {
+        self.tally.lock().expect("the tally's holders do not panic")
     }
 
     pub fn record(&self, (seed, target): (u64, usize), executed: Executed) {
-        let mut tally = self.tally.lock().expect("the tally's holders do not panic");
+        let mut tally = self.lock_tally();
         match executed {
             // Which later seeds have finished depends on the number of cores, so none counts.
             _ if has_first_violation(&tally) => {}

@@ -97,7 +97,7 @@ fn claim_check_without_madsim() -> bool {
 /// Whether the campaign can end early. Runs of an external program are expensive, so its campaign can end at
 /// the first error, such as a timeout, or at the first violation.
 fn needs_no_more_seeds(tally: &Tally) -> bool {
-    tally.has_aborted_program() || has_first_violation(tally)
+    tally.is_futile() || has_first_violation(tally)
 }
 
 /// Whether the campaign was to end at the first violation, and has found it.

@@ -1,10 +1,8 @@
 //! Judges each seed by the requirements of its scenario, and keeps the worst one.
 
-use super::check::OlderBuild;
 use crate::requirements::judgement::judge_seed;
 use crate::requirements::requirement::Requirement;
 use crate::runner::recording::Recording;
-use crate::runner::simulate::RunSettings;
 use groundhog_reports::Totals;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
@@ -15,7 +13,7 @@ use std::collections::BTreeMap;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Standing {
     Met,
-    /// The older build misses it on the same plan too.
+    /// The last good night would have missed it too.
     Known,
     Missed,
     /// The run has no such metric, or not in that unit.
@@ -35,6 +33,8 @@ pub struct JudgedSeed {
     /// See `Judgement::badness`.
     badness: f64,
     pub seed: u64,
+    #[serde(default)]
+    pub value: Option<f64>,
     /// The value and what it covers, or why the requirement is invalid.
     pub observed: String,
 }
@@ -49,8 +49,7 @@ impl Required {
         requirements: &[Requirement],
         (plan, outcome): (&Plan, &Outcome),
         recording: Option<&Recording>,
-        older: Option<&OlderBuild>,
-        run_settings: &RunSettings,
+        is_known: impl Fn(&str) -> bool,
     ) -> Self {
         let mut required = Self::default();
         if requirements.is_empty() || !outcome.has_passed() {
@@ -63,24 +62,31 @@ impl Required {
         }
         let totals = Totals::of_run(plan, outcome, /* failed_determinism_check */ false);
         for (requirement, judgement) in requirements.iter().zip(judge_seed(requirements, &totals, &scoped)) {
-            let is_known = || {
-                older.is_some_and(|older| older.misses(&requirement.text, plan, outcome.events, run_settings))
-            };
             let standing = match &judgement {
                 Ok(judgement) if judgement.is_met => Standing::Met,
-                Ok(_) if is_known() => Standing::Known,
+                Ok(_) if is_known(&requirement.text) => Standing::Known,
                 Ok(_) => Standing::Missed,
                 Err(_) => Standing::Invalid,
             };
             let badness = judgement.as_ref().ok().and_then(|judgement| judgement.badness(requirement));
+            let value = judgement.as_ref().ok().and_then(|judgement| judgement.value);
             let observed = judgement.map_or_else(|why| why, |judgement| judgement.to_string());
-            let worst =
-                JudgedSeed { standing, badness: badness.unwrap_or(f64::MIN), seed: plan.seed, observed };
+            let worst = JudgedSeed {
+                standing,
+                badness: badness.unwrap_or(f64::MIN),
+                seed: plan.seed,
+                value,
+                observed,
+            };
             required
                 .0
                 .insert(requirement.text.clone(), JudgedSeeds { counts: [(standing, 1)].into(), worst });
         }
         required
+    }
+
+    pub fn worst(&self) -> Option<Standing> {
+        self.0.values().map(|seeds| seeds.worst.standing).max()
     }
 
     /// Adds other seeds. Of equally bad ones the lowest is kept, so their order does not matter.

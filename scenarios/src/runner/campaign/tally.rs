@@ -4,7 +4,7 @@
 //! Nightly runs save these results, in order to resume later or to merge shards.
 
 use super::RunResult;
-use super::required::Required;
+use super::required::{Required, Standing};
 use crate::process::external;
 use crate::requirements::judgement::WorstSeeds;
 use crate::requirements::metrics::Metrics;
@@ -102,6 +102,16 @@ impl RunSummary {
         self.totals.record_shrunk_limits();
     }
 
+    /// A seed that misses a requirement of its scenario has not passed.
+    pub(super) fn record_requirements(&mut self, required: &Required) {
+        match required.worst() {
+            Some(Standing::Known) => self.totals.record_known_failure(),
+            Some(Standing::Missed) => self.totals.record_missed_requirement(),
+            Some(Standing::Met | Standing::Invalid) | None => return,
+        }
+        self.totals.passed = 0;
+    }
+
     /// Removes known violations from the causes, which decide the verdict. The run still has not passed, and its
     /// other totals list every violation.
     pub(super) fn keep_new_causes(&mut self, judgement: &Judgement) {
@@ -132,6 +142,8 @@ pub struct Tally {
     pub is_resumable: bool,
     /// The requirements for which each target keeps its worst seed.
     pub requirements: Vec<Requirement>,
+    /// The target and the seed of each run that is in progress, or was when a signal arrived.
+    pub unfinished: BTreeSet<(usize, u64)>,
 }
 
 impl Tally {
@@ -157,6 +169,7 @@ impl Tally {
             keep_single_run,
             is_resumable: false,
             requirements: Vec::new(),
+            unfinished: BTreeSet::new(),
         }
     }
 
@@ -206,8 +219,13 @@ impl Tally {
         self.by_target.iter().map(|results| results.totals.seeds).sum()
     }
 
-    /// Whether a run of an external program ended in an error, such as a timeout. No more seeds start then,
-    /// because a hang costs one timeout per seed.
+    /// Whether further seeds would be wasted, because a requirement is invalid, or a hang would cost one timeout each.
+    pub fn is_futile(&self) -> bool {
+        self.has_aborted_program()
+            || self.by_target.iter().any(|results| results.required.worst() == Some(Standing::Invalid))
+    }
+
+    /// Whether a run of an external program ended in an error, such as a timeout.
     pub fn has_aborted_program(&self) -> bool {
         external::is_active() && self.by_target.iter().any(|results| results.failed.is_some())
     }

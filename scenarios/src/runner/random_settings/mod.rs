@@ -170,7 +170,8 @@ impl RandomRuns<'_> {
                 Err(RunError::Plan(error)) => return Verdict::Contradictory(error.to_string()),
                 Err(error) => return incomplete("groundhog itself", &error.to_string()),
             };
-        if let Some(judgement) = Judgement::of(self.older, plan, &outcome, max_polls) {
+        let older_plan = self.older.is_some_and(|older| older.had_plan(plan)).then_some(&*plan);
+        if let Some(judgement) = Judgement::against(self.older, older_plan, &outcome, max_polls) {
             if judgement.novelty == Novelty::Interrupted {
                 return Verdict::TooLong;
             }

@@ -236,6 +236,12 @@ impl RandomTally {
         Some(Part { what: super::PHASE, passed: self.passed, of: total, verdict: exit(&self.failures()) })
     }
 
+    /// The runs that [`Self::part`] leaves out, if there are any.
+    pub fn describe_untested(&self) -> Option<String> {
+        let untested = self.runs.saturating_sub(self.passed + self.failed_runs() + self.known);
+        (untested > 0).then(|| format!("{} with random settings; -v says why", counted(untested, "run")))
+    }
+
     /// The tally as a table for a terminal. Empty if there was no run.
     pub fn table(&self, width: usize) -> String {
         if self.runs == 0 {

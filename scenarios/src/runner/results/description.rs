@@ -51,7 +51,8 @@ impl<'r> Describer<'r> {
                 }
                 (None, None) => unreachable!("a finding has a run"),
             };
-            add_comparison(failure, &self.failing_runs)
+            let failure = add_comparison(failure, &self.failing_runs);
+            self.results.with_accept_hint(failure, finding.invariants())
         };
         Finding::new_ones(causes, &self.failing_runs).into_iter().map(describe).collect()
     }
@@ -133,7 +134,7 @@ fn add_comparison(failure: Failure, failing_runs: &FailingRuns) -> Failure {
     let invariant = failure.what.as_str();
     let mut reasons = Vec::new();
     if failing_runs.new_invariants.contains(invariant) {
-        reasons.push("the older build does not violate this rule on the same plan");
+        reasons.push("the older build does not violate this rule with the inputs of the last good night");
     }
     reasons.extend(failing_runs.unanswered.get(invariant).map(String::as_str));
     if reasons.is_empty() { failure } else { failure.detail("new because", reasons.join("\n")) }

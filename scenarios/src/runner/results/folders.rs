@@ -108,3 +108,21 @@ impl<'a> OutputFolders<'a> {
         std::mem::take(&mut self.written().errors)
     }
 }
+
+#[cfg(all(test, feature = "builtin"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_plan_that_is_no_longer_reported_is_removed_unless_its_folder_has_more() {
+        let out = tempfile::tempdir().unwrap();
+        let targets = crate::input::targets::find("handler-rejects", &[]).unwrap();
+        let folders = OutputFolders::new(RunFolder::begin(out.path(), "now", None).ok(), &targets, false);
+        let plans = [0, 1, 2].map(|seed| targets[0].plan(seed, &[]));
+        plans.iter().for_each(|plan| folders.write_interim_plan(plan));
+        let paths = plans.each_ref().map(|plan| folders.folder(plan).unwrap());
+        std::fs::write(paths[2].join("case.json"), "").unwrap();
+        folders.remove_displaced_plans(plans.into_iter().take(1));
+        assert_eq!(paths.map(|path| path.join(PLAN).exists()), [true, false, true]);
+    }
+}

@@ -4,11 +4,12 @@ use super::history_file::{Entry, History, HistoryWriter};
 use super::phases::Phases;
 use super::{Results, State, report::ReportContents};
 use crate::error::Result;
+use crate::requirements::column::Unit;
 use crate::runner::exit::{WriteErrors, is_within};
 use crate::runner::explanation::KNOWN_SINCE;
 use crate::runner::shrinking::folder_of;
-use groundhog_reports::history::{FailurePeriod, NightlyRun, RecordedFailure};
-use groundhog_reports::{Failure, exit, write_nights_with_known};
+use groundhog_reports::history::{FailurePeriod, NightlyRun, RecordedFailure, RequiredUnit};
+use groundhog_reports::{Exit, Failure, exit, write_nights_with_known};
 use std::path::{Path, PathBuf};
 
 /// The file name of the trend report in the run's output folder.
@@ -43,7 +44,10 @@ impl HistoryTarget {
             let runs = history.clone().into_runs();
             write_errors.record(write_nights_with_known(folder.path(), &runs, &history.known_periods()));
         }
-        let Some(entry) = new_entry(write_errors) else { return };
+        let Some(mut entry) = new_entry(write_errors) else { return };
+        if entry.night.verdict == Exit::Passed.verdict() {
+            entry.scenario_files = writer.history.unrecorded_scenarios(results.seeds.targets);
+        }
         let append_failed = write_errors.record(writer.append(&entry)).is_none();
         if append_failed && let Some(folder) = &results.folders.out {
             // The report would show an entry that the history does not have.
@@ -152,13 +156,35 @@ fn history_entry(
     for (scenario, metrics) in trend_metrics {
         // A scenario without a new seed must not look as if it had run.
         if let Some(results) = night.scenarios.get_mut(&scenario) {
-            results.figures.extend(metrics);
+            results.figures = metrics;
         }
     }
+    record_requirements(results, &mut night);
     night.failures = failures.iter().map(|failure| recorded(results, failure)).collect();
     let known = known.iter().map(|failure| recorded(results, failure)).collect();
     let run_id = results.shard_set.as_ref().map(|shard_set| shard_set.run_id());
-    Entry { night, known, run_id, backlog, next_sweep_turn }
+    let bugs = results.seeds.bugs.iter().map(|bug| bug.id().to_owned()).collect();
+    Entry { night, known, run_id, backlog, next_sweep_turn, bugs, ..Entry::default() }
+}
+
+/// Adds the value of each requirement in its worst seed.
+fn record_requirements(results: &Results<'_>, night: &mut NightlyRun) {
+    for (target, seeds) in results.seeds.targets.iter().zip(&results.tally().by_target) {
+        for requirement in &target.requirements.of_each_seed {
+            let value = seeds.required.0.get(&requirement.text).and_then(|judged| judged.worst.value);
+            if let Some(value) = value.filter(|value| value.is_finite())
+                && let Some(recorded) = night.scenarios.get_mut(target.scenario_name())
+            {
+                let unit = match requirement.metric.unit {
+                    Some(Unit::Nanoseconds) => RequiredUnit::Nanoseconds,
+                    Some(Unit::Percent) => RequiredUnit::Percent,
+                    Some(Unit::PerSecond) => RequiredUnit::PerSecond,
+                    Some(Unit::Number) | None => RequiredUnit::Number,
+                };
+                recorded.record_requirement(&requirement.text, unit, value, requirement.threshold);
+            }
+        }
+    }
 }
 
 /// The failure as the history stores it, marked with the enabled injected bugs.

@@ -7,12 +7,15 @@
 //! and readers ignore an incomplete one that a later attempt has continued.
 
 use crate::error::error_with_path;
+use crate::input::targets::Target;
 use crate::process::print::text;
 use crate::runner::backlog::Backlog;
+use crate::runner::last_good_night::{LastGoodNight, RecordedScenario};
 use groundhog_reports::Exit;
 use groundhog_reports::history::{KnownPeriod, NightlyRun, RecordedFailure};
 use groundhog_reports::input::{self, TextFormat};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
@@ -21,7 +24,7 @@ use std::path::{Path, PathBuf};
 const ENTRY_START: &str = r#"{"at":""#;
 
 /// One line of the file.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Entry {
     /// The results of the nightly run.
     #[serde(flatten)]
@@ -38,6 +41,12 @@ pub struct Entry {
     /// Where the case sweeps continue.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_sweep_turn: Option<u64>,
+    /// The injected bugs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub bugs: Vec<String>,
+    /// If the run has passed, its scenarios by name. Those that the history already has are left out.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub scenario_files: BTreeMap<String, RecordedScenario>,
 }
 
 impl Entry {
@@ -139,6 +148,27 @@ impl History {
         self.entries.iter().rev().find_map(|entry| entry.next_sweep_turn)
     }
 
+    /// Each scenario as it was when it last ran in a night that passed.
+    fn good_scenarios(&self) -> BTreeMap<&str, &RecordedScenario> {
+        let recorded = self.entries.iter().flat_map(|entry| &entry.scenario_files);
+        recorded.map(|(name, scenario)| (name.as_str(), scenario)).collect()
+    }
+
+    /// Those of `targets` that the entry of a passing run must record.
+    pub fn unrecorded_scenarios(&self, targets: &[Target]) -> BTreeMap<String, RecordedScenario> {
+        let recorded = self.good_scenarios();
+        let current =
+            targets.iter().map(|target| (target.scenario_name().to_owned(), RecordedScenario::of(target)));
+        current.filter(|(name, scenario)| recorded.get(name.as_str()) != Some(&scenario)).collect()
+    }
+
+    /// `None` if no run has passed, or only with a release that recorded no scenarios.
+    pub fn last_good_night(&self, targets: &[Target]) -> Option<LastGoodNight> {
+        let last_good = self.entries.iter().rfind(|entry| entry.night.verdict == Exit::Passed.verdict())?;
+        let scenarios = self.good_scenarios();
+        (!scenarios.is_empty()).then(|| LastGoodNight::new(&last_good.bugs, &scenarios, targets))
+    }
+
     pub fn known_periods(&self) -> Vec<KnownPeriod<'_>> {
         KnownPeriod::find_all(&Vec::from_iter(
             self.entries.iter().map(|entry| (&entry.night, &entry.known[..])),
@@ -231,13 +261,7 @@ mod tests {
             next_seed,
             ..NightlyRun::default()
         };
-        Entry {
-            night,
-            known: Vec::new(),
-            run_id: Some("run".into()),
-            backlog: Backlog::default(),
-            next_sweep_turn: None,
-        }
+        Entry { night, run_id: Some("run".into()), ..Entry::default() }
     }
 
     fn next_seeds(history: History) -> Vec<u64> {

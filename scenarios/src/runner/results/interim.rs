@@ -61,3 +61,24 @@ impl InterimOutput {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slow_write_delays_the_next_checkpoint_up_to_a_limit() {
+        for (cost_s, age_s, is_due) in
+            [(0, 9, false), (0, 11, true), (1, 29, false), (1, 31, true), (9, 61, true)]
+        {
+            let written_at = Some(Instant::now() - Duration::from_secs(age_s));
+            let mut output =
+                InterimOutput { written_at, cost: Duration::from_secs(cost_s), ..Default::default() };
+            assert_eq!(
+                output.begin_write(0, 0, /* saves_checkpoints */ true),
+                is_due,
+                "{cost_s} s, {age_s} s ago"
+            );
+        }
+    }
+}

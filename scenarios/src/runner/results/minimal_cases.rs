@@ -73,7 +73,7 @@ impl Shrinker<'_> {
                         first_run,
                         Criterion::Violation {
                             rule: rule.as_ref(),
-                            excluded: self.violations.older.as_ref(),
+                            excluded: self.violations.older_with(&plan),
                         },
                         &budget,
                         on_forced_exit,
@@ -140,7 +140,7 @@ impl Shrinker<'_> {
         on_forced_exit: OnForcedExit<'_>,
     ) -> Result<ShrinkResult> {
         let plan = plan_of(&bucket.example)?;
-        let excluded = if bucket.is_known { None } else { self.violations.older.as_ref() };
+        let excluded = if bucket.is_known { None } else { self.violations.older_with(&plan) };
         let rule = (!bucket.is_known
             && self.violations.has_several_findings(&self.seeds.causes(), bucket.invariant))
         .then_some(&bucket.rule);

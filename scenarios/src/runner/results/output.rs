@@ -151,6 +151,7 @@ impl Results<'_> {
         let failures = unfinished::with_one_verdict(self, &contents.failures, state);
         statistics::print(self, &report, &contents.known, report_path.as_deref());
         self.scenario_requirements().note_unchecked();
+        self.note_unused_acceptances(&contents.known);
         if self.delivery_tally().is_unchecked() {
             text::err(
                 "warning: no deliveries were compared, because the older build could not run any plan\n",

@@ -4,6 +4,8 @@ use super::description::Describer;
 use super::failures::{self, ShrinkResult};
 use super::unfinished::is_skipped_work;
 use super::{Results, State, history};
+use crate::process::invocation::quote;
+use crate::process::print::text;
 use crate::runner::campaign::monitor::Reason;
 use crate::runner::campaign::required::Standing;
 use crate::runner::campaign::tally::Tally;
@@ -27,7 +29,9 @@ impl Results<'_> {
         let causes = self.seeds.causes();
         let requirements = self.scenario_requirements();
         let mut failures = requirements.failures(Standing::Invalid);
-        failures.extend(requirements.failures(Standing::Missed));
+        let with_accept_hint =
+            |failure: Failure| self.with_accept_hint(failure.clone(), [failure.what.as_str()]);
+        failures.extend(requirements.failures(Standing::Missed).into_iter().map(with_accept_hint));
         for cause in &causes {
             // A run that did not repeat when it was shrunk is also reported as nondeterministic.
             if let Some(ShrinkResult::Flaky(flaky)) = self.violations.examined().minimal(cause) {
@@ -44,9 +48,7 @@ impl Results<'_> {
             failures.extend(failures::coverage_failures(scenario, &self.repeat_all_command));
         }
         failures.extend(self.phases().failures.iter().cloned());
-        if let Some(out) = &self.folders.out {
-            failures.extend(self.delivery_tally().failures(out.path()));
-        }
+        failures.extend(self.delivery_failures(/* are_accepted */ false).into_iter().map(with_accept_hint));
         failures.extend(self.random().failures_other_than_violations());
         if matches!(state, State::Done) {
             let not_started = self.seeds.not_started_failure(self.shard_set.as_ref());
@@ -74,6 +76,45 @@ impl Results<'_> {
         failures
     }
 
+    fn accepted(&self) -> impl Iterator<Item = &str> {
+        self.shard_set.iter().flat_map(|shard_set| &shard_set.spec.accepted).map(|name| name.trim())
+    }
+
+    fn delivery_failures(&self, are_accepted: bool) -> Vec<Failure> {
+        let Some(out) = &self.folders.out else { return Vec::new() };
+        let mut failures = self.delivery_tally().failures(out.path());
+        failures.retain(|failure| self.accepted().any(|name| name == failure.what) == are_accepted);
+        failures
+    }
+
+    /// Says how to make `failure` known, if there was an older build. It consists of the failures with these `names`.
+    pub(super) fn with_accept_hint<'n>(
+        &self,
+        failure: Failure,
+        names: impl IntoIterator<Item = &'n str>,
+    ) -> Failure {
+        if self.delivery_tally().builds.is_empty() {
+            return failure;
+        }
+        let names = quote(&Vec::from_iter(names).join(";"));
+        let scope = "every failure of such a name, and no other. But if that night passes, it becomes the last good one, so \
+            the failures that it has and does not find will be known too. A recipe takes the names from ACCEPT";
+        failure
+            .detail(Failure::IF_INTENDED, format!("run one night with --accept {names}"))
+            .detail("which accepts", scope)
+    }
+
+    pub(super) fn note_unused_acceptances(&self, known: &[Failure]) {
+        let buckets = self.violations.failing_runs().buckets.clone();
+        for name in self.accepted() {
+            if known.iter().all(|failure| failure.what != name)
+                && buckets.iter().all(|bucket| !bucket.violated.contains_key(name))
+            {
+                text::err(format_args!("note: --accept {} matches no failure of this run\n", quote(name)));
+            }
+        }
+    }
+
     /// The failure that reports why all runs were stopped.
     pub(super) fn stopped_failure(&self, reason: &Reason, tally: &Tally) -> Failure {
         let (subject, description) = reason
@@ -83,7 +124,16 @@ impl Results<'_> {
             Reason::Interrupted => self.resume_command.as_ref().unwrap_or(&self.repeat_all_command).clone(),
             _ => self.repeat_all_command.clone(),
         };
-        Failure::new(Exit::Incomplete, subject, description).repeat(repeat)
+        let mut failure = Failure::new(Exit::Incomplete, subject, description).repeat(repeat);
+        // One of these may be why a job has run out of time.
+        if *reason == Reason::Interrupted && !tally.unfinished.is_empty() {
+            let describe = |&(target, seed): &(usize, u64)| {
+                format!("seed {seed}: {}", (self.seeds.repeat)(target, seed))
+            };
+            failure = failure
+                .detail(Failure::RUNNING, Vec::from_iter(tally.unfinished.iter().map(describe)).join("\n"));
+        }
+        failure
     }
 
     pub(super) fn contents(&self, state: State<'_>) -> ReportContents {
@@ -92,10 +142,13 @@ impl Results<'_> {
         let requirements = self.scenario_requirements();
         let mut parts = self.phases().parts.clone();
         parts.extend(self.random().part());
-        parts.extend(self.delivery_tally().part());
+        let has_new_shortfall = !self.delivery_failures(/* are_accepted */ false).is_empty();
+        let verdict = if has_new_shortfall { Exit::Slow } else { Exit::Passed };
+        parts.extend(self.delivery_tally().part().map(|part| Part { verdict, ..part }));
         parts.extend(requirements.part());
         let mut known = self.violations.known_failures();
         known.extend(requirements.failures(Standing::Known));
+        known.extend(self.delivery_failures(/* are_accepted */ true));
         let mut contents = ReportContents { scenarios, parts, failures, known };
         history::add_commits(self, &mut contents);
         contents

@@ -192,7 +192,11 @@ pub(super) fn write_run_report(
     let is_nondeterministic =
         results.tally().by_target[target].differs.as_ref().is_some_and(|(seed, _)| *seed == plan.seed);
     let may_rise_percent = results.seeds.targets[target].may_rise_percent();
-    let totals = Totals { may_rise_percent, ..Totals::of_run(plan, outcome, is_nondeterministic) };
+    let mut totals = Totals { may_rise_percent, ..Totals::of_run(plan, outcome, is_nondeterministic) };
+    if totals.passed > 0 && failures.iter().any(|failure| failure.exit == Exit::Slow) {
+        totals.passed = 0;
+        totals.record_missed_requirement();
+    }
     // A single seed has no coverage targets, so it needs no reason for not judging them.
     let scenario = ScenarioFacts { totals, coverage: BTreeMap::new(), not_judged: None };
     let contents =

@@ -73,6 +73,9 @@ fn print_closing_notes(results: &Results<'_>, report: &Report<'_>, report_path: 
     if let Some(survey) = results.survey.get() {
         text::out(&survey.summary);
     }
+    if let Some(summary) = results.random().describe_untested() {
+        text::out(&format!("untested {summary}\n"));
+    }
     if let Some(summary) = results.delivery_tally().summary() {
         text::out(&format!("compared {}\n", one_line(&summary)));
     }

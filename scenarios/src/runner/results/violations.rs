@@ -10,6 +10,7 @@ use crate::runner::explanation::Explanation;
 use crate::runner::triage::{FailingRuns, Phase, Triage};
 use groundhog_reports::Failure;
 use groundhog_reports::timeline::Timeline;
+use groundhog_sim::plan::Plan;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 
@@ -49,6 +50,11 @@ impl Violations {
 
     pub(super) fn failing_runs(&self) -> MutexGuard<'_, FailingRuns> {
         self.failing_runs.lock().expect("the lock's holders do not panic")
+    }
+
+    /// The older build, unless it may fail `plan` only because the plan is new.
+    pub(super) fn older_with(&self, plan: &Plan) -> Option<&OlderBuild> {
+        self.older.as_ref().filter(|older| older.had_plan(plan))
     }
 
     pub const fn triage(&self, phase: Phase) -> Triage<'_> {

@@ -16,6 +16,7 @@ use crate::input::targets::{self, Target};
 use crate::process::registration::REGISTERED;
 use crate::runner::backlog::Backlog;
 use crate::runner::campaign::series;
+use crate::runner::last_good_night::LastGoodNight;
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroU64;
 
@@ -50,6 +51,15 @@ pub struct NightlySpec {
     /// One seed in this many checks `recovery/rest`. None does if this is absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rest_one_in: Option<NonZeroU64>,
+    /// `None` without a history that records the scenarios of a run that passed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_good_night: Option<LastGoodNight>,
+    /// Whether scenarios without a baseline run fixed seeds too, for the trend of a history.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_trend: bool,
+    /// The names of the failures that count as known.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub accepted: Vec<String>,
 }
 
 /// The default of [`NightlySpec::ed25519_one_in`]. Signing takes up to 60 % of a run, so the other seeds
@@ -143,6 +153,9 @@ mod tests {
             ed25519_one_in: Some(ED25519_ONE_IN),
             small_limits_one_in: Some(SMALL_LIMITS_ONE_IN),
             rest_one_in: None,
+            last_good_night: None,
+            has_trend: false,
+            accepted: Vec::new(),
         }
     }
 

@@ -12,6 +12,7 @@
 //! - `MOCK_DELETE` makes Kubernetes send SIGTERM to every pod.
 
 mod bisect;
+mod five_nights;
 mod github;
 
 use crate::common::{
@@ -77,15 +78,20 @@ fn cron_prints_only_if_the_run_did_not_pass() {
 fn each_script_compares_failures_with_the_executable_of_the_last_run_that_passed() {
     for script_and_arguments in [&["cron.sh", "."][..], &["slurm.sh"], &["kubernetes.sh", "."]] {
         let folder = tempfile::tempdir().unwrap();
-        for (workload, has_passed_before) in [(FAILING, false), (PASSING, false), (FAILING, true)] {
-            assert_eq!(folder.path().join("last-green/groundhog").exists(), has_passed_before);
-            run_recipe(
-                folder.path(),
-                script_and_arguments,
-                &[IMAGE, workload, ("MOCK_KNOWN", "1"), ("SHARDS", "1")],
-            );
+        let accepted = ("ACCEPT", "registry/handled-once;registry/matches-model");
+        let nights = [
+            ("1", FAILING, ("ACCEPT", "")),
+            ("2", PASSING, ("ACCEPT", "")),
+            ("3", FAILING, accepted),
+            ("4", FAILING, ("ACCEPT", "")),
+        ];
+        for (commit, workload, option) in nights {
+            assert_eq!(folder.path().join("last-green/groundhog").exists(), commit > "2");
+            let variables =
+                [IMAGE, workload, option, ("COMMIT", commit), ("MOCK_KNOWN", "1"), ("SHARDS", "1")];
+            run_recipe(folder.path(), script_and_arguments, &variables);
         }
-        assert_eq!(history_verdicts(folder.path()), ["FAILED", "PASSED", "PASSED"]);
+        assert_eq!(history_verdicts(folder.path()), ["FAILED", "PASSED", "PASSED", "PASSED"]);
     }
 }
 

@@ -1,7 +1,7 @@
 //! The verdict on a requirement claims only what the runs have shown, and says what it covers.
 
 use super::{SEND, Scripted};
-use crate::common::{exit, stdout_json};
+use crate::common::{exit, stderr, stdout_json};
 
 /// Node 2 loses three control messages. Node 3 gets all ten application messages.
 fn two_classes() -> Scripted {
@@ -147,4 +147,28 @@ fn run_says_which_requirements_it_did_not_check() {
         notes.contains("delivered==0 in [question]") && notes.contains("offered==0 of test was not checked"),
         "{notes}"
     );
+}
+
+#[test]
+fn a_malformed_requirement_is_rejected_before_any_run() {
+    for (keys, cause) in [
+        ("require = ['p99<100']", "expected a time"),
+        ("require = ['p(99)<1s']", "write `p99`"),
+        ("links = { require = ['p99<1s'] }", "move it above the first [section]"),
+    ] {
+        let output = Scripted::new(keys, &[SEND]).command("plan test.toml");
+        assert!(
+            output.status.code() == Some(exit::ERROR) && stderr(&output).contains(cause),
+            "{}",
+            stderr(&output)
+        );
+    }
+}
+
+#[test]
+fn the_crashes_of_a_custody_stall_are_not_those_of_the_script() {
+    let crash = "do = 'process-crash', at_us = '165ms', node = 2, down_us = '100ms'";
+    let scenario = Scripted::new("", &[SEND, crash, "do = 'custody-stall', at_us = '1s', node = 1"]);
+    let line = "run test.toml --require effect-of-crash.recovery<1m --require effect-of-crash.struck==1";
+    scenario.assert(line, exit::SUCCESS, "met effect-of-crash.struck==1");
 }

@@ -9,6 +9,7 @@ use crate::process::clock::Instant;
 use crate::process::external;
 use crate::runner::campaign::monitor::POLL_INTERVAL;
 use crate::runner::campaign::signals;
+use crate::runner::last_good_night::LastGoodNight;
 use crate::runner::rule::Rule;
 use crate::runner::simulate::RunSettings;
 use groundhog_reports::Exit;
@@ -44,6 +45,10 @@ pub struct OlderBuild {
     version: String,
     watchdog: Option<Duration>,
     hangs: AtomicU32,
+    /// What it ran when it passed, if that is recorded.
+    pub last_good_night: Option<LastGoodNight>,
+    /// The invariants, requirements and other failures that count as known even if it does not have them.
+    pub accepted: Vec<String>,
 }
 
 impl OlderBuild {
@@ -51,7 +56,23 @@ impl OlderBuild {
     pub fn new(program: &Path, watchdog: Option<Duration>) -> Result<Self, String> {
         let version =
             read_version(program).map_err(|error| format!("--with {}: {error}", program.display()))?;
-        Ok(Self { program: program.to_owned(), version, watchdog, hangs: AtomicU32::new(0) })
+        Ok(Self {
+            program: program.to_owned(),
+            version,
+            watchdog,
+            hangs: AtomicU32::new(0),
+            last_good_night: None,
+            accepted: Vec::new(),
+        })
+    }
+
+    pub fn accepts(&self, failure: &str) -> bool {
+        self.accepted.iter().any(|name| name.trim() == failure)
+    }
+
+    /// Whether the last good night would have generated this plan, as far as that is known.
+    pub fn had_plan(&self, plan: &Plan) -> bool {
+        self.last_good_night.as_ref().is_none_or(|night| night.has_plan(plan))
     }
 
     pub fn program(&self) -> &Path {
