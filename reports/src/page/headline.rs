@@ -117,6 +117,7 @@ fn refusing_limit(totals: &Totals) -> Option<Headline> {
     let (refusal, refused) = limits::refusing(totals)?;
     let name = match refused {
         Refused::Messages => "Refused at a limit",
+        Refused::MessagesOfFaults => "Refused at a limit, due to faults",
         Refused::Attempts => "Refused attempts",
     };
     let mut remark = refusal.names();

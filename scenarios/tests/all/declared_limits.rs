@@ -126,3 +126,15 @@ fn every_limit_that_can_refuse_is_named_by_every_output() {
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
+
+#[test]
+fn a_fault_that_exceeds_a_tolerance_does_not_hide_a_full_table() {
+    // In the tour, a clock step costs 60 messages, and a flood 40.
+    let folder = tempfile::tempdir().unwrap();
+    let terminal = stdout(&groundhog_in(folder.path(), &["run", "tour", "-v", "--out", "out"]));
+    assert!(single_spaced(&terminal).contains("cost 40 messages"), "{terminal}");
+    let page = std::fs::read_to_string(folder.path().join("out/report.html")).unwrap();
+    let (_, rest) = page.split_once("<dt>Refused at a limit</dt>").unwrap();
+    let (tile, _) = rest.split_once("</dd>").unwrap();
+    assert!(tile.contains(">40</b> config."), "{tile}");
+}
