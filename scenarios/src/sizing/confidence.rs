@@ -96,11 +96,11 @@ struct Estimate {
 impl Estimate {
     /// `None` if there was nothing to measure.
     fn new(check: &Check, metrics: &Metrics) -> Option<Self> {
-        let name = &check.column.name;
+        let measurement = check.column.measurement(metrics);
         let is_lower_bound = check.requirement.side() == Some(Side::Lower);
         if check.column.aggregate == Aggregate::Percentile && !check.is_worst_case() {
             // A percentile has no simple confidence bound, but a percentage of late messages does.
-            let late = metrics.lateness(name, |ns| check.requirement.accepts(ns))?;
+            let late = metrics.lateness(measurement?, |ns| check.requirement.accepts(ns))?;
             return Some(Self {
                 value: late.percent,
                 threshold: late.allowed_percent,
@@ -110,7 +110,8 @@ impl Estimate {
             });
         }
         // A count that no seed reported is zero, and covers the measured time.
-        let messages_and_seconds = match metrics.get(name).or_else(|| metrics.get("delivered")) {
+        let metric = measurement.map(|measurement| measurement.metric).or_else(|| metrics.get("delivered"));
+        let messages_and_seconds = match metric {
             Some(Metric::Count { messages, seconds, .. }) => Some((messages, seconds)),
             _ => None,
         };
@@ -340,7 +341,9 @@ fn reading(
         // A latency changes more evenly with the load than the share of late messages does.
         Some(events_per_percent) if check.column.aggregate == Aggregate::Percentile => {
             let excess = log_ratio(check, check.value(pooled))?;
-            let rarer_latency = pooled.latency_exceeded_by(&check.column.name, provable / events_per_percent);
+            let percentile = check.column.measurement(pooled);
+            let rarer_latency = percentile
+                .and_then(|percentile| percentile.latency_exceeded_by(provable / events_per_percent));
             let noise = log_ratio(check, rarer_latency).map_or(0.0, |rarer| rarer - excess);
             (excess, if provable > 0.0 { noise } else { f64::INFINITY })
         }

@@ -135,10 +135,14 @@ impl SizedLimit {
         }
     }
 
+    fn peak_in(&self, metrics: &Metrics) -> Option<u64> {
+        metrics.peak(self.gauge()?)
+    }
+
     /// Raises the peak to that of some runs.
     pub fn observe(&mut self, metrics: &Metrics, series_of_runs: &[Series]) {
         let Some(gauge) = self.gauge() else { return };
-        if let Some(peak) = metrics.peak(gauge).filter(|peak| *peak > self.measured) {
+        if let Some(peak) = self.peak_in(metrics).filter(|peak| *peak > self.measured) {
             self.measured = peak;
             let mut histories = series_of_runs.iter().filter_map(|series| series.gauges.get(gauge));
             self.history = histories.find(|history| history.values.contains(&peak)).cloned();
@@ -151,8 +155,7 @@ impl SizedLimit {
 
     /// Whether runs at the recommended value used all of it.
     pub fn is_full(&self, metrics: &Metrics) -> bool {
-        let peak = self.gauge().and_then(|gauge| metrics.peak(gauge));
-        self.recommended.is_some_and(|value| peak >= Some(value.max(1)))
+        self.recommended.is_some_and(|value| self.peak_in(metrics) >= Some(value.max(1)))
     }
 
     /// The share of the messages that runs have lost for a reason that this limit can be behind.

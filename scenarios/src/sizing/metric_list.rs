@@ -5,7 +5,7 @@
 
 use crate::names::{self, Term};
 use crate::process::print::text;
-use crate::requirements::column::Selector;
+use crate::requirements::column::{Column, Selector};
 use crate::requirements::metrics::{Metric, Metrics};
 use groundhog_reports::{count, labelled};
 use groundhog_sim::cases::{CHECKED, SKIPPED};
@@ -49,32 +49,36 @@ const CATEGORIES: [&str; 3] = ["metric", "limit", "column of a table"];
 /// The whole listing: the main metrics, then all others.
 pub fn render(metrics: &Metrics) -> String {
     let glossary = names::all_terms();
-    let line = |name: &str, description: &str| {
-        let value = format_value(metrics, name)?;
-        Some(labelled(name, &format!("{value}. {description}"), LABEL_WIDTH, text::width()))
+    let column =
+        |name: &str| Selector { name: name.to_owned(), unit: None, scoped: None }.resolve(&[metrics]).ok();
+    let line = |column: &Column, description: &str| {
+        let value = format_value(metrics, column)?;
+        Some(labelled(&column.name, &format!("{value}. {description}"), LABEL_WIDTH, text::width()))
     };
     let mut out: String =
-        MAIN_METRICS.iter().filter_map(|(name, description)| line(name, description)).collect();
+        MAIN_METRICS.iter().filter_map(|(name, description)| line(&column(name)?, description)).collect();
     out.push('\n');
-    let others = metrics.iter().map(|(name, _)| name).filter(|name| is_listed(metrics, name));
-    out.extend(others.filter_map(|name| line(name, &describe(metrics, name, &glossary))));
+    let others = metrics.iter().map(|(name, _)| name).filter(|name| is_listed(name));
+    let is_minor_percentile =
+        |column: &Column| column.percent_above.is_some() && !column.name.ends_with(".p99");
+    for column in others.filter_map(column).filter(|column| !is_minor_percentile(column)) {
+        out.extend(line(&column, &describe(metrics, &column.name, &glossary)));
+    }
     out + "\nNot listed: further percentiles, table cells as NAME[ROW], cases-checked.INVARIANT,\nand what each kind of fault did, such as effect-of-crash.lost.\n"
 }
 
 /// Whether a metric belongs in the second part of the listing, which omits numerous details.
-fn is_listed(metrics: &Metrics, name: &str) -> bool {
+fn is_listed(name: &str) -> bool {
     let is_table_cell = name.ends_with(']');
-    let is_minor_percentile = metrics.percent_above(name).is_some() && !name.ends_with(".p99");
     let is_invariant_case_count = [CHECKED, SKIPPED].iter().any(|id| name.starts_with(id));
     let is_main = MAIN_METRICS.iter().any(|(main, _)| *main == name);
     let is_effect = name.starts_with(EFFECT_PREFIX);
-    !(is_effect || is_table_cell || is_minor_percentile || is_invariant_case_count || is_main)
+    !(is_effect || is_table_cell || is_invariant_case_count || is_main)
 }
 
 /// A metric's value with its unit, and for a gauge also its limit.
-fn format_value(metrics: &Metrics, name: &str) -> Option<String> {
-    let metric = metrics.get(name)?;
-    let column = Selector { name: name.to_owned(), unit: None, scoped: None }.resolve(&[metrics]).ok()?;
+fn format_value(metrics: &Metrics, column: &Column) -> Option<String> {
+    let metric = column.measurement(metrics)?.metric;
     let value = column.value(metrics).map_or_else(|| "No sample".to_owned(), |_| column.format(metrics));
     Some(match metric {
         Metric::Gauge(used) => format!("{value} of {}", count(used.limit)),

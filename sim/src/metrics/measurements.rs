@@ -69,6 +69,10 @@ pub struct Measurements<'a> {
     pub refusals: Counts<'a>,
     /// The packets that a program refused, by reason.
     pub refused_packets: Counts<'a>,
+    /// The answers of the streams protection to admissions, by verdict.
+    pub verdicts: Counts<'a>,
+    /// The messages that the design of streams allows it to lose, by cause.
+    pub necessary_losses: Counts<'a>,
     /// The mail by what became of it.
     pub mail: Counts<'a>,
     pub disk_operations: Counts<'a>,
@@ -77,6 +81,8 @@ pub struct Measurements<'a> {
     pub skipped: Counts<'a>,
     /// The reasons for which a node never served a route again, and a row for each such node.
     pub unserved: Option<(&'static [&'static str], &'a Rows)>,
+    /// The reasons that were no excuse for that, because a run without their cause failed too.
+    pub(crate) refuted_excuses: Counts<'a>,
     /// Of an external program.
     pub redeliveries: Counts<'a>,
     pub timeouts: Counts<'a>,

@@ -44,22 +44,22 @@ impl Measurement {
             samples.total > 0 && !allowed(samples.total, samples.per_100_000, RANK_SCALE)
         })
     }
+
+    /// If it is a percentile: the latency in nanoseconds that at most `percent` of its messages exceed. `None` if more
+    /// than that were not delivered.
+    pub fn latency_exceeded_by(&self, percent: f64) -> Option<f64> {
+        let PercentileSamples { ref delivered, total, .. } = *self.samples.as_ref()?;
+        let rank = total.checked_sub((total as f64 * percent / 100.0) as u64)?;
+        at_rank(delivered, rank).filter(|ns| ns.is_finite())
+    }
 }
 
 impl Metrics {
-    pub fn percent_above(&self, name: &str) -> Option<f64> {
-        self.measurement(name)?.percent_above()
-    }
-
-    fn samples(&self, name: &str) -> Option<&PercentileSamples> {
-        self.measurement(name)?.samples.as_ref()
-    }
-
-    /// The share of late messages among those that the percentile `name` covers. A message is late if it was
+    /// The share of late messages among those that `percentile` covers. A message is late if it was
     /// not delivered, or if `is_in_time` is false for its latency in nanoseconds. `None` without messages.
-    pub fn lateness(&self, name: &str, is_in_time: impl Fn(f64) -> bool) -> Option<Lateness> {
-        let PercentileSamples { ref delivered, undelivered, total, .. } = *self.samples(name)?;
-        let allowed_percent = self.percent_above(name)?;
+    pub fn lateness(&self, percentile: &Measurement, is_in_time: impl Fn(f64) -> bool) -> Option<Lateness> {
+        let PercentileSamples { ref delivered, undelivered, total, .. } = *percentile.samples.as_ref()?;
+        let allowed_percent = percentile.percent_above()?;
         let slow = delivered.iter().filter(|(ns, _)| !is_in_time(*ns as f64));
         let late = undelivered + slow.map(|(_, times)| times).sum::<u64>();
         (total > 0).then(|| Lateness {
@@ -69,18 +69,10 @@ impl Metrics {
         })
     }
 
-    /// The latency in nanoseconds that at most `percent` of the messages of the percentile `name` exceed. `None`
-    /// if more than that were not delivered.
-    pub fn latency_exceeded_by(&self, name: &str, percent: f64) -> Option<f64> {
-        let PercentileSamples { ref delivered, total, .. } = *self.samples(name)?;
-        let rank = total.checked_sub((total as f64 * percent / 100.0) as u64)?;
-        at_rank(delivered, rank).filter(|ns| ns.is_finite())
-    }
-
     /// A percentile in nanoseconds of only the delivered messages, if there are any.
     pub fn latency_of_delivered(&self, percent: u64) -> Option<u64> {
         // All percentiles have the same samples.
-        let PercentileSamples { delivered, .. } = self.samples("p50")?;
+        let PercentileSamples { delivered, .. } = self.measurement("p50")?.samples.as_ref()?;
         percentile(delivered, 0, percent * RANK_SCALE / 100).map(|ns| ns as u64)
     }
 

@@ -7,10 +7,6 @@ use groundhog_sim::plan::Plan;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The limits of streams that have no gauge, each with the metric and the count that show that it was exceeded.
-const UNGAUGED_LIMITS_OF_STREAMS: [(&str, &str, &str); 2] =
-    [("window", "verdicts", "stale"), ("inbox", "necessary-losses", "evicted")];
-
 /// These gauges have a bound that no traffic fills: the sequences that a crash skips, and the batches in progress.
 const NO_LIMITS: [&str; 2] = ["lease", "busiest-store"];
 
@@ -49,9 +45,10 @@ impl Reach {
             }
         }
         if plan.protection.id() == "streams" {
-            for (limit, figure, name) in UNGAUGED_LIMITS_OF_STREAMS {
-                limits.insert(limit.to_owned(), (outcome.counted(figure, name) > 0).into());
-            }
+            // These two limits have no gauge, so only their effects show that they were exceeded.
+            let measured = outcome.measurements();
+            limits.insert("window".to_owned(), (measured.verdicts.of("stale") > 0).into());
+            limits.insert("inbox".to_owned(), (measured.necessary_losses.of("evicted") > 0).into());
         }
         reach
     }

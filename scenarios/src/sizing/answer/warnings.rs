@@ -222,9 +222,10 @@ impl Analysis<'_> {
                 ));
             }
         }
-        let mut names = self.checks.iter().map(|check| &check.column.name);
-        let name = names.find(|name| self.trials.iter().all(|trial| trial.metrics.get(name).is_none()))?;
-        Some(format!("No trial counted {name}, so it was taken as 0."))
+        let mut columns = self.checks.iter().map(|check| &check.column);
+        let uncounted = columns
+            .find(|column| self.trials.iter().all(|trial| column.measurement(&trial.metrics).is_none()))?;
+        Some(format!("No trial counted {}, so it was taken as 0.", uncounted.name))
     }
 
     fn untraced_warning(&self, finding: &Finding) -> Option<String> {

@@ -42,6 +42,8 @@ pub const REMOVAL_PREFIX: &str = "groundhog-without-";
 pub(crate) const PERIODS_PREFIX: &str = "groundhog-periods-of-";
 pub(crate) const RECOVERIES_PREFIX: &str = "groundhog-recoveries-from-";
 
+pub(crate) const REFUTED_EXCUSES: &str = "refuted-excuses";
+
 /// The names of the counts of [`BACKLOG_TROUGHS`], in order of time.
 pub(crate) const QUARTERS: [&str; 4] = ["first", "second", "third", "fourth"];
 
@@ -183,8 +185,11 @@ impl<'a> Measurements<'a> {
             DISK_OPERATIONS => self.disk_operations = counts,
             CHECKED => self.checked = counts,
             SKIPPED => self.skipped = counts,
+            REFUTED_EXCUSES => self.refuted_excuses = counts,
             "refusals" => self.refusals = counts,
             "refused" => self.refused_packets = counts,
+            "verdicts" => self.verdicts = counts,
+            "necessary-losses" => self.necessary_losses = counts,
             "mail" => self.mail = counts,
             "redeliveries" => self.redeliveries = counts,
             "timeouts" => self.timeouts = counts,

@@ -5,9 +5,9 @@
 
 use super::keys::REGISTRY;
 use super::{Config, RefusalKind};
-use crate::figures::{ByName, Figure, Shape};
+use crate::figures::{ByName, Figure};
 use crate::ledger::event::Event;
-use crate::metrics::{FOOTPRINT, Gauge, Instrument, Metrics, row_of_maxima};
+use crate::metrics::{FOOTPRINT, Gauge, Instrument, Measurements, Metrics, row_of_maxima};
 use crate::protection::{Content, Limit, Usage, Zero};
 use groundhog_engine::registry::events::RegistryEvent;
 use groundhog_engine::registry::{DEFAULT_MAX_ENTRIES, DEFAULT_MAX_LIFETIME_S, max_memory_bytes};
@@ -66,9 +66,8 @@ impl Instrument for RegistryInstrument {
     }
 
     fn finish(&mut self, figures: &mut ByName<Figure>) {
-        let Some(Shape::Limit { used, .. }) = figures.get(HELD_IDS.id()).map(|figure| &figure.shape) else {
-            return;
-        };
+        let measured = Measurements::read(figures.iter().map(|(id, figure)| (*id, figure)));
+        let Some(used) = measured.use_of(HELD_IDS) else { return };
         let memory_bytes = max_memory_bytes(used.most, self.signers.min(used.limit));
         let row = row_of_maxima(&["records", "memory"], &[used.most, memory_bytes]);
         let note =

@@ -1,20 +1,19 @@
 //! Tests the reasons of nodes whose state is hidden. A fault is an excuse only if the node serves without it.
 
 use super::{Excused, Reason};
+use crate::compat::metrics::REFUTED_EXCUSES;
 use crate::figures::{Figure, Shape};
 use crate::invariants::of_world::{DELIVERS, READY};
 use crate::metrics::{FULL_DISK, plan_without};
 use crate::outcome::{Outcome, Violation};
 use crate::plan::{DiskFault, FaultKind, Plan};
 
-/// Counts the excuses that an experiment has refuted, by reason.
-const REFUTED: &str = "refuted-excuses";
-
 /// The plan in which a node has failed without its excuses, if `outcome` has such a violation.
 pub fn plan_without_excuses(original: &Plan, outcome: &Outcome) -> Option<Plan> {
+    let refuted = outcome.measurements().refuted_excuses;
     let mut plan = None;
     for reason in [Reason::NoSpace, Reason::Damaged, Reason::Clock, Reason::DiskError] {
-        if outcome.counted(REFUTED, reason.id()) > 0 {
+        if refuted.of(reason.id()) > 0 {
             let experiment = Experiment::new(plan.as_ref().unwrap_or(original), reason);
             plan = experiment.map(|experiment| experiment.plan).or(plan);
         }
@@ -60,10 +59,11 @@ impl Experiment {
 
     /// The metric for a run whose excuse this has refuted. `repeat` may have refuted further ones.
     pub fn figure(&self, repeat: &Outcome) -> (&'static str, Figure) {
-        let further = Reason::IDS.iter().copied().filter(|id| repeat.counted(REFUTED, id) > 0);
+        let refuted = repeat.measurements().refuted_excuses;
+        let further = Reason::IDS.iter().copied().filter(|id| refuted.of(id) > 0);
         let counts = further.chain([self.reason.id()]).map(|id| (id, 1)).collect();
         (
-            REFUTED,
+            REFUTED_EXCUSES,
             Figure::new("Excuses that a run without their cause refuted", "runs", Shape::Counts(counts)),
         )
     }
