@@ -26,9 +26,14 @@ pub(crate) fn refusing(totals: &Totals) -> Option<(LimitRefusal<u64>, Refused)> 
         0 => totals.losses.get(reason).copied().unwrap_or(0),
         refused => refused,
     };
+    let is_any_traced = measured.undelivered_by_reason.total() > measured.other_causes.total();
     let caused_by_limit = |reason: &str| {
-        let untraced = measured.other_causes.of(reason);
-        let is_any_traced = measured.undelivered_by_reason.of(reason) > untraced;
+        // Tracing names a message's first failure, which may differ from its cause of loss.
+        // Only an upper bound is known then.
+        let untraced = match measured.undelivered_by_reason.of(reason) {
+            0 => measured.other_causes.total(),
+            _ => measured.other_causes.of(reason),
+        };
         let fills_up = |limit: &Limit| limit.facts.reasons.contains(&reason) && can_fill(limit);
         if is_any_traced && !limits.iter().any(fills_up) {
             messages(reason).min(untraced)
