@@ -51,6 +51,8 @@ pub struct Measurements<'a> {
     pub fault_sizes: Vec<FaultSize>,
     /// A row for each entry of a script that met no message. It counts the frames on each channel of a stalled link.
     pub(crate) unmet_entries: Option<&'a Rows>,
+    /// By the index of an entry of a script, its faults and actions that found nothing to act on.
+    pub(crate) ineffective_items: BTreeMap<u64, u64>,
     /// For each gauge, the number of runs in which it rose throughout the window.
     pub rising_gauges: Counts<'a>,
     pub(crate) gauges: ByName<LimitUse>,

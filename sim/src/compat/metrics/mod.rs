@@ -44,6 +44,9 @@ pub(crate) const RECOVERIES_PREFIX: &str = "groundhog-recoveries-from-";
 
 pub(crate) const REFUTED_EXCUSES: &str = "refuted-excuses";
 
+/// The id of the table of [`Measurements::ineffective_items`], and the name of its column.
+pub(crate) const INEFFECTIVE: &str = "without-target";
+
 /// The names of the counts of [`BACKLOG_TROUGHS`], in order of time.
 pub(crate) const QUARTERS: [&str; 4] = ["first", "second", "third", "fourth"];
 
@@ -140,6 +143,10 @@ impl<'a> Measurements<'a> {
             ("attackers", shape) => self.floods = Floods::read(shape),
             (FAULT_SIZES, shape) => self.fault_sizes = FaultSize::read(shape),
             (UNMET_ENTRIES, Shape::Table { rows, .. }) => self.unmet_entries = Some(rows),
+            (INEFFECTIVE, Shape::Table { rows, .. }) => {
+                let counts = rows.iter().filter_map(|(entry, cells)| Some((*entry, cells.first()?.number())));
+                self.ineffective_items = counts.collect();
+            }
             (UNSERVED, Shape::Table { columns, rows }) => self.unserved = Some((columns, rows)),
             ("custody-stalls", Shape::Spans(stalls)) => self.custody_stalls = Some((stalls, figure.note)),
             (_, Shape::Limit { used, .. }) => _ = self.gauges.insert(id, *used),

@@ -2,6 +2,7 @@
 //! they were written.
 
 use super::SECTION;
+use crate::compat::metrics::INEFFECTIVE;
 use crate::figures::{Cell, Figure, Shape};
 use crate::outcome::{FaultSpan, Outcome};
 use crate::plan::crash_model::Point;
@@ -9,9 +10,6 @@ use crate::plan::{Adjustment, ClockFault, Death, Fault, FaultKind, Plan, PlanErr
 use crate::units::{ActionId, FaultId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The id of the metric that counts the [`IneffectiveItems`] of each entry, and the name of its column.
-const INEFFECTIVE: &str = "without-target";
 
 /// What one entry has become.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -128,7 +126,7 @@ impl Plan {
         for (trace, index) in traces.iter().zip(0..) {
             let total = trace.size();
             let mut misses = run.missed_faults(trace);
-            let ineffective = outcome.counted_in(INEFFECTIVE, Some(index), INEFFECTIVE);
+            let ineffective = run.ineffective_items.get(&index).copied().unwrap_or(0);
             if ineffective > 0 || total == 0 {
                 let miss =
                     "never struck, because a node was down or the packet, mail, record or link did not exist";
@@ -153,7 +151,7 @@ impl Plan {
         for (trace, index) in self.extensions().script.iter().zip(0..) {
             let faults = trace.faults.iter().filter_map(|id| run.faults.get(id));
             let missed = faults.filter(|fault| run.why_never_struck(fault).is_some()).count() as u64;
-            let ineffective = outcome.counted_in(INEFFECTIVE, Some(index), INEFFECTIVE);
+            let ineffective = run.ineffective_items.get(&index).copied().unwrap_or(0);
             entries.push((trace.kind.as_str(), missed + ineffective < trace.size()));
         }
         entries
@@ -164,6 +162,7 @@ struct FinishedRun<'a> {
     plan: &'a Plan,
     faults: BTreeMap<FaultId, &'a Fault>,
     spans: BTreeMap<FaultId, &'a FaultSpan>,
+    ineffective_items: BTreeMap<u64, u64>,
 }
 
 impl<'a> FinishedRun<'a> {
@@ -173,6 +172,7 @@ impl<'a> FinishedRun<'a> {
             faults: plan.faults.iter().map(|fault| (fault.id, fault)).collect(),
             // A fault can have several spans, of which the first is kept.
             spans: outcome.fault_spans.iter().rev().map(|span| (span.fault, span)).collect(),
+            ineffective_items: outcome.measurements().ineffective_items,
         }
     }
 
