@@ -41,3 +41,8 @@ pub fn meaning_of_failure(protection: &str, failure: &Failure) -> Option<&'stati
     };
     categories.iter().find_map(|category| GLOSSARY[*category].get(failure.reason)).map(String::as_str)
 }
+
+/// Whether the reason of a failed message is one that the world gives, and not a protection.
+pub fn is_cause_of_loss(reason: &str) -> bool {
+    GLOSSARY["cause of loss"].contains_key(reason)
+}

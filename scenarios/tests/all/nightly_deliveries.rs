@@ -81,3 +81,23 @@ fn exhaustive_a_night_with_a_time_limit_compares_seeds_and_scripts() {
     let tally = std::fs::read_to_string(folder.path().join("out/nightly/random-settings.json")).unwrap();
     assert!(tally.parse::<serde_json::Value>().unwrap()["added_scripts"].as_u64() > Some(0), "{tally}");
 }
+
+#[test]
+fn losses_for_several_reasons_are_one_failure_that_can_be_accepted() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    set_up(folder, r#"s/"max_entries":2/"max_entries":99/; s/"tries":1,/"tries":9,/"#);
+    let lossy = "format = 1\nname = 'lossy'\nprotection = 'registry'\nnodes = 2\nregistry.tries = 1\n\
+        script = [{ at_us = '50ms', do = 'send', node = 0, to = 1, count = 20, every_us = '10ms' },\n\
+        { at_us = '100ms', do = 'partition', from = 0, lasts_us = '100ms' }]";
+    std::fs::write(folder.join("lossy.toml"), lossy).unwrap();
+    let options = "lossy.toml small.toml --seeds 1";
+    let text = single_spaced(&assert_exit(&nightly(folder, options), exit::METRIC_MISSED, "other examples"));
+    assert!(
+        text.matches("FAILED deliveries of").count() == 1 && text.contains("more losses 3 full"),
+        "{text}"
+    );
+    let line =
+        format!("{THIS_BUILD} nightly {options} --from 0 --with ./older --accept 'deliveries of registry'");
+    assert_exit(&run_in_shell_at(folder, &line), exit::SUCCESS, "KNOWN   deliveries of registry");
+}

@@ -2,9 +2,11 @@
 
 use super::{Comparison, Finding};
 use crate::runner::campaign::check::OlderBuild;
+use crate::words::glossary::is_cause_of_loss;
 use groundhog_reports::{Exit, Failure, Part, count, counted, file_stem};
 use groundhog_sim::plan::Plan;
 use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -77,17 +79,32 @@ impl DeliveryTally {
         self.same + self.better + self.worse_plans()
     }
 
-    /// `folder` holds the plans of the findings.
+    /// One failure for each protection, because the messages that one change refuses go missing for several reasons,
+    /// such as a retry that a link loses. `folder` holds the plans of the findings.
     pub fn failures(&self, folder: &Path) -> Vec<Failure> {
-        let describe = |(file, (plans, finding)): (&String, &(u64, Finding))| {
-            let share = format!("{} of {}", count(*plans), count(self.compared()));
-            finding
+        let mut findings = Vec::from_iter(
+            self.worse.iter().map(|(file, (plans, finding))| (folder.join(file), *plans, finding)),
+        );
+        // The engine's own refusal is nearer to the cause than what the world did later.
+        findings.sort_by_key(|(_, plans, finding)| {
+            (&finding.failure.what, is_cause_of_loss(&finding.reason), Reverse(*plans))
+        });
+        let mut failures = Vec::new();
+        for group in findings.chunk_by(|(.., finding), (.., next)| finding.failure.what == next.failure.what)
+        {
+            let (file, _, example) = &group[0];
+            let plans = group.iter().map(|(_, plans, _)| plans).sum();
+            let mut failure = example
                 .failure
                 .clone()
-                .detail("in plans", share)
-                .repeat(finding.repeat_command(&folder.join(file)))
-        };
-        self.worse.iter().map(describe).collect()
+                .detail("in plans", format!("{} of {}", count(plans), count(self.compared())));
+            let others = Vec::from_iter(group[1..].iter().map(|(file, ..)| file.display().to_string()));
+            if !others.is_empty() {
+                failure = failure.detail("other examples", others.join("\n"));
+            }
+            failures.push(failure.repeat(example.repeat_command(file)));
+        }
+        failures
     }
 
     /// The row in a nightly report, unless nothing was compared.

@@ -61,9 +61,13 @@ impl<'r> ScenarioRequirements<'r> {
 
     /// Names the scenario too, if there are several.
     fn describe_row(&self, row: &Row) -> String {
+        let mut text = row.describe();
+        if self.is_nightly && matches!(row.standing(), Some(Standing::Known | Standing::Missed)) {
+            text += " that ran as written";
+        }
         match self.seeds.targets {
-            [_] => row.describe(),
-            targets => format!("in {}, {}", one_line(targets[row.target].scenario_name()), row.describe()),
+            [_] => text,
+            targets => format!("in {}, {text}", one_line(targets[row.target].scenario_name())),
         }
     }
 
