@@ -73,6 +73,7 @@ mod sections;
 mod sequence_diagram;
 #[doc(hidden)]
 pub mod sizing;
+mod stages;
 mod summary;
 mod terminal;
 mod text;

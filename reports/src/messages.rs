@@ -2,7 +2,7 @@
 
 use crate::csv;
 use crate::overview::format_period;
-use groundhog_sim::metrics::{FailureKind, MessageLog, MessageRecord};
+use groundhog_sim::metrics::{FailureKind, MessageLog, MessageRecord, Stage};
 use groundhog_sim::units::SimTime;
 
 const COLUMNS: [&str; 12] = [
@@ -36,22 +36,32 @@ pub(crate) fn fault_kind(log: &MessageLog, record: &MessageRecord) -> Option<&'s
 pub(crate) fn messages_csv(log: &MessageLog) -> String {
     let row = |record: &MessageRecord| {
         let duplicated_by = Vec::from_iter(record.duplicated_by.iter().map(|fault| log.fault(*fault).0));
-        csv::record(&[
-            record.message.to_string().as_str(),
-            &record.from.0.to_string(),
-            &record.to.0.to_string(),
-            record.class,
-            &record.offered_at.as_us().to_string(),
-            outcome(record),
-            record.failure.as_ref().map_or("", |failure| failure.reason),
-            fault_kind(log, record).unwrap_or_default(),
-            &latency_ns(record).map_or_else(String::new, |ns| SimTime(ns).as_us().to_string()),
-            &record.times_acted.to_string(),
-            &duplicated_by.join(" "),
-            record.last_reason.unwrap_or_default(),
-        ])
+        let stages = record
+            .stages
+            .as_us()
+            .map(|us| if record.failure.is_none() { us.to_string() } else { String::new() });
+        csv::record(
+            &[
+                &[
+                    record.message.to_string().as_str(),
+                    &record.from.0.to_string(),
+                    &record.to.0.to_string(),
+                    record.class,
+                    &record.offered_at.as_us().to_string(),
+                    outcome(record),
+                    record.failure.as_ref().map_or("", |failure| failure.reason),
+                    fault_kind(log, record).unwrap_or_default(),
+                    &latency_ns(record).map_or_else(String::new, |ns| SimTime(ns).as_us().to_string()),
+                    &record.times_acted.to_string(),
+                    &duplicated_by.join(" "),
+                    record.last_reason.unwrap_or_default(),
+                ][..],
+                &stages.each_ref().map(String::as_str),
+            ]
+            .concat(),
+        )
     };
-    let mut text = csv::record(&COLUMNS);
+    let mut text = csv::record(&[&COLUMNS[..], &Stage::columns().each_ref().map(String::as_str)].concat());
     text.extend(log.records().map(row));
     text
 }

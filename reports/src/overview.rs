@@ -7,6 +7,7 @@ use crate::format::{count, counted, duration};
 use crate::limits;
 use crate::report::ScenarioFacts;
 use crate::sizing::Unit;
+use crate::stages;
 use crate::totals::{CUSTODY_STALLS, Totals, tested};
 use groundhog_sim::figures::{Cell, Figure, LimitUse, Shape};
 use groundhog_sim::ledger::loss::LossCause;
@@ -139,6 +140,8 @@ pub(crate) fn load_lines_with_limits_from(totals: &Totals, min_percent: u8) -> V
         (AT_A_LIMIT, limits::describe_refusal(totals)),
         ("delegations", expired_delegations(measured)),
         (BACKLOG, backlog(measured, totals.seeds)),
+        ("bottleneck", stages::bottleneck(measured)),
+        ("time spent", stages::time_spent(measured)),
         ("reconnection", measured.reconnection.map(reconnection)),
         ("redeliveries", external.and_then(|measured| redeliveries(measured.redeliveries))),
         ("timeouts", external.and_then(|measured| timeouts(measured.timeouts))),
@@ -154,9 +157,7 @@ pub(crate) fn load_lines_with_limits_from(totals: &Totals, min_percent: u8) -> V
 pub(crate) fn is_essential(totals: &Totals, label: &str) -> bool {
     match label {
         // Steady traffic is run to measure these.
-        THROUGHPUT | BACKLOG | REFUSED | AT_A_LIMIT | PEAK_USE => {
-            totals.measurements().steady_latency.is_some()
-        }
+        BACKLOG | REFUSED | AT_A_LIMIT | PEAK_USE => totals.measurements().steady_latency.is_some(),
         CHANGED_LIMITS => false,
         _ => true,
     }
@@ -285,7 +286,16 @@ fn backlog(measured: &Measurements<'_>, seeds: u64) -> Option<String> {
     let at_end = measured.final_backlog?.div_ceil(seeds.max(1));
     let average = if seeds > 1 { " on average" } else { "" };
     let end = if measured.steady_latency.is_some() { "when the traffic ended" } else { "at the end" };
-    Some(format!("up to {}, {}{average} {end}", counted(measured.peak_backlog?, "message"), count(at_end)))
+    let overload = match (measured.is_overloaded(seeds), seeds) {
+        (false, _) => "",
+        (true, 1) => "; overloaded",
+        (true, _) => "; overloaded: run one seed to find the bottleneck",
+    };
+    Some(format!(
+        "up to {}, {}{average} {end}{overload}",
+        counted(measured.peak_backlog?, "message"),
+        count(at_end)
+    ))
 }
 
 /// Every limit that was used, to at least `min_percent`, as `id peak/limit`, the fullest first.

@@ -209,6 +209,8 @@ pub struct Trial {
     pub passed: bool,
     /// Whether it did not pass, but noise can explain that.
     pub is_unsure: bool,
+    /// Whether its backlog kept growing.
+    pub is_overloaded: bool,
     /// The number of seeds that it ran, or 0 if that is not known.
     pub seeds: u64,
     /// Whether this is a longer run to confirm the answer.
@@ -227,6 +229,7 @@ impl Trial {
             label: decimal(value),
             passed,
             is_unsure: false,
+            is_overloaded: false,
             seeds: 0,
             is_confirmation: false,
             measured: BTreeMap::new(),

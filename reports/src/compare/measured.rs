@@ -157,7 +157,7 @@ impl Measured {
         let mut baseline = Self { reason: Some(reason.to_owned()), ..self.clone() };
         baseline.figures.retain(|key, value| {
             let key = MetricKey::new(key);
-            (key.is_in_baselines() || key.is_noise()) && !value.is_null()
+            (key.is_in_baselines() || key.is_noise() || (key.is_stage() && *value != 0)) && !value.is_null()
         });
         serde_json::to_string_pretty(&baseline).expect("a baseline serializes to JSON") + "\n"
     }

@@ -20,6 +20,9 @@ const MAX_NAMED_SCENARIOS: usize = 5;
 /// The indent of the continuation lines of a scenario's heading.
 const HEADING_INDENT: usize = 2;
 
+/// A change of a latency is explained if it exceeds one part in this many.
+const EXPLAINED_CHANGE_DIVISOR: u64 = 20;
+
 const COLUMNS: [&str; 4] = ["", "before", "after", "change"];
 
 impl Comparison<'_> {
@@ -33,11 +36,34 @@ impl Comparison<'_> {
         let sentences = [
             self.new_violations_sentence(),
             verdict,
+            self.stage_sentence(),
             self.differing_scenarios_sentence(),
             self.unmatched_scenarios_sentence(),
             self.new_metrics_sentence(),
         ];
         sentences.into_iter().flatten().collect::<Vec<_>>().join(" ")
+    }
+
+    /// Names the stage behind the largest rise of a percentile, or else behind the largest fall.
+    fn stage_sentence(&self) -> Option<String> {
+        let mut changes = Vec::new();
+        for pair in &self.scenarios {
+            let latencies = pair.latencies("p50").chain(pair.highest_percentiles());
+            changes.extend(latencies.map(|latency| (pair, latency)));
+        }
+        changes.retain(|(_, latency)| {
+            latency.before_ns.abs_diff(latency.after_ns) > latency.before_ns / EXPLAINED_CHANGE_DIVISOR
+        });
+        changes.sort_by_key(|(_, latency)| latency.ratio_in_millionths());
+        let rise = changes.last().filter(|(_, latency)| latency.after_ns > latency.before_ns);
+        let (pair, latency) = rise.or(changes.first())?;
+        let scenario =
+            if self.scenarios.len() > 1 { format!(" of {}", pair.scenario) } else { String::new() };
+        Some(format!(
+            "In {}{scenario}, {}.",
+            latency.metric.key().parent().join(" "),
+            pair.changed_stage(latency)?
+        ))
     }
 
     /// Names the invariants that only the second side violated.

@@ -10,9 +10,10 @@ use super::rescued::comparable_samples;
 use super::thresholds::Slowdown;
 use crate::compat::metric_key::MetricKey;
 use crate::compat::summary_format_1::UNKNOWN_FINGERPRINT;
+use crate::stages::describe_change;
 use groundhog_sim::latency::LADDER;
 use groundhog_sim::ledger::compare::first_differing_interval;
-use groundhog_sim::metrics::Estimate;
+use groundhog_sim::metrics::{Estimate, TimeSpent};
 use groundhog_sim::plan::Plan;
 use serde::Serialize;
 use serde_json::Value;
@@ -200,6 +201,19 @@ impl<'a> ScenarioPair<'a> {
         Some(LatencyPair { metric, before_ns, after_ns, among_fastest })
     }
 
+    /// Which stage explains the change of a latency, if both sides have recorded their stages.
+    pub(super) fn changed_stage(&self, latency: &LatencyPair<'_>) -> Option<String> {
+        let class = latency.metric.key().parent()[1..].join(" ");
+        let of_class = |class: &str| self.before.time_spent(class).zip(self.after.time_spent(class));
+        let (before, after) = of_class(&class).or_else(|| of_class(TimeSpent::ALL_CLASSES))?;
+        let (group, change) = if matches!(latency.metric.key().percentile_label(), Some("p50" | "p75")) {
+            ("typical messages", describe_change(before.typical, after.typical))
+        } else {
+            ("the slowest 1 %", describe_change(before.slowest, after.slowest))
+        };
+        Some(format!("for {group}, {}", change?))
+    }
+
     pub(super) fn noise_ns(&self, latency: &LatencyPair<'_>) -> u64 {
         self.before.noise(latency.metric.figure)
     }
@@ -238,7 +252,9 @@ fn pair_metrics<'a>(before: &'a Measured, after: &'a Measured) -> Vec<Pair<'a>> 
     let mut pairs = Vec::new();
     for key in after.figures.keys().chain(removed_keys) {
         let decoded = MetricKey::new(key);
-        if decoded.is_in_baselines() || !(involves_baseline || decoded.is_distribution()) {
+        if decoded.is_in_baselines()
+            || !(involves_baseline || decoded.is_distribution() || decoded.is_stage())
+        {
             let value_in = |side: &'a Measured| side.figures.get(key).unwrap_or(&Value::Null);
             let mut pair =
                 Pair { figure: key, before: value_in(before), after: value_in(after), estimates: None };

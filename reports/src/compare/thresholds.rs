@@ -139,6 +139,12 @@ impl ScenarioPair<'_> {
                 {
                     slowdown.failure.details.push(("note", APPROXIMATE_NOTE.to_owned()));
                 }
+                if let Some(slowdown) = &mut slowdown {
+                    slowdown
+                        .failure
+                        .details
+                        .extend(self.changed_stage(&latency).map(|stage| ("time spent", stage)));
+                }
                 slowdowns.extend(slowdown.map(|slowdown| Slowdown { row: latency.row(), ..slowdown }));
             }
         }

@@ -9,8 +9,10 @@ use super::metric_key::{
     DELIVERED_KEY, DISTRIBUTION, MetricKey, NOISE, OFFERED_KEY, REPETITIONS, UNCORRECTED,
 };
 use crate::compare::{COSTS, Cost, Measured, fields_of};
-use groundhog_sim::metrics::stored::{LOWER_BOUNDS, RANGE_PREFIX, REMOVAL_PREFIX, flatten};
-use groundhog_sim::metrics::{EFFECT_PREFIX, Estimate, OTHER_CAUSES, THROUGHPUT, Throughput, TimeRange};
+use groundhog_sim::metrics::stored::{LOWER_BOUNDS, RANGE_PREFIX, REMOVAL_PREFIX, STAGES_PREFIX, flatten};
+use groundhog_sim::metrics::{
+    EFFECT_PREFIX, Estimate, OTHER_CAUSES, THROUGHPUT, Throughput, TimeRange, TimeSpent,
+};
 use hdrhistogram::Histogram;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -116,6 +118,10 @@ impl Measured {
 
     pub(crate) fn throughput(&self) -> Option<Throughput> {
         Throughput::read(|name| self.number(&format!("{THROUGHPUT} {name}")))
+    }
+
+    pub(crate) fn time_spent(&self, class: &str) -> Option<TimeSpent> {
+        TimeSpent::read(|row, column| self.number(&format!("{STAGES_PREFIX}{class} {row} {column}")))
     }
 
     /// `class` is the key of a latency without its percentile.

@@ -73,6 +73,11 @@ impl<'a> MetricKey<'a> {
         matches!(self.segments[..], [NOISE, _, ..])
     }
 
+    /// Whether this is a part of the stages of latency, which a baseline keeps and a comparison only explains with.
+    pub fn is_stage(&self) -> bool {
+        self.id().starts_with(stored::STAGES_PREFIX)
+    }
+
     pub fn is_distribution(&self) -> bool {
         self.id() == DISTRIBUTION
     }

@@ -30,6 +30,7 @@ pub(super) fn scenario_chapters<'r>(
     if let Some(run) = run {
         chapters.push(metrics::throughput_and_latency(totals, run, charts));
     }
+    chapters.extend(metrics::time_spent(totals, charts));
     chapters.push(("Overview", overview_facts(totals, run)));
     let has_violations = !totals.broken.is_empty();
     if has_violations {

@@ -6,8 +6,11 @@ use crate::limits::{self, Refused};
 use crate::overview::{format_period, per_second};
 use crate::report::ScenarioFacts;
 use crate::sections::style::Tone;
+use crate::stages::best_relief;
 use crate::totals::Totals;
+use groundhog_sim::figures::LimitUse;
 use groundhog_sim::latency::{LADDER, Percentile, percentile};
+use groundhog_sim::metrics::UTILISATION;
 use maud::{Markup, html};
 
 /// One number, with its name above it and a remark below.
@@ -47,7 +50,11 @@ pub(super) fn of_scenario(totals: &Totals) -> Markup {
     headlines.extend(delivered(totals.dispatched, totals.intended));
     headlines.extend(throughput(totals));
     headlines.extend(latencies(totals));
-    headlines.extend(refusing_limit(totals).or_else(|| fullest_limit(totals)));
+    let causes = [bottleneck(totals), refusing_limit(totals)];
+    if causes.iter().all(Option::is_none) {
+        headlines.extend(fullest_limit(totals));
+    }
+    headlines.extend(causes.into_iter().flatten());
     row(&headlines)
 }
 
@@ -84,8 +91,21 @@ fn delivered(delivered: u64, offered: u64) -> Option<Headline> {
 }
 
 fn throughput(totals: &Totals) -> Option<Headline> {
-    let [offered, delivered] = totals.measurements().throughput?.rates()?.map(per_second);
-    Some(Headline::new("Throughput", delivered, format!("of {offered} offered")))
+    let measured = totals.measurements();
+    let [offered, delivered] = measured.throughput?.rates()?.map(per_second);
+    let is_overloaded = measured.is_overloaded(totals.seeds);
+    let remark = format!("of {offered} offered{}", if is_overloaded { ": overloaded" } else { "" });
+    Some(Headline::new("Throughput", delivered, remark).stand_out_if(is_overloaded))
+}
+
+fn bottleneck(totals: &Totals) -> Option<Headline> {
+    let measured = totals.measurements();
+    measured.bottleneck.as_ref()?;
+    let (name, remark) = match best_relief(&measured) {
+        Some((resource, delivered)) => (resource.name(), format!("twice as much delivers {delivered}")),
+        None => ("none found", "no single doubling helps".to_owned()),
+    };
+    Some(Headline::new("Bottleneck", name.to_owned(), remark).stand_out_if(true))
 }
 
 /// p50 and p99 of the delivered messages of all classes. With steady traffic, they exclude the warm-up.
@@ -128,7 +148,9 @@ fn refusing_limit(totals: &Totals) -> Option<Headline> {
 }
 
 fn fullest_limit(totals: &Totals) -> Option<Headline> {
-    let (_, total, used) = totals.limits_fullest_first().into_iter().find(|(.., used)| used.most > 0)?;
+    // Under group commit, a disk is always busy, and yet has room.
+    let is_limit = |(id, _, used): &(&str, _, LimitUse)| used.most > 0 && !UTILISATION.contains(id);
+    let (_, total, used) = totals.limits_fullest_first().into_iter().find(is_limit)?;
     let remark = format!("{}: {} of {}", total.figure.title, count(used.most), count(used.limit));
     let headline = Headline::new("Fullest limit", percentage(used.most, used.limit), remark);
     Some(headline.stand_out_if(used.most >= used.limit))

@@ -10,7 +10,7 @@ use crate::sections::{Section, counts_with_shares, latency_table, sections};
 use crate::totals::Totals;
 use groundhog_sim::figures::{ByName, Shape};
 use groundhog_sim::latency::Latency;
-use groundhog_sim::metrics::STEADY_LATENCY;
+use groundhog_sim::metrics::{STEADY_LATENCY, TimeSpent};
 use groundhog_sim::units::SimTime;
 use hdrhistogram::Histogram;
 use maud::{Markup, html};
@@ -147,6 +147,29 @@ pub(super) fn throughput_and_latency(totals: &Totals, run: Run<'_>, charts: &mut
                 fault to which no cost is traced has grey bars.";
     let time_charts = plot::messages_over_time(run, &effects(totals), &charts.requirements);
     ("Throughput and latency", over_time(run, &time_charts, note, charts))
+}
+
+/// The stages of the typical and the slowest messages of each class.
+pub(super) fn time_spent(totals: &Totals, charts: &mut Charts) -> Option<Chapter<'static>> {
+    let mut groups = Vec::new();
+    for (class, TimeSpent { typical, slowest }) in totals.measurements().time_spent {
+        if class != TimeSpent::ALL_CLASSES && slowest.total_ns() > 0 {
+            groups
+                .extend([(format!("{class}, typical"), typical), (format!("{class}, slowest 1%"), slowest)]);
+        }
+    }
+    if groups.is_empty() {
+        return None;
+    }
+    let markup = html! {
+        (charts.add(&plot::stage_bars("Stages of the latency", &groups)))
+        p.note {
+            "Times are means of delivered messages, without a warm-up. The typical ones are between p40 and p60. "
+            "Flow control is a wait at the sender until earlier messages have arrived and been handled, so an "
+            "overloaded receiver shows there. The longest stage need not be the bottleneck."
+        }
+    };
+    Some(("Where the time goes", markup))
 }
 
 fn other_metrics(run: Run<'_>, charts: &mut Charts) -> Markup {

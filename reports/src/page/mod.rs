@@ -115,7 +115,8 @@ pub(crate) fn report_page(
     let mut taken_ids = BTreeSet::new();
     let mut chapters = result_chapters(report, nights, &mut taken_ids, charts);
     if let Some((log, command)) = additions.messages {
-        let index = chapters.len().min(1);
+        let index =
+            chapters.iter().position(|(title, _)| *title == "Overview").unwrap_or(chapters.len().min(1));
         chapters.insert(index, ("Who fared worst", nodes::chapter(log)));
         chapters.insert(index + 1, ("Single messages", messages::chapter(log, command)));
     }

@@ -110,6 +110,7 @@ fn trials_table(varied_key: &str, search: &Search, metrics: &[&Metric]) -> Marku
     let row = |trial: &Trial| {
         let suffix = if trial.is_confirmation { " (confirmation)" } else { "" };
         let result = match trial {
+            Trial { is_overloaded: true, .. } => StyledCell::coloured("overloaded", Tone::Failed),
             Trial { passed: true, .. } => Exit::Passed.into(),
             Trial { is_unsure: true, .. } => StyledCell::coloured("unsure", Tone::Incomplete),
             // A missed requirement has the same verdict as a slowdown.

@@ -10,6 +10,7 @@ mod heat_map;
 mod latency;
 mod render;
 mod search;
+mod stages;
 mod theme;
 mod thresholds;
 mod time;
@@ -19,6 +20,7 @@ pub(crate) use categories::{BarPair, NightlySeries, bar_pairs, by_night, sizing}
 pub(crate) use heat_map::heat_map;
 pub(crate) use latency::{LatencySeries, latency};
 pub(crate) use search::metric_charts;
+pub(crate) use stages::stage_bars;
 pub(crate) use theme::style_sheet;
 pub(crate) use time::{TimeCharts, messages_over_time, metrics_over_time, sizing_chart};
 

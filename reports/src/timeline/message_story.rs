@@ -2,9 +2,9 @@
 
 use super::listing::{event_line, violation_lines};
 use super::names::MessageNames;
-use super::time_spent::TimeSpent;
 use crate::format::counted;
 use crate::messages::sentence;
+use crate::stages::describe_waits;
 use crate::text::wrapped;
 use groundhog_engine::host::observe::{BatchNumber, CommitEvent, Step};
 use groundhog_engine::streams::events::EngineEvent;
@@ -12,7 +12,8 @@ use groundhog_sim::figures::Span;
 use groundhog_sim::ledger::event::Event;
 use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::metrics::{MessageLog, MessageRecord};
-use groundhog_sim::units::{MessageId, NodeId, SimTime};
+use groundhog_sim::program::NodeEvent;
+use groundhog_sim::units::{MessageId, NodeId, REPLAYED, SimTime};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
@@ -34,7 +35,10 @@ pub struct MessageStory {
     undecided: Option<(SimTime, String)>,
     /// The unfinished batch that it has joined.
     batch: Option<(NodeId, BatchNumber)>,
-    time_spent: TimeSpent,
+    /// The node that has its latest copy.
+    holder: Option<NodeId>,
+    /// Whether the first copy to be acted on was an attacker's.
+    is_delivered_by_replay: Option<bool>,
     lines: Vec<String>,
     /// If it was acted on twice, the crashes since its outcome that no line of the message has followed yet.
     later_crashes: Option<Vec<String>>,
@@ -52,7 +56,8 @@ impl MessageStory {
             named_at: BTreeMap::new(),
             undecided: None,
             batch: None,
-            time_spent: TimeSpent::new(record),
+            holder: Some(record.from),
+            is_delivered_by_replay: None,
             lines: Vec::new(),
             later_crashes: (record.times_acted > 1).then(Vec::new),
         }
@@ -63,14 +68,13 @@ impl MessageStory {
         if line.at < *self.lifetime.start() {
             return;
         }
-        self.time_spent.advance(line.at, self.batch.map(|(node, _)| node));
         let undecided = self.undecided.take().filter(|(at, _)| *at == line.at);
         let is_own = self.is_own(line);
         if is_own {
             self.lines.extend(self.later_crashes.iter_mut().flat_map(std::mem::take));
             self.lines.extend(undecided.map(|(_, text)| text));
             self.nodes.extend(line.node);
-            self.time_spent.take(line.event);
+            self.follow_copy(line.event);
         }
         if (is_own || self.affects_message(line)) && line.alias().is_none() {
             self.lines.push(self.format(line));
@@ -79,6 +83,20 @@ impl MessageStory {
             if let Some(crashes) = &mut self.later_crashes {
                 crashes.push(text);
             }
+        }
+    }
+
+    fn follow_copy(&mut self, event: &Event<'_>) {
+        match (*event, event.seen()) {
+            (Event::FrameDelivered { to, .. }, _) => self.holder = Some(to),
+            (_, Some(NodeEvent::Acted { copy, .. })) => {
+                _ = self.is_delivered_by_replay.get_or_insert(copy == REPLAYED)
+            }
+            (Event::FrameSent { .. } | Event::NotSent { .. }, _) | (_, Some(NodeEvent::Refused { .. })) => {
+                self.holder = None;
+            }
+            (Event::Seen { event }, _) if event.is_refusal() => self.holder = None,
+            _ => {}
         }
     }
 
@@ -122,7 +140,7 @@ impl MessageStory {
     fn affects_message(&mut self, line: &Line<'_>) -> bool {
         let Some(node) = line.node else { return false };
         let is_in_flight = self.lifetime.contains(&line.at);
-        let is_here = is_in_flight && self.time_spent.is_at(node);
+        let is_here = is_in_flight && self.holder == Some(node);
         match *line.event {
             Event::Commit { event, .. } => match event {
                 CommitEvent::Step { step: Step::Gathering, batch, .. }
@@ -169,9 +187,8 @@ impl MessageStory {
     }
 
     /// One sentence that says what became of the message and why.
-    pub fn conclusion(mut self, log: &MessageLog, record: &MessageRecord) -> String {
-        self.time_spent.advance(record.ended_at, self.batch.map(|(node, _)| node));
-        sentence(log, record, &self.time_spent.describe())
+    pub fn conclusion(self, log: &MessageLog, record: &MessageRecord) -> String {
+        sentence(log, record, &describe_waits(record.stages, self.is_delivered_by_replay == Some(true)))
     }
 }
 

@@ -14,7 +14,6 @@ mod message_story;
 mod names;
 mod rows;
 mod selection;
-mod time_spent;
 
 pub use caption::{Caption, Describer, Message, SequenceNumbers, spaced};
 pub use diagram::{Diagram, Until, fits, picture};

@@ -14,7 +14,7 @@ use crate::runner::exit::print_answer;
 use crate::runner::incidents::{self, Comparison, Incident};
 use clap::Args;
 use groundhog_reports::{Exit, table};
-use groundhog_sim::metrics::EFFECT_PREFIX;
+use groundhog_sim::metrics::{EFFECT_PREFIX, stored::STAGES_PREFIX};
 use groundhog_sim::plan::script;
 use std::collections::BTreeMap;
 
@@ -81,6 +81,7 @@ impl<'t> Index<'t> {
             let parts = self.look_up(kind).zip(self.look_up(column));
             return parts.map_or_else(Vec::new, |(kind, column)| [&kind[..], column].concat());
         }
+        let name = if name.starts_with(STAGES_PREFIX) { "time spent" } else { name };
         let name = name.strip_prefix(EFFECT_PREFIX).unwrap_or(name);
         let name = crate::compat::topic_of_figure(name);
         let name = if name.starts_with("remembers.") { "remembers" } else { name };

@@ -81,7 +81,7 @@ impl Lengths {
         // An attacker does most harm on a fresh node.
         let is_fault = |series: &Series<'_>| !series.key().path.starts_with("adversaries.");
         let is_peak =
-            (check.is_worst_case() || check.column.is_total) && !Series::all(scenario).iter().any(is_fault);
+            (check.is_absolute() || check.column.is_total) && !Series::all(scenario).iter().any(is_fault);
         let tolerated_ms = if is_peak { self.duration_ms } else { self.duration_ms / DILUTION };
         let is_warm = fill_ms.saturating_sub(self.warmup_ms) <= tolerated_ms;
         Self { warmup_ms: if is_warm { self.warmup_ms } else { fill_ms }, duration_ms }
@@ -157,8 +157,7 @@ pub fn has_script(scenario: &Scenario) -> bool {
 /// Whether a miss in any part of a run, including its warm-up, is a miss of the whole run.
 pub fn cannot_be_diluted(check: &Check) -> bool {
     let name = check.column.name.as_str();
-    check.column.has_fixed_period()
-        || (check.is_worst_case() && name != "max" && !UTILISATION.contains(&name))
+    check.column.has_fixed_period() || (check.is_absolute() && name != "max" && !UTILISATION.contains(&name))
 }
 
 /// The slowest cycle that still fills when the last entry of a script begins, and the warm-up in milliseconds that

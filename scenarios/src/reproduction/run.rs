@@ -127,6 +127,7 @@ impl Arguments {
             target.check_requirements(if is_single_run { &self.require } else { &[] });
             target.scoped_metrics = Requirement::scoped_metrics(&self.require);
             target.confirmed_kinds = Requirement::kinds_to_confirm(&self.require);
+            target.finds_bottleneck = is_single_run;
             target.confirmed_kinds.has_others = is_single_run && (self.out.is_some() || target.has_script());
         }
         Ok(targets)

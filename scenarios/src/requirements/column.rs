@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 /// Durations from an hour up are shown in hours or days.
 const HOUR_NS: f64 = 3.6e12;
 
-const NS_PER_MS: f64 = 1e6;
+pub(super) const NS_PER_MS: f64 = 1e6;
 
 /// The figures that a run has only if its plan has a certain attack, fault or kind of traffic.
 const OPTIONAL_FIGURES: [&str; 3] = ["attackers", "custody-stalls", "redeliveries"];
@@ -351,7 +351,7 @@ impl Column {
         if self.has_empty_scope(metrics) {
             return None;
         }
-        let Some(&Measurement { metric, .. }) = self.measurement(metrics) else {
+        let Some(&Measurement { metric, completed, .. }) = self.measurement(metrics) else {
             // An absent count is zero, but an absent time has no samples.
             return if self.unit == Unit::Nanoseconds { None } else { Some(0.0) };
         };
@@ -359,7 +359,9 @@ impl Column {
         match (metric, self.unit) {
             // A count is a percentage of the messages that were offered.
             (Metric::Count { count, messages, .. }, Unit::Percent) => ratio(100.0 * count, messages),
-            (Metric::Count { count, seconds, .. }, Unit::PerSecond) => ratio(count, seconds),
+            (Metric::Count { count, seconds, .. }, Unit::PerSecond) => {
+                ratio(completed.unwrap_or(count), seconds)
+            }
             (Metric::Gauge(used), Unit::Percent) => ratio(100.0 * used.most as f64, used.limit as f64),
             (Metric::Gauge(used), _) => Some(used.most as f64),
             (Metric::Count { count: value, .. } | Metric::Level(value) | Metric::Rate(value), _) => {

@@ -104,6 +104,9 @@ fn remark(column: &Column, metrics: &Metrics) -> Option<&'static str> {
         _ if column.value(metrics).is_some_and(f64::is_infinite) => "some undelivered",
         _ if column.is_sparse(metrics) => "few samples above it",
         _ if column.measurement(metrics).is_none() => NEVER_COUNTED,
+        _ if column.unit == Unit::PerSecond && column.measurement(metrics)?.completed.is_some() => {
+            "a backlog that drained later does not count"
+        }
         _ if column.simulated_share(metrics).is_some() => "the period outlasts the run",
         Some((Survey::METRIC, "packets" | "capacity")) if column.is_lower_bound(metrics) => {
             "the survey went no further; raise --survey-budget"

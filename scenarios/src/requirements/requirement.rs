@@ -3,7 +3,7 @@
 //! A [`Requirement`] is only parsed. Resolving its metric against the results of some runs gives a [`Check`],
 //! which can be evaluated for any trial.
 
-use super::column::{Aggregate, Column, Selector, Unit};
+use super::column::{Aggregate, Column, NS_PER_MS, Selector, Unit};
 use super::metrics::{BY_EXPERIMENT, Metrics};
 use super::scope::ScopedMetric;
 use groundhog_sim::metrics::{ConfirmedKinds, EFFECT_PREFIX, TimeRange, UTILISATION};
@@ -88,6 +88,8 @@ pub struct Requirement {
     /// In the metric's selected unit, with times in nanoseconds.
     pub threshold: f64,
     pub metric: Selector,
+    /// Whether each seed must meet it, and not only all of them together.
+    pub is_of_each_seed: bool,
     /// The orderings of a value relative to the threshold that meet the requirement.
     accepted: &'static [Ordering],
 }
@@ -155,7 +157,7 @@ impl Requirement {
         let (threshold, unit) = parse_threshold(name, operator, &written)
             .or_else(|error| parse_threshold(name, operator, &written.to_ascii_lowercase()).or(Err(error)))?;
         let metric = Selector::new(name.trim(), unit)?;
-        Ok(Self { text: text.to_owned(), threshold, metric, accepted })
+        Ok(Self { text: text.to_owned(), threshold, metric, is_of_each_seed: false, accepted })
     }
 
     /// Checks the metric's name and unit against what some runs measured.
@@ -229,18 +231,31 @@ impl Check {
 
     /// The value of a column, or its range if that is wide or contains the threshold.
     fn format(&self, column: &Column, metrics: &Metrics) -> String {
-        let Some([bottom, top]) = column.range(metrics).filter(|[bottom, top]| bottom < top) else {
-            return column.format(metrics);
-        };
+        let Some([bottom, top]) = column.range(metrics) else { return column.format(metrics) };
+        if bottom >= top && !column.is_lower_bound(metrics) {
+            return self.format_value(column, top);
+        }
         let is_wide =
             column.unit != Unit::Nanoseconds || TimeRange::between(bottom as u64, top as u64).is_wide();
-        let [bottom_text, top_text] = [bottom, top].map(|end| column.unit.format(Some(end)));
+        let [bottom_text, top_text] = [bottom, top].map(|end| self.format_value(column, end));
         match column.is_lower_bound(metrics) {
             true if is_wide => format!("over {bottom_text}"),
             false if is_wide || (bottom..=top).contains(&self.requirement.threshold) => {
                 format!("between {bottom_text} and {top_text}")
             }
             _ => column.format(metrics),
+        }
+    }
+
+    /// A time that would be rounded to the threshold gets more digits.
+    fn format_value(&self, column: &Column, value: f64) -> String {
+        let threshold = self.requirement.threshold;
+        let text = column.unit.format(Some(value));
+        let looks_equal = value.total_cmp(&threshold).is_ne() && text == column.unit.format(Some(threshold));
+        if looks_equal && column.unit == Unit::Nanoseconds {
+            format!("{} ms", value.round() / NS_PER_MS)
+        } else {
+            text
         }
     }
 
@@ -326,6 +341,11 @@ impl Check {
     /// Whether one bad seed can violate the requirement, so that an average over seeds cannot show that it
     /// holds.
     pub fn is_worst_case(&self) -> bool {
+        self.requirement.is_of_each_seed || self.is_absolute()
+    }
+
+    /// Whether one bad moment can violate the requirement, however long the run is.
+    pub fn is_absolute(&self) -> bool {
         let threshold = self.requirement.threshold;
         match (self.column.aggregate, self.requirement.side()) {
             // No statistical confidence bound is available for a peak, for an equality, or for a lower bound
@@ -377,7 +397,7 @@ impl Check {
         let threshold = self.requirement.threshold;
         let allowed =
             if self.requirement.side() == Some(Side::Lower) { 100.0 - threshold } else { threshold };
-        self.limits_losses() && (self.is_worst_case() || (self.column.unit == Unit::Percent && allowed < 1.0))
+        self.limits_losses() && (self.is_absolute() || (self.column.unit == Unit::Percent && allowed < 1.0))
     }
 
     /// The same requirement for a run that is `factor` times as long, in which a total may be that much higher.

@@ -9,6 +9,9 @@ use groundhog_sim::quantity::{Number, Unit, parse_duration};
 use groundhog_sim::units::{NodeId, SimTime};
 use hdrhistogram::Histogram;
 
+/// With more latencies than this, a percentile is known only within a bucket of its histogram.
+const MAX_EXACT_LATENCIES: usize = 1_000_000;
+
 /// The conditions that a message must all meet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Scope {
@@ -80,15 +83,18 @@ impl Scope {
         Some(self.end?.0 - self.start.0)
     }
 
-    fn holds(&self, record: &MessageRecord) -> bool {
+    /// Whether a message meets the conditions other than the period.
+    fn selects(&self, record: &MessageRecord) -> bool {
         // Held mail is in two classes: `mail`, and the one in which it was sent.
         let is_in_class =
             |class: &String| is_named(record.class, class) || is_named(record.offered_class, class);
         self.from.is_none_or(|from| from == record.from)
             && self.to.is_none_or(|to| to == record.to)
             && self.class.as_ref().is_none_or(is_in_class)
-            && self.start <= record.offered_at
-            && self.end.is_none_or(|end| record.offered_at < end)
+    }
+
+    fn contains(&self, at: SimTime) -> bool {
+        self.start <= at && self.end.is_none_or(|end| at < end)
     }
 }
 
@@ -213,14 +219,25 @@ impl ScopedMetric {
             undelivered: 0,
             period_ns: end.map_or(0, |end| end.min(run_end).0.saturating_sub(start.0)).into(),
             latencies: Latency::default().from_intended,
+            exact_latencies_ns: Some(Vec::new()),
+            completed: 0,
+            fastest_ns: u64::MAX,
         };
-        for record in log.records().filter(|record| self.scope.holds(record)) {
+        for record in log.records().filter(|record| self.scope.selects(record)) {
+            let latency_ns = record.ended_at.0 - record.offered_at.0;
+            if record.failure.is_none() {
+                total.completed += u64::from(self.scope.contains(record.ended_at));
+                total.fastest_ns = total.fastest_ns.min(latency_ns);
+            }
+            if !self.scope.contains(record.offered_at) {
+                continue;
+            }
             total.messages += 1;
             total.undelivered += u64::from(record.failure.is_some());
             total.counted += u64::from(self.quantity.counts(record));
             if self.quantity == Quantity::Latency && record.failure.is_none() {
-                let latency_ns = record.ended_at.0 - record.offered_at.0;
                 total.latencies.record(latency_ns).expect("the histogram resizes itself");
+                total.add_exact_latencies(Some(&[latency_ns]));
             }
         }
         total
@@ -241,6 +258,23 @@ pub struct ScopedTotal {
     pub period_ns: u128,
     /// Those of the delivered messages, if the metric is a latency.
     pub latencies: Histogram<u64>,
+    /// The same, unless there are too many.
+    pub exact_latencies_ns: Option<Vec<u64>>,
+    /// The deliveries inside the period, whenever their messages were offered.
+    pub completed: u64,
+    /// The lowest latency at any time.
+    pub fastest_ns: u64,
+}
+
+impl ScopedTotal {
+    fn add_exact_latencies(&mut self, added_ns: Option<&[u64]>) {
+        match (&mut self.exact_latencies_ns, added_ns) {
+            (Some(known_ns), Some(added_ns)) if known_ns.len() + added_ns.len() <= MAX_EXACT_LATENCIES => {
+                known_ns.extend(added_ns);
+            }
+            _ => self.exact_latencies_ns = None,
+        }
+    }
 }
 
 /// Adds the totals of other seeds. Each list is empty, or has the same metrics in the same order.
@@ -254,6 +288,9 @@ pub fn add_totals(totals: &mut Vec<ScopedTotal>, others: Vec<ScopedTotal>) {
         total.counted += other.counted;
         total.undelivered += other.undelivered;
         total.period_ns += other.period_ns;
+        total.completed += other.completed;
+        total.fastest_ns = total.fastest_ns.min(other.fastest_ns);
+        total.add_exact_latencies(other.exact_latencies_ns.as_deref());
         total.latencies.add(other.latencies).expect("the histogram resizes itself");
     }
 }

@@ -2,6 +2,7 @@
 
 pub mod backlog;
 pub mod baselines;
+pub mod bottleneck;
 pub mod calibration;
 pub mod campaign;
 pub mod corpus;

@@ -3,14 +3,16 @@
 //! This is the `binding limit` line of `size`.
 
 use super::limit::refusing;
-use super::relief::{LANE_WINDOW, busy_resources};
+use super::relief::busy_resources;
 use super::trials::{SearchTrials, Trial, Verdict};
 use crate::requirements::column::Unit;
 use crate::requirements::metrics::{Metric, Metrics};
 use crate::requirements::requirement::{Check, can_bind};
+use crate::runner::bottleneck::LANE_WINDOW;
 use crate::sizing::search::Phase;
 use groundhog_reports::count;
 use groundhog_sim::figures::LimitUse;
+use groundhog_sim::plan::Resource;
 use groundhog_sim::plan::keys::streams::MAIL;
 use groundhog_sim::protection::Usage;
 
@@ -30,12 +32,8 @@ pub fn describe(trial: &Trial, value: &str, checks: &[Check], trials: &[Trial]) 
         text += &format!(" Full: {}.", full.join(", "));
     } else if let Some(limit) = limit {
         text += &format!(" Reached: {}.", limit.names());
-    } else if !trial.waits_for_lane && refusal.is_none() {
+    } else if trial.bottleneck != Some(Resource::LaneWindow) && refusal.is_none() {
         text += " No table or quota is exhausted.";
-    }
-    if trial.waits_for_lane {
-        text +=
-            &format!(" Bottleneck: {LANE_WINDOW}. Messages wait for their lane, and a larger window helps.");
     }
     if let Some(reason) = refusal {
         text += &format!(" Most refusals: {reason}.");
@@ -125,18 +123,22 @@ pub fn most_frequent<'m>(metrics: &'m Metrics, prefix: &str) -> Option<&'m str> 
     counts.max_by(|(_, left), (_, right)| left.total_cmp(right)).map(|(name, _)| name)
 }
 
-/// Names the bottleneck among the busy resources.
+/// Names the bottleneck, or else the busy resources.
 fn describe_resources(trial: &Trial) -> Option<String> {
-    let busy = busy_resources(trial);
-    let bottleneck = busy.iter().find(|(resource, _)| trial.bottleneck == Some(resource.name()));
-    if let Some((resource, percent)) = bottleneck {
-        let evidence =
-            if busy.len() > 1 { " Doubling its speed helps most." } else { " Doubling its speed helps." };
-        return Some(format!(" Bottleneck: {}, busy {percent}% of the time.{evidence}", resource.name()));
+    match trial.bottleneck {
+        Some(Resource::LaneWindow) => Some(format!(
+            " Bottleneck: {LANE_WINDOW}. Messages wait for their lane, and a larger window helps."
+        )),
+        Some(resource) => {
+            Some(format!(" Bottleneck: the {}. Doubling its speed helps most.", resource.name()))
+        }
+        None => {
+            let describe =
+                |(resource, percent): (Resource, u64)| format!("the {} ({percent}%)", resource.name());
+            let list = Vec::from_iter(busy_resources(trial).into_iter().map(describe));
+            (!list.is_empty()).then(|| format!(" Busy: {}.", list.join(", ")))
+        }
     }
-    let list =
-        Vec::from_iter(busy.iter().map(|(resource, percent)| format!("{} ({percent}%)", resource.name())));
-    (!list.is_empty()).then(|| format!(" Busy: {}.", list.join(", ")))
 }
 
 /// The limits that a failed trial reaches. A limit that is also full whenever a trial passes is an unlikely

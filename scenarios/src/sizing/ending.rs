@@ -79,7 +79,7 @@ impl Ending {
     /// as the table's, because a log shows only one sample of each peak.
     pub fn missing_headroom(&self, varied: &str, checks: &[Check], metrics: &Metrics) -> Option<String> {
         // A flood takes any room.
-        let needs_room = checks.iter().any(|check| check.limits_losses() && check.is_worst_case())
+        let needs_room = checks.iter().any(|check| check.limits_losses() && check.is_absolute())
             && !metrics.iter().any(|(name, _)| name.starts_with("attackers."));
         let mut later = metrics.clone();
         for limit in self.limits.iter().filter(|limit| limit.is_lifted) {

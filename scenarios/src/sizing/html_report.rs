@@ -59,6 +59,7 @@ impl Results<'_> {
                 point.label += " (ended early)";
             }
             point.is_unsure = trial.verdict() == Verdict::Unsure;
+            point.is_overloaded = trial.metrics.is_overloaded;
             point.seeds = trial.seeds;
             point.is_confirmation = trial.phase == Phase::Confirm;
             point.measured = self.columns.iter().filter_map(measured).collect();

@@ -130,6 +130,11 @@ impl<'a> Results<'a> {
                 }
                 row.push(cell);
             }
+            if trial.metrics.is_overloaded {
+                row[0] += " overloaded";
+                footnotes
+                    .insert("  overloaded: the backlog kept growing, so a longer run has higher latencies\n");
+            }
             rows.push(row);
         }
         table(&head, &rows, text::width()) + &String::from_iter(footnotes)
@@ -206,7 +211,7 @@ impl Presentation for Results<'_> {
         };
         let metrics: Vec<String> = self.columns.iter().map(heading).collect();
         let head = self.keys().chain(["phase", "seeds", "result"]).chain(metrics.iter().map(String::as_str));
-        let head = head.chain(["verdict", "long_run", "ended_early", "lower_bounds"]);
+        let head = head.chain(["verdict", "long_run", "ended_early", "lower_bounds", "overloaded"]);
         let mut rows = Vec::new();
         for (search, _) in &self.searches {
             for trial in search.trials.iter().filter(|trial| trial.phase != Phase::Long) {
@@ -223,6 +228,7 @@ impl Presentation for Results<'_> {
                 );
                 row.push(trial.metrics.has_ended_early.to_string());
                 row.push(self.lower_bounds(trial).join(" "));
+                row.push(trial.metrics.is_overloaded.to_string());
                 rows.push(row);
             }
         }

@@ -4,6 +4,7 @@
 mod all_faults;
 mod applied_settings;
 mod bench_admissions;
+mod bottleneck;
 mod browser;
 mod buffer_gauges;
 mod calibration;

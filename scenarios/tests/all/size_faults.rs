@@ -270,7 +270,7 @@ fn a_growing_backlog_fails_and_the_disk_is_named() {
 fn of_two_busy_resources_the_one_whose_relief_helps_is_the_bottleneck() {
     let load = "traffic.senders=4 traffic.duration_ms=2s machines.cores=1 machines.handler_ns=15ms config.quota_messages_per_s=0";
     for (flush, rates, latency, bottleneck) in
-        [("10ms", "40,70", "100ms", "CPU"), ("50ms", "10,35", "160ms", "disk")]
+        [("10ms", "40,70", "100ms", "processor"), ("50ms", "10,35", "160ms", "disk")]
     {
         let command =
             format!("steady-streams --vary traffic.rate_per_s={rates} --require max<{latency} --seeds 1");

@@ -6,6 +6,8 @@
 //! - A message without a failure is waiting, and so is [mail that is safe](Keeper) whatever becomes of other copies.
 
 use super::backlog::CountedUntil;
+use super::stages::progress::Progress;
+use super::{BusyTimes, StageTimes};
 use crate::ledger::causes::{Causes, Trail};
 use crate::ledger::loss::{LossCause, STILL_HELD, UNEXPLAINED};
 use crate::ledger::spans::{PeriodId, Periods};
@@ -116,11 +118,32 @@ pub(super) struct Journey {
     pub keeper: Option<Keeper>,
     /// `None` until it has settled.
     pub counted_until: Option<CountedUntil>,
+    /// `None` while [`Self::resumed_progress`] stands for it.
+    pub progress: Option<Box<Progress>>,
 }
 
 impl Journey {
     pub const fn new(trail: Trail) -> Self {
-        Self { trail, traced: None, diverted_by: None, setback: None, keeper: None, counted_until: None }
+        Self {
+            trail,
+            traced: None,
+            diverted_by: None,
+            setback: None,
+            keeper: None,
+            counted_until: None,
+            progress: None,
+        }
+    }
+
+    pub fn resumed_progress(&self) -> Progress {
+        Progress::resume(&self.trail, self.setback.is_some())
+    }
+
+    pub fn stages_at(&self, now: SimTime, busy: &BusyTimes) -> StageTimes {
+        match &self.progress {
+            Some(progress) => progress.times_at(now, busy),
+            None => self.resumed_progress().times_at(now, busy),
+        }
     }
 
     pub fn failed_by(&self) -> Option<PeriodId> {

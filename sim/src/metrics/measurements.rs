@@ -4,9 +4,11 @@
 //! Over several seeds, counts and lengths of windows are sums, latencies are pooled, and all else is the peak. A field
 //! that the runs did not measure has its default.
 
-use super::{Estimate, FaultEffect, FaultSize, Gauge, Removal, TimeRange};
+use super::capacity::keeps_rising;
+use super::{Estimate, FaultEffect, FaultSize, Gauge, Removal, TimeRange, TimeSpent};
 use crate::figures::{ByName, Cell, Figure, LimitUse, Span};
 use crate::latency::Latency;
+use crate::plan::Resource;
 use hdrhistogram::Histogram;
 use std::collections::BTreeMap;
 
@@ -37,6 +39,10 @@ pub struct Measurements<'a> {
     pub latency: Option<&'a Latencies>,
     /// Of the measurement window. Only runs with steady traffic have it.
     pub steady_latency: Option<&'a Latencies>,
+    /// By class, and for [`TimeSpent::ALL_CLASSES`].
+    pub time_spent: ByName<TimeSpent>,
+    /// Only a single run with a growing backlog has it.
+    pub bottleneck: Option<Bottleneck>,
     /// The messages in flight at the end of the window.
     pub final_backlog: Option<u64>,
     pub peak_backlog: Option<u64>,
@@ -140,6 +146,15 @@ impl Throughput {
     }
 }
 
+/// The result of repeating a run with twice as much of each resource in turn.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Bottleneck {
+    /// The one that helps most, if any helps.
+    pub resource: Option<Resource>,
+    /// The deliveries inside the measurement window of each repeat.
+    pub completed: Vec<(Resource, u64)>,
+}
+
 /// The messages that were offered before the measurement window.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Warmup<'a> {
@@ -209,6 +224,12 @@ impl<'a> Measurements<'a> {
 
     pub fn use_of(&self, gauge: Gauge) -> Option<LimitUse> {
         self.gauges.get(gauge.id()).copied()
+    }
+
+    /// Whether the backlog of a number of seeds kept growing throughout the measurement window.
+    pub fn is_overloaded(&self, seeds: u64) -> bool {
+        let troughs = self.backlog_troughs.map(|sum| sum as f64 / seeds.max(1) as f64);
+        self.ended_early_after_us.is_none() && keeps_rising(troughs)
     }
 
     pub fn effect(&self, kind: &str) -> Option<&KindEffect<'a>> {

@@ -10,7 +10,8 @@ use super::journey::{Failure, FailureKind, Journey, Setback};
 use super::record::{MessageLog, MessageRecord};
 use super::series::MessageSeries;
 use super::slices::Slices;
-use super::{MAIL_CLASS, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, Throughput};
+use super::stages::groups::Groups;
+use super::{BusyTimes, MAIL_CLASS, Move, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, Throughput};
 use crate::compat::metrics::{OUTCOMES, REASONS, UNDELIVERED_CLASSES, WARMUP, WARMUP_REFUSALS};
 use crate::figures::{Figure, Shape};
 use crate::latency::Latency;
@@ -38,6 +39,11 @@ struct Counts {
     refused: BTreeMap<&'static str, u64>,
 }
 
+/// `lanes` names the class of each lane.
+pub(super) fn class_of(lane: Lane, lanes: &[&'static str]) -> &'static str {
+    lanes.get(usize::from(lane.0)).unwrap_or(&"traffic")
+}
+
 pub(crate) struct Messages {
     /// Without a window, every message is measured.
     window: Option<Range<SimTime>>,
@@ -54,6 +60,9 @@ pub(crate) struct Messages {
     completed: u64,
     /// The latency of the messages offered in the window. Recorded only if there is a window.
     latency: Latency,
+    pub busy: BusyTimes,
+    /// The stages of the messages offered in the window.
+    stages: Groups,
     pub(super) backlog: Backlog,
     /// The counts of [`OUTCOMES`].
     outcomes: BTreeMap<&'static str, u64>,
@@ -76,6 +85,8 @@ impl Messages {
             met_in_window: FxHashSet::default(),
             completed: 0,
             latency: Latency::default(),
+            busy: BusyTimes::new(causes.plan.nodes.len()),
+            stages: Groups::default(),
             outcomes: BTreeMap::new(),
             series: MessageSeries::new(slices),
             effects: FaultEffects::new(causes),
@@ -134,6 +145,21 @@ impl Messages {
         Some((self.undelivered.get_mut(message)?, &self.effects.causes))
     }
 
+    /// Records a step of any copy. Call it before the step changes the message's journey.
+    pub fn follow(&mut self, now: SimTime, message: MessageId, step: Move) {
+        let Some(journey) = self.undelivered.get_mut(message) else { return };
+        let mut progress = journey.progress.take().unwrap_or_else(|| Box::new(journey.resumed_progress()));
+        progress.follow(now, step, &self.busy);
+        if matches!(step, Move::Dropped | Move::Lost(_))
+            && let Some(record) = self.log.as_mut().and_then(|log| log.records.get_mut(message))
+        {
+            record.stages = progress.times_at(now, &self.busy);
+        }
+        if !progress.has_failed() {
+            journey.progress = Some(progress);
+        }
+    }
+
     /// Records that a copy was refused or lost.
     pub fn fail(&mut self, now: SimTime, message: MessageId, failure: Failure) {
         let Some(journey) = self.undelivered.get_mut(message) else { return };
@@ -162,7 +188,13 @@ impl Messages {
     }
 
     /// Records a delivery. Returns the latency in nanoseconds if it is the message's first.
-    pub fn deliver(&mut self, now: SimTime, message: MessageId, class: Option<&'static str>) -> Option<u64> {
+    pub fn deliver(
+        &mut self,
+        now: SimTime,
+        message: MessageId,
+        class: Option<&'static str>,
+        lanes: &[&'static str],
+    ) -> Option<u64> {
         let Some(journey) = self.undelivered.remove(message) else {
             self.act_again(message);
             return None;
@@ -179,6 +211,10 @@ impl Messages {
         self.series.deliver(now, latency_ns, class);
         let (fault, met) = self.effects.deliver(message, &journey);
         self.completed += u64::from(self.is_measured(now));
+        let stages = journey.stages_at(now, &self.busy);
+        if self.is_measured(trail.offered_at) {
+            self.stages.add(class.unwrap_or_else(|| class_of(trail.lane, lanes)), stages);
+        }
         if self.window.is_some() && self.is_measured(trail.offered_at) {
             // Record the latency both from the offer and from the first frame that was sent.
             let sent_at = trail.hops.first().map_or(trail.offered_at, |hop| hop.sent_at);
@@ -188,8 +224,15 @@ impl Messages {
         if let Some(record) = self.record(message) {
             let class = class.unwrap_or(record.class);
             let times_acted = record.times_acted + 1;
-            *record =
-                MessageRecord { class, ended_at: now, fault, met, times_acted, ..std::mem::take(record) };
+            *record = MessageRecord {
+                class,
+                ended_at: now,
+                fault,
+                met,
+                times_acted,
+                stages,
+                ..std::mem::take(record)
+            };
         }
         Some(latency_ns)
     }
@@ -252,7 +295,10 @@ impl Messages {
             if self.is_measured(trail.offered_at) {
                 self.met_in_window.extend(&met);
             }
-            if let Some(record) = self.record(message) {
+            if let Some(record) = self.log.as_mut().and_then(|log| log.records.get_mut(message)) {
+                if failure.kind == FailureKind::Waiting {
+                    record.stages = journey.stages_at(self.effects.causes.now, &self.busy);
+                }
                 let last_reason = (latest_failure.reason != failure.reason).then_some(latest_failure.reason);
                 let failure = Some(Box::new(*failure));
                 let was_retried = ended_at > failed_at;
@@ -330,6 +376,7 @@ impl Messages {
         }
         figures.push(backlog_over_time);
         figures.extend(std::mem::take(&mut self.series).figures());
+        figures.extend(self.stages.figures());
         figures
     }
 }

@@ -4,10 +4,10 @@
 //! to the protection's [`Instrument`]. At the end of the run, it adds the metrics to the outcome.
 
 use super::gauge::{self, Gauge};
-use super::messages::{Messages, Settled};
+use super::messages::{Messages, Settled, class_of};
 use super::outages::Outages;
 use super::slices::Slices;
-use super::{FOOTPRINT, Failure, FailureKind, Instrument, Measurements, Metrics, UnseenRecovery};
+use super::{FOOTPRINT, Failure, FailureKind, Instrument, Measurements, Metrics, Move, UnseenRecovery};
 use crate::figures::{ByName, Figure, Shape};
 use crate::ledger::causes::{Causes, Trail};
 use crate::ledger::event::Event;
@@ -15,7 +15,9 @@ use crate::ledger::spans::FaultSpans;
 use crate::outcome::Outcome;
 use crate::plan::Plan;
 use crate::sorted::SortedSet;
-use crate::units::{FaultId, MessageId, NodeId, SimTime};
+use crate::units::{FaultId, MessageId, NodeId, REPLAYED, SimTime};
+use groundhog_engine::host::observe::{BatchNumber, CommitEvent, Step};
+use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -43,6 +45,8 @@ impl Meter {
             lanes,
             routine_reasons: Vec::new(),
             messages: Messages::new(Causes::new(plan, slices.width_ns()), window, slices),
+            deciding: None,
+            committing: vec![VecDeque::new(); plan.nodes.len()],
             gauges: ByName::default(),
             settings: ByName::default(),
             memory_per_record: None,
@@ -151,9 +155,10 @@ impl Meter {
 /// Records what an event means for the metrics of any protection.
 fn record_common_event(metrics: &mut Metrics, now: SimTime, event: &Event<'_>, intended_at: SimTime) {
     metrics.causes().event(now, event);
+    follow_stages(metrics, now, event);
     match *event {
         Event::Intended { message, node, to, lane } => {
-            let class = metrics.lanes.get(usize::from(lane.0)).unwrap_or(&"traffic");
+            let class = class_of(lane, metrics.lanes);
             metrics.messages.offer(message, Trail::new(intended_at, node, to, lane), class)
         }
         Event::FrameSent { message: Some(message), from, to, channel, .. } => {
@@ -188,6 +193,47 @@ fn record_common_event(metrics: &mut Metrics, now: SimTime, event: &Event<'_>, i
             }
         }
         _ => {}
+    }
+}
+
+/// Records how an event moves messages from stage to stage.
+fn follow_stages(metrics: &mut Metrics, now: SimTime, event: &Event<'_>) {
+    match *event {
+        Event::FrameSent { frame, message: Some(message), copy, from, to, .. } if copy != REPLAYED => {
+            metrics.follow(message, Move::Sent(frame, (from, to)));
+        }
+        Event::FrameDelivered { frame, message: Some(message), to, .. } => {
+            metrics.follow(message, Move::Arrived(frame, to));
+        }
+        Event::FrameLost { frame, message: Some(message), .. } => metrics.follow(message, Move::Lost(frame)),
+        Event::NotSent { message, .. } => metrics.follow(message, Move::Dropped),
+        Event::Commit { node, event: CommitEvent::Step { step: Step::Gathering, batch, .. }, .. } => {
+            if let Some((_, message)) = metrics.deciding.take().filter(|(at, _)| *at == now) {
+                metrics.committing[node.index()].push_back((batch, message));
+                metrics.follow(message, Move::JoinedBatch(node));
+            }
+        }
+        Event::Commit { node, event: CommitEvent::BatchDurable { batch }, .. } => {
+            end_batches(metrics, node, Some(batch));
+        }
+        // A failure also undoes the next batch.
+        Event::Commit { node, event: CommitEvent::BatchFailed { .. }, .. } => {
+            end_batches(metrics, node, None)
+        }
+        Event::DiskAnswered { node, .. } => metrics.messages.busy.add_disk_calls(now, node, -1),
+        Event::Died { node, .. } => {
+            metrics.messages.busy.crash(now, node);
+            end_batches(metrics, node, None);
+        }
+        _ => {}
+    }
+}
+
+/// Ends the batches of a node up to `last`, or all of them.
+fn end_batches(metrics: &mut Metrics, node: NodeId, last: Option<BatchNumber>) {
+    let has_ended = |(batch, _): &mut (BatchNumber, MessageId)| last.is_none_or(|last| *batch <= last);
+    while let Some((_, message)) = metrics.committing[node.index()].pop_front_if(has_ended) {
+        metrics.follow(message, Move::LeftBatch(node));
     }
 }
 

@@ -27,6 +27,8 @@ mod record;
 mod samples;
 mod series;
 pub(crate) mod slices;
+#[doc(hidden)]
+mod stages;
 #[cfg(any(feature = "streams", feature = "receipts"))]
 pub(crate) mod token_bucket;
 
@@ -51,14 +53,19 @@ pub(crate) use journey::WITHHELD;
 pub(crate) use messages::Settled;
 pub(crate) use meter::{DISK_SPACE, Meter};
 pub use slices::MAX_SLICES;
+pub(crate) use stages::progress::Move;
+pub(crate) use stages::{busy::BusyTimes, groups::Sums as StageSums};
 #[doc(hidden)]
 pub use {
     crate::compat::metrics as stored,
     crate::ledger::causes::FULL_DISK,
     estimate::{Estimate, TimeRange},
     journey::{Failure, FailureKind},
-    measurements::{Counts, Floods, Footprint, KindEffect, Measurements, Throughput, TimeSeries, Warmup},
+    measurements::{
+        Bottleneck, Counts, Floods, Footprint, KindEffect, Measurements, Throughput, TimeSeries, Warmup,
+    },
     record::{GaugeTrack, MessageLog, MessageRecord},
+    stages::{Stage, StageTimes, TimeSpent},
 };
 
 use crate::figures::{ByName, Cell, Figure, LimitUse, Shape};
@@ -69,8 +76,10 @@ use crate::ledger::spans::PeriodId;
 use crate::plan::Key;
 use crate::units::{MessageId, NodeId, SimTime};
 use gauge::Readings;
+use groundhog_engine::host::observe::BatchNumber;
 use messages::Messages;
 use slices::Slices;
+use std::collections::VecDeque;
 
 /// Counts for the measurement window. `offered` messages were due in it; of those, `delivered` arrived at any time and
 /// `refused` were refused and never arrived. `completed` counts deliveries inside the window, and `window-us` is its length.
@@ -156,6 +165,10 @@ pub struct Metrics {
     pub(crate) messages: Messages,
     /// The reasons for which a program refuses a copy in the normal course of a delivery.
     pub(crate) routine_reasons: Vec<&'static str>,
+    /// The message that a node has begun to decide last, and when.
+    deciding: Option<(SimTime, MessageId)>,
+    /// By node, the messages that wait for a batch, oldest first.
+    committing: Vec<VecDeque<(BatchNumber, MessageId)>>,
     gauges: ByName<Readings>,
     /// A [`SETTING`] metric for each limit that differs from production.
     settings: ByName<Figure>,
@@ -171,7 +184,7 @@ impl Metrics {
 
     /// Records a delivery. Returns the latency in nanoseconds if it is the message's first.
     pub fn delivered(&mut self, message: MessageId) -> Option<u64> {
-        self.messages.deliver(self.now, message, None)
+        self.messages.deliver(self.now, message, None, self.lanes)
     }
 
     /// Declares a class of messages, a kind of traffic with its own time series. Time series list the classes
@@ -182,7 +195,7 @@ impl Metrics {
 
     /// Like [`delivered`](Self::delivered), and also counts the message in the time series of its class.
     pub fn delivered_in_class(&mut self, message: MessageId, class: &'static str) -> Option<u64> {
-        self.messages.deliver(self.now, message, Some(class))
+        self.messages.deliver(self.now, message, Some(class), self.lanes)
     }
 
     /// Records a refusal, with a reason in kebab case. A later delivery overrides it.
@@ -197,7 +210,18 @@ impl Metrics {
     }
 
     pub(crate) fn fail(&mut self, message: MessageId, failure: Failure) {
+        self.follow(message, Move::Dropped);
         self.messages.fail(self.now, message, failure);
+    }
+
+    pub(crate) fn follow(&mut self, message: MessageId, step: Move) {
+        self.messages.follow(self.now, message, step);
+    }
+
+    /// Records that a node is deciding a message. If a change joins a batch at this instant, the message waits for it.
+    #[cfg(any(feature = "streams", feature = "guard"))]
+    pub(crate) const fn decides(&mut self, message: MessageId) {
+        self.deciding = Some((self.now, message));
     }
 
     pub(crate) const fn causes(&mut self) -> &mut Causes {
@@ -220,6 +244,7 @@ impl Metrics {
     /// Records that a message goes to carriers, because its receiver is absent.
     #[cfg(feature = "streams")]
     pub(crate) fn became_mail(&mut self, message: MessageId) {
+        self.follow(message, Move::BecameMail);
         if let Some((journey, causes)) = self.messages.journey(message) {
             journey.trail.is_mail = true;
             journey.diverted_by = journey.diverted_by.or_else(|| causes.absence(journey.trail.receiver));

@@ -1,5 +1,6 @@
 //! The record of each message. A run keeps it only [on request](crate::run::run_recorded).
 
+use super::StageTimes;
 use super::gauge::Gauge;
 use super::journey::Failure;
 use crate::figures::Span;
@@ -22,6 +23,8 @@ pub struct MessageRecord {
     pub offered_at: SimTime,
     /// When it was delivered or its last copy failed, or else the end of the run.
     pub ended_at: SimTime,
+    /// Where it has spent the time until then.
+    pub stages: StageTimes,
     /// Whether it is undelivered although it was tried again after its failure.
     pub was_retried: bool,
     /// `None` if it was delivered.

@@ -28,6 +28,8 @@ mod notation;
 mod outline;
 mod parse;
 pub(crate) mod processor_model;
+#[doc(hidden)]
+mod resource;
 pub(crate) mod scenario;
 #[doc(hidden)]
 pub mod script;
@@ -68,6 +70,8 @@ pub use hardware::DiskProfile;
 pub use hardware::{ClockPlan, Costs, DiskLatency, LinkPlan, NodePlan, Profile};
 #[doc(hidden)]
 pub use notation::Notation;
+#[doc(hidden)]
+pub use resource::Resource;
 #[doc(hidden)]
 pub use scenario::Kind;
 pub use scenario::{Key, Scenario, Section};

@@ -195,6 +195,10 @@ pub trait Protection: Send + Sync + 'static {
         None
     }
 
+    /// Doubles a resource in those parts of a plan that only the protection can read.
+    #[doc(hidden)]
+    fn double(&self, _resource: crate::plan::Resource, _plan: &mut Plan) {}
+
     /// Describes a protection-specific fault, whose own fields are `fields`.
     fn told_fault(&self, _plan: &Plan, _fault: &Fault, fields: &Entry) -> FaultDescription {
         FaultDescription::of_fields(fields)

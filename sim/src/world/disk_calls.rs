@@ -42,6 +42,9 @@ impl World {
                 .track_disk_call(&call, Cluster::new(&self.plan, &self.timeline, &self.nodes, &self.storage));
         }
         let key = self.storage.open(call);
+        if let Some(busy) = self.meters.busy_times() {
+            busy.add_disk_calls(self.timeline.now(), node, 1);
+        }
         if self.crash_at_phase(key, Phase::Before) {
             return None;
         }

@@ -49,6 +49,8 @@ impl World {
     /// Closes one of a node's connections, if it is open.
     pub fn close(&mut self, node: NodeId, connection: Connection) {
         let Some(lost) = self.links.disconnect(node, &connection) else { return };
+        self.measure_link(node, connection.peer);
+        self.measure_link(connection.peer, node);
         let mut lost_from_node = 0;
         let mut lost_from_peer = 0;
         for (frame, cause) in lost {
@@ -95,6 +97,7 @@ impl World {
         let transmission = self.links.send(self.timeline.now(), outgoing);
         let Transmission { frame, is_impaired, is_lost_anyway, .. } = transmission;
         self.record(&Event::FrameSent { frame, message, copy, from, to, lane, channel, bytes });
+        self.measure_link(from, to);
         self.links.schedule_arrival(&transmission, &mut self.timeline);
         match transmission.sent {
             Sent::InFlight { scheduled, latency_ns } => {
@@ -123,6 +126,16 @@ impl World {
                 }
                 Some(given_up_at)
             }
+        }
+    }
+
+    /// Reports to the meters how long one direction of a link will be transmitting.
+    fn measure_link(&mut self, from: NodeId, to: NodeId) {
+        let now = self.now();
+        let until = self.network().transmits_until(from, to);
+        self.meters.capacity.use_link(now, (from, to), until);
+        if let Some(busy) = self.meters.busy_times() {
+            busy.set_link(now, (from, to), until);
         }
     }
 
@@ -185,6 +198,8 @@ impl World {
             self.record_loss(&frame, cause);
         }
         for connection in closed.connections {
+            self.measure_link(node, connection.peer);
+            self.measure_link(connection.peer, node);
             self.protection().peer_died(self, node, connection);
         }
         for frame in self.links.lose_held_frames(node) {
@@ -212,8 +227,10 @@ impl World {
     }
 
     /// Ends a link fault, reschedules the frames that it delayed, and reconnects nodes.
-    pub(super) fn end_link_fault(&mut self, fault: FaultId) {
+    pub(super) fn end_link_fault(&mut self, fault: FaultId, from: NodeId, to: NodeId) {
         let rescheduled = self.links.end_fault(self.timeline.now(), fault);
+        self.measure_link(from, to);
+        self.measure_link(to, from);
         // Offer all held frames again, in order. Those whose receiver is still stalled are held again.
         for HeldFrame { frame, duplicate } in self.links.take_held_frames() {
             self.hand_on(frame, duplicate);

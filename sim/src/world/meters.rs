@@ -8,7 +8,7 @@ use crate::compat::metrics::MET_TRAFFIC;
 use crate::ledger::causes::Causes;
 use crate::ledger::event::Event;
 use crate::metrics::{
-    CapacityMeter, LossLimit, Measurements, MessageLog, Meter, Metrics, Tolerance, UnseenRecovery,
+    BusyTimes, CapacityMeter, LossLimit, Measurements, MessageLog, Meter, Metrics, Tolerance, UnseenRecovery,
 };
 use crate::outcome::Outcome;
 use crate::plan::Plan;
@@ -34,6 +34,10 @@ impl Meters {
 
     pub(super) fn causes(&mut self, now: SimTime) -> Option<&mut Causes> {
         self.metrics(now).map(Metrics::causes)
+    }
+
+    pub(super) fn busy_times(&mut self) -> Option<&mut BusyTimes> {
+        Some(&mut self.messages.as_mut()?.metrics.messages.busy)
     }
 
     /// Keeps the record of each message, and optionally the readings of gauges. Call it before the run.

@@ -44,7 +44,10 @@ impl FileRequirements {
             requirement if requirement.needs_survey() => {
                 Err("one seed has no survey; use --require".to_owned())
             }
-            requirement => Ok(requirement),
+            mut requirement => {
+                requirement.is_of_each_seed = true;
+                Ok(requirement)
+            }
         };
         let of_each_seed =
             reader.read(REQUIRE, |list| read_list(list, |value| parse_string(value, parse)))?;

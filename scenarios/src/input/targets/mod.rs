@@ -41,6 +41,8 @@ pub struct Target {
     pub probes_recovery: Option<bool>,
     /// The kinds of fault that get the experiment, which is a second run without that kind.
     pub confirmed_kinds: ConfirmedKinds,
+    /// Whether a run with a growing backlog is repeated to find its bottleneck.
+    pub finds_bottleneck: bool,
     /// The metrics that a campaign measures from the record of each message.
     pub scoped_metrics: Vec<ScopedMetric>,
     pub requirements: FileRequirements,
@@ -72,6 +74,7 @@ impl Target {
             rest_one_in: None,
             probes_recovery: None,
             confirmed_kinds: ConfirmedKinds::default(),
+            finds_bottleneck: false,
             scoped_metrics: Vec::new(),
             requirements: FileRequirements::default(),
             checks_requirements: false,

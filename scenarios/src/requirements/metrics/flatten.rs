@@ -3,7 +3,6 @@
 //! Each figure becomes one or more [`Metric`]s, such as `losses.partition`. The names are derived from its id
 //! and its [`Shape`], so the figures of a third-party protection become metrics too.
 
-use super::overload::keeps_rising;
 use super::{Aggregate, BY_EXPERIMENT, Metric, Metrics, ScopeFacts, metric_name};
 use crate::requirements::scope::{Quantity, ScopedTotal};
 use groundhog_reports::Totals;
@@ -14,6 +13,9 @@ use groundhog_sim::metrics::{
 };
 use groundhog_sim::traffic::log::SENDING_NODES;
 use std::collections::BTreeMap;
+
+/// Without overload, this share of the messages of a period may still be queued at its end.
+const QUEUED_SHARE: f64 = 0.02;
 
 /// The period that a count covers. Its messages and seconds, both summed over the seeds, are the denominators
 /// for requirements in percent or per second.
@@ -91,9 +93,9 @@ impl Metrics {
         let mut metrics = Self {
             messages: totals.intended as f64 / seeds,
             measured_s: throughput.window_us as f64 / 1e6 / seeds,
-            is_overloaded: !has_ended_early
-                && keeps_rising(measured.backlog_troughs.map(|sum| sum as f64 / seeds)),
+            is_overloaded: measured.is_overloaded(totals.seeds),
             has_ended_early,
+            peak_backlog: measured.peak_backlog.unwrap_or(0),
             rising: always_rising.map(|(gauge, _)| gauge).collect(),
             met_traffic: measured.met_traffic.iter().map(|(kind, times)| (kind, times > 0)).collect(),
             footprint: measured.footprint.unwrap_or_default(),
@@ -158,7 +160,7 @@ impl Metrics {
     }
 
     fn add_scoped(&mut self, total: &ScopedTotal) {
-        let ScopedTotal { ref metric, messages, counted, undelivered, period_ns, ref latencies } = *total;
+        let ScopedTotal { ref metric, messages, counted, undelivered, period_ns, ref latencies, .. } = *total;
         let name = metric.name();
         if metric.quantity == Quantity::Latency {
             self.add_percentiles(
@@ -166,9 +168,15 @@ impl Metrics {
                 latencies,
                 undelivered,
             );
+            if let Some(exact_ns) = &total.exact_latencies_ns {
+                self.narrow_percentile(&name, exact_ns);
+            }
         } else {
             let period = Period { seeds: self.seeds, messages, seconds: period_ns as f64 / 1e9 };
             self.add(&name, period.count(counted));
+            if metric.quantity == Quantity::Delivered {
+                self.discount_backlog(&name, total.completed, total.fastest_ns);
+            }
         }
         let share =
             metric.scope.length_ns().map(|length_ns| period_ns as f64 / (length_ns as f64 * self.seeds));
@@ -236,6 +244,13 @@ impl Metrics {
         // Deliveries and latencies cover only the measured time, so they take the warm-up's losses as a share.
         let missing = lost.max(traffic.losses_at_share_since_boot(lost, warmup.undelivered));
         self.add("delivered", period.count(throughput.delivered.saturating_sub(missing - lost)));
+        if measured.throughput.is_some() {
+            let classes = measured.latency.into_iter().flat_map(|classes| classes.values());
+            let histograms =
+                classes.map(|class| &class.from_intended).filter(|histogram| !histogram.is_empty());
+            let fastest_ns = histograms.map(|histogram| histogram.min()).min().unwrap_or(0);
+            self.discount_backlog("delivered", throughput.completed, fastest_ns);
+        }
         self.add_percentiles(&|label| Some(label.to_owned()), &measured.pooled_latency(), missing);
         if measured.throughput.is_none() {
             return;
@@ -256,6 +271,20 @@ impl Metrics {
         for (reason, in_warmup) in by_metric_name(warmup.refused.iter()) {
             let refused = traffic.losses(after_warmup.get(&reason).copied().unwrap_or(0), in_warmup);
             self.add(&format!("{REFUSED_MESSAGES}.{reason}"), refused);
+        }
+    }
+
+    /// Makes the rate of a count of deliveries that of the `completed` ones inside its period, if they fell behind. A
+    /// run that keeps up also ends the period with some messages in flight, and those count.
+    fn discount_backlog(&mut self, name: &str, completed: u64, fastest_ns: u64) {
+        let measurement = self.by_name.get_mut(&metric_name(name)).expect("it has been added");
+        let Metric::Count { count, seconds, .. } = measurement.metric else { return };
+        let completed = completed as f64 / self.seeds;
+        let in_transit = count * 2.0 * fastest_ns as f64 / 1e9 / seconds;
+        // A random queue length fluctuates by about the square root of its arrivals.
+        let queued = if self.is_overloaded { count.sqrt() } else { count.sqrt().max(count * QUEUED_SHARE) };
+        if count - completed > in_transit + queued {
+            measurement.completed = Some(completed);
         }
     }
 

@@ -5,7 +5,6 @@
 //! count covers either the whole run, or only the *measured time*: the steady load after the warm-up.
 
 mod flatten;
-mod overload;
 mod percentiles;
 
 use groundhog_sim::figures::LimitUse;
@@ -60,6 +59,8 @@ pub struct Measurement {
     pub range: Option<[f64; 2]>,
     /// Whether some run did not see it to its end.
     pub is_lower_bound: bool,
+    /// If it counts deliveries that fell behind, those inside its period per run. Only they count for a rate.
+    pub completed: Option<f64>,
     pub scope: Option<ScopeFacts>,
     /// The messages that it covers in all seeds together, unless it covers the whole run.
     messages: Option<u64>,
@@ -88,6 +89,7 @@ impl Measurement {
             aggregate,
             range: None,
             is_lower_bound: false,
+            completed: None,
             scope: None,
             messages: None,
             samples: None,
@@ -114,6 +116,7 @@ pub struct Metrics {
     pub refused_share: f64,
     /// Whether the backlog kept growing throughout the measured time.
     pub is_overloaded: bool,
+    pub peak_backlog: u64,
     /// Whether a run ended because a requirement could no longer hold. The metrics then cover only a part of it.
     pub has_ended_early: bool,
     /// The gauges that rose throughout the measured time in every run.

@@ -1,6 +1,6 @@
 //! Latency percentiles as metrics. A message that was never delivered counts as infinitely late.
 
-use super::{Aggregate, Measurement, Metric, Metrics};
+use super::{Aggregate, Measurement, Metric, Metrics, metric_name};
 use groundhog_sim::latency::{LADDER, allowed};
 use hdrhistogram::Histogram;
 use std::sync::Arc;
@@ -74,6 +74,16 @@ impl Metrics {
         // All percentiles have the same samples.
         let PercentileSamples { delivered, .. } = self.measurement("p50")?.samples.as_ref()?;
         percentile(delivered, 0, percent * RANK_SCALE / 100).map(|ns| ns as u64)
+    }
+
+    /// Narrows the range of a percentile or a maximum from a bucket of its histogram to the exact latency.
+    pub(super) fn narrow_percentile(&mut self, name: &str, delivered_ns: &[u64]) {
+        let measurement = self.by_name.get_mut(&metric_name(name)).expect("it has been added");
+        // Without a range, it is infinite or has no samples.
+        let (Some(range), Some(total)) = (&mut measurement.range, measurement.messages) else { return };
+        let per_100_000 = measurement.samples.as_ref().map_or(RANK_SCALE, |samples| samples.per_100_000);
+        let rank = (total * per_100_000).div_ceil(RANK_SCALE);
+        *range = [*delivered_ns.to_vec().select_nth_unstable(rank as usize - 1).1 as f64; 2];
     }
 
     /// Adds the percentiles of reports (`LADDER`), `p95` and `max`, each under the name that `name_of` makes of its

@@ -25,10 +25,10 @@ use crate::process::clock::Instant;
 use crate::process::external;
 use crate::process::registration::REGISTERED;
 use crate::requirements::requirement::Requirement;
-use crate::runner::diagnosis;
 use crate::runner::recording::{Recording, simulate_or_record};
 use crate::runner::simulate::{RunSettings, simulate_unchecked};
 use crate::runner::triage::Triage;
+use crate::runner::{bottleneck, diagnosis};
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::executor;
@@ -185,6 +185,9 @@ impl Campaign {
                 })
             };
             confirm_costs(plan, outcome, &kinds, &run);
+            if self.targets[target].finds_bottleneck {
+                bottleneck::add_if_overloaded(plan, outcome, |variant| Some(run(variant)?.0));
+            }
             // A requirement cannot be judged without its experiment.
             if !kinds.required.is_empty() && self.run_settings.stop.load(Ordering::Relaxed) {
                 outcome.cut.get_or_insert(Cut::Interrupted);

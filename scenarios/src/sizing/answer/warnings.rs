@@ -4,11 +4,12 @@ use super::{Analysis, Warning};
 use crate::input::steady_state::{Lengthening, cycle_after_script};
 use crate::sizing::experiment::assignments;
 use crate::sizing::objections::fault_name;
-use crate::sizing::relief::{Resource, busy_resources};
+use crate::sizing::relief::busy_resources;
 use crate::sizing::search::{Boundary, Finding, Phase};
 use crate::sizing::trials::Trial;
 use groundhog_reports::{adjustment_lines, measurement};
 use groundhog_sim::plan::Adjustment;
+use groundhog_sim::plan::Resource;
 
 /// The range of the errors in the table of the manual.
 const MEASURED_ERROR: &str = "from 32 % too low to 21 % too high, and p99 up to four times too low";
@@ -92,11 +93,13 @@ impl Analysis<'_> {
         let measured =
             if failing.metrics.measured_s <= 0.0 { self.search.passing_trial(good) } else { failing };
         let is_modelled = |(resource, _): &(Resource, u64)| *resource != Resource::Link;
-        if !failing.waits_for_lane && !busy_resources(measured).iter().any(is_modelled) {
+        if failing.bottleneck != Some(Resource::LaneWindow)
+            && !busy_resources(measured).iter().any(is_modelled)
+        {
             return None;
         }
         Some(format!(
-            "The disk or the CPU limits the answer, so it holds for {}. With a calibrated profile, simulated throughput \
+            "The disk or the processor limits the answer, so it holds for {}. With a calibrated profile, simulated throughput \
              was {MEASURED_ERROR} (docs/reference/calibration.md).",
             self.experiment.machine()
         ))

@@ -24,7 +24,7 @@ use crate::requirements::requirement::Requirement;
 use crate::runner::options::{PlanOptions, check_seed_range};
 use crate::sizing::search::{Options, PRECISION_PERCENT, Phase};
 use groundhog_sim::plan::keys::program::GUARANTEE;
-use groundhog_sim::plan::{Adjustment, Draw, Scenario};
+use groundhog_sim::plan::{Adjustment, Draw, Plan, Scenario};
 use groundhog_sim::program::REFUSED_NEW;
 
 /// The key that bounds the share of new messages that a protection may refuse.
@@ -148,9 +148,13 @@ impl<'a> Experiment<'a> {
         Ok(Target { probes_recovery: Some(names_recovery), confirmed_kinds, scoped_metrics, ..target })
     }
 
+    pub fn first_plan(&self, target: &Target) -> Plan {
+        target.plan(self.first_seed, &self.plan_options.bug)
+    }
+
     /// The settings that the first seed of `target` does not apply as requested.
     pub fn planned_adjustments(&self, target: &Target) -> Vec<Adjustment> {
-        target.plan(self.first_seed, &self.plan_options.bug).adjustments()
+        self.first_plan(target).adjustments()
     }
 
     /// Whether the command line or the question sets a key, as opposed to the scenario.

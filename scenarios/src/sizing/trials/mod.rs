@@ -27,7 +27,7 @@ use groundhog_reports::Failure;
 use groundhog_sim::metrics::{EFFECT_PREFIX, UTILISATION};
 use groundhog_sim::plan::cycles::Load;
 use groundhog_sim::plan::series::Series;
-use groundhog_sim::plan::{Adjustment, Scenario};
+use groundhog_sim::plan::{Adjustment, Resource, Scenario};
 use serde::Serialize;
 
 /// The metrics that are reported unless the question names others.
@@ -79,10 +79,8 @@ pub struct Trial {
     pub ending: Ending,
     /// Why it does not pass although its log does, as a clause.
     pub missing_headroom: Option<String>,
-    /// The name of the resource whose relief helps most, if that was tested.
-    pub bottleneck: Option<&'static str>,
-    /// Whether a larger lane window relieves it, if that was tested.
-    pub waits_for_lane: bool,
+    /// The resource whose doubling helps most, if that was tested.
+    pub bottleneck: Option<Resource>,
     /// The `run` command that repeats the trial.
     pub repeat: String,
 }

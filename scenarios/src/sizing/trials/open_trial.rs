@@ -121,7 +121,6 @@ impl OpenTrial {
             ending: Ending::default(),
             missing_headroom: None,
             bottleneck: None,
-            waits_for_lane: false,
             repeat: String::new(),
         };
         let samples = vec![Vec::new(); experiment.requirements.len()];

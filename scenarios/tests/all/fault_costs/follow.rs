@@ -69,11 +69,9 @@ fn verdicts_are_refusals_and_a_reused_sequence_does_not_mix_two_messages() {
 #[test]
 fn a_slow_message_says_where_its_time_went() {
     let stuck = "at_us = '1.9s', do = 'stuck-disk', node = 1, lasts_us = '1s'";
-    Run::new("guard", &[SEND, stuck])
-        .assert_story("0#1", &["waiting for a batch at node 1), delayed by", "stuck disk"]);
+    Run::new("guard", &[SEND, stuck]).assert_story("0#1", &["(disk 9", "ms), delayed by", "stuck disk"]);
     let partition = "at_us = '1.9s', do = 'partition', from = 0, to = 1, lasts_us = '1s'";
-    Run::new("receipts", &[SEND, partition])
-        .assert_story("0#1", &["attempt 2", "waiting for a retry), delayed by"]);
+    Run::new("receipts", &[SEND, partition]).assert_story("0#1", &["attempt 2", "(retry ", "s), delayed by"]);
 }
 
 #[test]

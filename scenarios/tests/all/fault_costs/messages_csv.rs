@@ -6,8 +6,8 @@ use crate::fault_keys::effect_column;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-const HEADER: &str =
-    "message,from,to,class,offered_us,outcome,reason,fault,latency_us,times_acted,duplicated_by,last_reason";
+const HEADER: &str = "message,from,to,class,offered_us,outcome,reason,fault,latency_us,times_acted,duplicated_by,last_reason,\
+    sender_us,flow_control_us,link_queue_us,link_us,processor_us,disk_us,mail_us,retry_us,other_us";
 
 type Row<'a> = BTreeMap<&'a str, &'a str>;
 
@@ -20,6 +20,11 @@ fn tally<'a>(words: impl Iterator<Item = &'a str>) -> BTreeMap<&'a str, u64> {
 fn check_counts(rows: &[Row<'_>], summary: &Value, printed: &str) {
     let delivered = rows.iter().filter(|row| row["outcome"] == "delivered").count();
     assert!(printed.contains(&format!("{} sent {delivered} delivered", rows.len())), "{printed}");
+    for row in rows {
+        let stages = HEADER.split(',').skip_while(|column| *column != "sender_us");
+        let sum: Option<u64> = stages.map(|stage| row[stage].parse::<u64>().ok()).sum();
+        assert_eq!(sum, row["latency_us"].parse().ok(), "{row:?}");
+    }
     assert_eq!(summary["lost"], rows.len() - delivered);
     let figures = &summary["figures"];
     let acts = rows.iter().filter(|row| row["outcome"] == "delivered").map(|row| row["times_acted"]);

@@ -15,6 +15,7 @@ mod repetitions;
 mod requirements;
 mod rest;
 mod scopes;
+mod stages;
 
 use crate::common::{assert_exit, exit, groundhog_in, single_spaced, stdout_json};
 use groundhog_sim::plan::{FaultKind, Plan, When};

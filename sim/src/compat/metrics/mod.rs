@@ -10,10 +10,13 @@ pub(crate) use effects::{effect_name, lockout_figure, metric_id, recovery_name};
 pub use values::flatten;
 
 use crate::cases::{CHECKED, SKIPPED, UNSERVED};
-use crate::figures::{Figure, Shape};
+use crate::figures::{Cell, Figure, Shape};
 use crate::metrics::*;
 use crate::outcome::Outcome;
+use crate::plan::Resource;
 use crate::untested::Tested;
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 const INTERNAL_PREFIX: &str = "groundhog-";
 
@@ -30,6 +33,13 @@ pub(crate) const ENDED_EARLY: &str = "groundhog-ended-early";
 pub(crate) const UNMET_ENTRIES: &str = "groundhog-unmet-entries";
 pub(crate) const WARMUP: &str = "groundhog-warm-up";
 pub(crate) const WARMUP_REFUSALS: &str = "groundhog-warm-up-refusals";
+const BOTTLENECK: &str = "groundhog-bottleneck";
+
+/// A class follows this. Its table has a row for each group of [`TimeSpent`], with the sums of its stages in
+/// microseconds, and the number of its messages.
+pub const STAGES_PREFIX: &str = "groundhog-stages-of-";
+const STAGE_MESSAGES: &str = "messages";
+static STAGE_COLUMNS: LazyLock<Vec<&str>> = LazyLock::new(|| [&Stage::NAMES[..], &[STAGE_MESSAGES]].concat());
 
 /// For each metric that is only a lower bound, by its name in a requirement, the number of runs in which it is one.
 pub const LOWER_BOUNDS: &str = "groundhog-lower-bounds";
@@ -61,9 +71,9 @@ pub fn is_internal(id: &str) -> bool {
     id.starts_with(INTERNAL_PREFIX)
 }
 
-/// Whether a figure is about costs that each seed may or may not have.
+/// Whether a figure is about costs or classes that each seed may or may not have.
 pub fn is_cost(id: &str) -> bool {
-    let prefixes = [EFFECT_PREFIX, REMOVAL_PREFIX, RANGE_PREFIX, REASONS, UNDELIVERED_CLASSES];
+    let prefixes = [EFFECT_PREFIX, REMOVAL_PREFIX, RANGE_PREFIX, REASONS, UNDELIVERED_CLASSES, STAGES_PREFIX];
     prefixes.iter().any(|prefix| id.starts_with(prefix))
 }
 
@@ -89,6 +99,47 @@ impl Throughput {
             "messages",
             Shape::Counts(THROUGHPUT_COUNTS.into_iter().zip(counts).collect()),
         )
+    }
+}
+
+pub(crate) fn stages_figure(class: &str, groups: [StageSums; 2]) -> (&'static str, Figure) {
+    let row = |sums: StageSums| {
+        let times_us = sums.ns.map(|ns| u64::try_from(ns / 1_000).unwrap_or(u64::MAX));
+        times_us.into_iter().chain([sums.messages]).map(Cell::Count).collect()
+    };
+    let table = Shape::Table { columns: &STAGE_COLUMNS, rows: (0..).zip(groups.map(row)).collect() };
+    (metric_id(STAGES_PREFIX, class), Figure::new("Stages in microseconds", "group", table))
+}
+
+impl TimeSpent {
+    /// `cell` returns the stored number in a row and a column.
+    pub fn read(cell: impl Fn(u64, &str) -> Option<u64>) -> Option<Self> {
+        let means = |row: u64| {
+            let messages = cell(row, STAGE_MESSAGES).filter(|messages| *messages > 0)?;
+            let mean_ns = |column| u128::from(cell(row, column).unwrap_or(0)) * 1_000 / u128::from(messages);
+            Some(StageTimes(Stage::NAMES.map(|column| u64::try_from(mean_ns(column)).unwrap_or(u64::MAX))))
+        };
+        Some(Self { typical: means(0)?, slowest: means(1)? })
+    }
+}
+
+impl Bottleneck {
+    /// The note of its figure names the resource that helps most.
+    pub fn store(&self, outcome: &mut Outcome) {
+        let counts = self.completed.iter().map(|(resource, messages)| (resource.name(), *messages));
+        let figure =
+            Figure::new("Delivered with twice the resource", "messages", Shape::Counts(counts.collect()));
+        outcome
+            .figures
+            .insert(BOTTLENECK, Figure { note: self.resource.map_or("", Resource::name), ..figure });
+    }
+
+    fn read(note: &str, counts: &BTreeMap<&str, u64>) -> Self {
+        let completed = |resource: Resource| Some((resource, *counts.get(resource.name())?));
+        Self {
+            resource: Resource::ALL.into_iter().find(|resource| resource.name() == note),
+            completed: Resource::ALL.into_iter().filter_map(completed).collect(),
+        }
     }
 }
 
@@ -135,6 +186,9 @@ impl<'a> Measurements<'a> {
                 self.throughput = Throughput::read(|name| counts.get(name).copied())
             }
             (BACKLOG, Shape::Counts(counts)) => self.final_backlog = counts.get("at-end").copied(),
+            (BOTTLENECK, Shape::Counts(counts)) => {
+                self.bottleneck = Some(Bottleneck::read(figure.note, counts))
+            }
             (_, Shape::Counts(counts)) => self.read_counts(id, Counts(Some(counts))),
             ("latency", Shape::Latency(classes)) => self.latency = Some(classes),
             (STEADY_LATENCY, Shape::Latency(classes)) => self.steady_latency = Some(classes),
@@ -164,6 +218,10 @@ impl<'a> Measurements<'a> {
             }
             (_, Shape::Spans(spans)) if let Some(kind) = id.strip_prefix(RECOVERIES_PREFIX) => {
                 self.series.recoveries.insert(kind, spans);
+            }
+            (_, shape) if let Some(class) = id.strip_prefix(STAGES_PREFIX) => {
+                let time_spent = TimeSpent::read(|row, column| shape.column_sum(column, Some(row)));
+                self.time_spent.extend(time_spent.map(|time_spent| (class, time_spent)));
             }
             (_, shape) => self.ranges.extend(effects::read_range(id, shape)),
         }

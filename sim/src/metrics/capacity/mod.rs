@@ -17,6 +17,7 @@ mod utilisation;
 pub use fault_size::FaultSize;
 pub(crate) use tolerance::LossLimit;
 pub use tolerance::Tolerance;
+pub(super) use troughs::keeps_rising;
 
 use super::Meter;
 use super::slices::Slices;
@@ -90,9 +91,6 @@ impl CapacityMeter {
         self.restarts.event(now, event);
         let (Some(steady), Some(spans)) = (&mut self.steady, spans) else { return };
         steady.sizes.event(now, event, spans, &clock_difference_ms);
-        if let Event::FrameSent { from, to, bytes, .. } = *event {
-            steady.utilisation.use_link(now, from, to, bytes);
-        }
     }
 
     /// Records the number of messages in flight after an event.
@@ -114,6 +112,13 @@ impl CapacityMeter {
     pub fn use_core(&mut self, node: NodeId, time: Range<SimTime>) {
         if let Some(steady) = &mut self.steady {
             steady.utilisation.use_core(node, time);
+        }
+    }
+
+    /// Records when the last queued byte will leave on one direction of a link.
+    pub fn use_link(&mut self, now: SimTime, ends: (NodeId, NodeId), until: SimTime) {
+        if let Some(steady) = &mut self.steady {
+            steady.utilisation.use_link(now, ends, until);
         }
     }
 

@@ -1,16 +1,16 @@
 //! Measures how much of the measured time the disks, processors and links are busy.
 //!
-//! The metrics report the busiest of each kind, so that `groundhog size` can name the bottleneck.
+//! The metrics report the busiest of each kind.
 
 use super::UTILISATION;
 use crate::figures::{Figure, LimitUse, Shape};
+use crate::metrics::stages::busy::LinkTime;
 use crate::plan::Plan;
 use crate::sorted::SortedMap;
 use crate::units::{NodeId, SimTime};
 use std::ops::Range;
 
 const PERCENT: u64 = 100;
-const NS_PER_S: u128 = 1_000_000_000;
 
 #[derive(Clone, Default)]
 struct NodeUse {
@@ -22,35 +22,19 @@ struct NodeUse {
     core_ns: u64,
 }
 
-/// The use of one direction of a link.
-#[derive(Clone, Copy)]
-struct LinkUse {
-    bandwidth_bytes_per_s: u64,
-    sent_bytes: u64,
-}
-
-impl LinkUse {
-    /// The time that the link needs to transmit the bytes sent.
-    fn busy_ns(&self) -> u128 {
-        u128::from(self.sent_bytes) * NS_PER_S / u128::from(self.bandwidth_bytes_per_s)
-    }
-}
-
 pub(super) struct Utilisation {
     /// The measured time.
     window: Range<SimTime>,
     nodes: Vec<NodeUse>,
-    /// The links whose bandwidth is limited, by sender and receiver.
-    links: SortedMap<(NodeId, NodeId), LinkUse>,
+    /// The links whose bandwidth the plan or a fault has limited, by sender and receiver.
+    links: SortedMap<(NodeId, NodeId), LinkTime>,
 }
 
 impl Utilisation {
     pub fn new(plan: &Plan, window: Range<SimTime>) -> Self {
         let mut links = SortedMap::new();
         for link in plan.links.iter().filter(|link| link.bandwidth_bytes_per_s > 0) {
-            let unused = LinkUse { bandwidth_bytes_per_s: link.bandwidth_bytes_per_s, sent_bytes: 0 };
-            links.insert((link.a, link.b), unused);
-            links.insert((link.b, link.a), unused);
+            links.insert((link.a, link.b), LinkTime::default());
         }
         Self { window, nodes: vec![NodeUse::default(); plan.nodes.len()], links }
     }
@@ -77,12 +61,14 @@ impl Utilisation {
         used.core_ns = used.core_ns.saturating_add(added_ns);
     }
 
-    pub fn use_link(&mut self, now: SimTime, from: NodeId, to: NodeId, bytes: u32) {
-        if self.window.contains(&now)
-            && let Some(link) = self.links.get_mut(&(from, to))
-        {
-            link.sent_bytes += u64::from(bytes);
-        }
+    /// The end of a fault can make `until` earlier than it was.
+    pub fn use_link(&mut self, now: SimTime, ends: (NodeId, NodeId), until: SimTime) {
+        let Some(link) = self.links.get(&ends).copied().or_else(|| (until > now).then(LinkTime::default))
+        else {
+            return;
+        };
+        let busy_ns = link.busy_ns - self.measured_ns(now..link.until) + self.measured_ns(now..until);
+        self.links.insert(ends, LinkTime { busy_ns, until });
     }
 
     /// Shortens the measured time of a run that has ended early.
@@ -103,7 +89,7 @@ impl Utilisation {
             let ns_per_core = used.core_ns / u64::from(node.cores);
             percent(ns_per_core.into())
         });
-        let link_percents = self.links.values().map(|link| percent(link.busy_ns()));
+        let link_percents = self.links.values().map(|link| percent(link.busy_ns.into()));
 
         let [disk_id, cpu_id, link_id] = UTILISATION;
         let mut figures = Vec::new();

@@ -53,7 +53,7 @@ pub enum LinkFault {
 
 impl LinkFault {
     /// The id under which this kind of fault is counted.
-    pub(super) const fn id(self) -> &'static str {
+    pub(crate) const fn id(self) -> &'static str {
         match self {
             Self::Partition => "partition",
             Self::Loss { .. } => "link-loss",

@@ -130,6 +130,9 @@ impl ObservedGuard {
         let mut verdict = pin!(verdict);
         let verdict = poll_fn(|context| {
             *self.current_call.lock().expect(NEVER_POISONED) = Some(call);
+            if let Some(message) = call.provenance.message {
+                self.peer.node.alive(|world| world.metrics().map(|metrics| metrics.decides(message)));
+            }
             let poll = verdict.as_mut().poll(context);
             if poll.is_pending() {
                 // The latest work of the task may be that of a concurrent call, which can end sooner.

@@ -7,7 +7,8 @@
 mod options;
 
 pub(super) use options::{
-    cancel_mail_per_mille, nodes_without_store, read_tuning, send_buffer_bytes, to_plan_entry,
+    cancel_mail_per_mille, double_lane_window, nodes_without_store, read_tuning, send_buffer_bytes,
+    to_plan_entry,
 };
 
 use super::model::specified;

@@ -137,7 +137,7 @@ impl World {
                     self.release_held_calls(index, *fails);
                 }
             }
-            FaultKind::Link { .. } => self.end_link_fault(fault.id),
+            FaultKind::Link { from, to, .. } => self.end_link_fault(fault.id, *from, *to),
             FaultKind::Clock { node, .. } => {
                 self.change_clock(*node, |clock, now| clock.end_fault(now, fault.id))
             }

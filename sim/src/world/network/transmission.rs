@@ -101,6 +101,13 @@ impl Network {
         ))
     }
 
+    /// When the last queued byte leaves `from` on its open connections to `to`.
+    pub(in crate::world) fn transmits_until(&self, from: NodeId, to: NodeId) -> SimTime {
+        let open = self.links_between(from, to).filter(|(_, link)| link.up);
+        let ends = open.map(|(_, link)| link.directions[link.side(from, link.generation)].busy_until);
+        ends.max().unwrap_or_default()
+    }
+
     /// Whether a frame's link would lose it even without a fault.
     pub(in crate::world) fn loses_anyway(&self, outgoing: &Outgoing) -> bool {
         self.connected_link(outgoing.from, outgoing.to, outgoing.generation).is_some_and(|index| {

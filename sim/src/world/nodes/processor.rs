@@ -121,6 +121,11 @@ impl Processor {
         *self.busy_until.iter().min().expect("a node has at least one core")
     }
 
+    /// When the last core becomes free.
+    pub(in crate::world) fn idle_at(&self) -> SimTime {
+        *self.busy_until.iter().max().expect("a node has at least one core")
+    }
+
     /// Queues work that nothing waits for on the first core to become free, and returns when it runs.
     pub(in crate::world) fn occupy_unawaited(&mut self, now: SimTime, cost_ns: u64) -> Range<SimTime> {
         let busy_until = self.busy_until.iter_mut().min().expect("a node has at least one core");

@@ -175,6 +175,9 @@ impl World {
         let slowed_ns = cost_ns.saturating_mul(state.processor.slowdown_factor());
         let starts_at = SimTime(ends_at.0.saturating_sub(slowed_ns));
         self.meters.capacity.use_core(node, starts_at..ends_at);
+        if let Some(busy) = self.meters.busy_times() {
+            busy.set_processor(self.timeline.now(), node, state.processor.idle_at());
+        }
         if let Some(fault) = state.processor.slowed_by() {
             // Record that a fault delays this node until `ends_at`, so that invariants can allow for it.
             state.fault_record.delays.extend(ends_at);

@@ -113,6 +113,14 @@ pub fn read_tuning(plan: &Plan) -> Result<Tuning, PlanError> {
     Ok(tuning)
 }
 
+/// Stops at the maximum of its key.
+pub fn double_lane_window(plan: &mut Plan) {
+    let mut options = Options::read(plan).expect("the plan was checked");
+    let doubled = (2 * options.lane_window.get()).min(CONFIG.lane_window.range.end().unsigned_abs());
+    options.lane_window = NonZero::new(doubled).expect("its range excludes 0");
+    *plan = plan.with_config(plan.config.with_options(&options));
+}
+
 pub fn nodes_without_store(plan: &Plan) -> Result<BTreeSet<NodeId>, PlanError> {
     Ok(Options::read(plan)?.nodes_without_store)
 }

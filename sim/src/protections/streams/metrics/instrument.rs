@@ -72,6 +72,7 @@ impl StreamsInstrument {
     fn on_observed(&mut self, observed: &Observed, metrics: &mut Metrics) {
         self.tracer.observe(observed, metrics);
         match *observed {
+            Observed::Arrived { message: Some(message), .. } => metrics.decides(message),
             // This message is held mail, which is dispatched with `NO_LATENCY` in place of its send times.
             Observed::Dispatched { message: Some(message), intended_ns: NO_LATENCY, .. } => {
                 metrics.hand_mail_to(message, Keeper::Receiver)

@@ -220,7 +220,9 @@ fn report_unused_keys(draft: &Draft<'_>) {
     let is_narrowing = |kind: &plan::FaultKind| {
         matches!(kind, plan::FaultKind::Link { fault: plan::LinkFault::Bandwidth { .. }, .. })
     };
-    if !draft.faults.iter().any(|fault| is_narrowing(&fault.kind)) {
+    // The faults of a script are added later.
+    let is_scripted = draft.script.source.has_kind(plan::LinkFault::Bandwidth { bytes_per_s: 1 }.id());
+    if !is_scripted && !draft.faults.iter().any(|fault| is_narrowing(&fault.kind)) {
         let narrowing_keys = [keys::LINKS.bandwidth_bytes_per_s.path, keys::NETWORK.narrow.path];
         draft.check_dependency(&[LANES.send_buffer_bytes.path], &narrowing_keys);
     }

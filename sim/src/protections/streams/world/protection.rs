@@ -12,9 +12,10 @@ use crate::metrics::Instrument;
 use crate::plan::cycles::{Cycle, Load};
 use crate::plan::script::EntryKind;
 use crate::plan::{
-    Draft, Entry, Fault, FaultDescription, LinkPlan, Plan as GeneralPlan, PlanError, Scenario,
+    Draft, Entry, Fault, FaultDescription, LinkPlan, Plan as GeneralPlan, PlanError, Resource, Scenario,
 };
 use crate::protection::{Limit, Protection, Setup, Vocabulary};
+use crate::protections::streams::config::double_lane_window;
 use crate::protections::streams::metrics::instrument::StreamsInstrument;
 use crate::protections::streams::model::lifespan::{CLOCK_TOLERANCE_MS, RELAY_INBOX_MAX_MS};
 use crate::protections::streams::model::specified::MAX_LIFETIME_MS;
@@ -92,6 +93,20 @@ impl Protection for Streams {
 
     fn fault_kind_of(&self, act: &Entry) -> Option<&'static str> {
         attacks::kind_of(act)
+    }
+
+    fn double(&self, resource: Resource, plan: &mut GeneralPlan) {
+        match resource {
+            Resource::LaneWindow => double_lane_window(plan),
+            Resource::Link if let Ok(Own { ring: Some(mut ring) }) = plan.own.read() => {
+                let (low, high) = ring.links.bandwidth_bytes_per_s;
+                if high > 0 {
+                    ring.links.bandwidth_bytes_per_s = (low.saturating_mul(2), high.saturating_mul(2));
+                    plan.own.change(|own: &mut Own| own.ring = Some(ring));
+                }
+            }
+            _ => {}
+        }
     }
 
     /// Describes a streams-specific fault, whose content is `own`, for reports.

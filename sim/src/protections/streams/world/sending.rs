@@ -7,6 +7,7 @@
 
 use super::prelude::*;
 use super::tag::FramePath;
+use crate::metrics::Move;
 use crate::protections::streams::conformance::references::CheckedSentReferences;
 use crate::protections::streams::conformance::scheduler::CheckedOutbound;
 use crate::world::network::RETRY_NS;
@@ -148,7 +149,7 @@ impl StreamsWorld<'_> {
             let cause = self.network().disconnection_cause(direction.from, direction.to);
             return self.handle_unroutable(direction, &frames, cause);
         };
-        let QueuedFrame { message, tag: FrameTag { name, .. }, .. } = frames[0];
+        let QueuedFrame { message, tag: FrameTag { name, chunk_index, .. }, .. } = frames[0];
         let frame_count = frames.len();
         let is_lane_full = sending.outbound.push(name.class, frames).is_none();
         if is_lane_full {
@@ -156,6 +157,15 @@ impl StreamsWorld<'_> {
         }
         sending.queued_messages[name.class.index()]
             .extend(std::iter::repeat_n(MessageCopy { message, copy: name.copy }, frame_count));
+        self.record_wait_in_lane(message, direction, chunk_index.is_some());
+    }
+
+    fn record_wait_in_lane(&mut self, message: Option<MessageId>, direction: Direction, is_chunk: bool) {
+        if let Some(message) = message
+            && let Some(metrics) = self.metrics()
+        {
+            metrics.follow(message, Move::Queued { ends: (direction.from, direction.to), is_chunk });
+        }
     }
 
     /// Records that a message was not sent. Delivery accounting follows only the original, so later copies
@@ -184,7 +194,8 @@ impl StreamsWorld<'_> {
         while !self.waits_for_buffer(direction) {
             let Some(sending) = self.streams_mut().sending.get_mut(&direction) else { return };
             let Some(next) = sending.outbound.next_frame() else { return };
-            sending.queued_messages[next.transfer.class.index()].pop_front();
+            let queued = &mut sending.queued_messages[next.transfer.class.index()];
+            let has_further_chunk = queued.pop_front().as_ref() == queued.front();
             let QueuedFrame { message, bytes, tag } = next.frame;
             let generation = sending.generation;
             // This replaces the delegations that the receiver already knows with references.
@@ -194,6 +205,9 @@ impl StreamsWorld<'_> {
             let Direction { from, to } = direction;
             let path = FramePath { from, to, class: tag.name.class, channel: next.channel, generation };
             self.send_frame(tag.into_frame(path, message, bytes));
+            if has_further_chunk {
+                self.record_wait_in_lane(message, direction, tag.chunk_index.is_some());
+            }
         }
     }
 

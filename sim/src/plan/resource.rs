@@ -1,0 +1,79 @@
+//! Gives a plan twice as much of one resource, to find out by experiment what limits it.
+
+use super::{FaultKind, LinkFault, Plan};
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::Value;
+
+/// Something that can limit the throughput.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Resource {
+    Processor,
+    Disk,
+    /// Its bandwidth.
+    Link,
+    /// The limit of streams on the transfers in flight in one lane. It refuses nothing, so messages wait at it.
+    LaneWindow,
+}
+
+impl Resource {
+    pub const ALL: [Self; 4] = [Self::Processor, Self::Disk, Self::Link, Self::LaneWindow];
+
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Processor => "processor",
+            Self::Disk => "disk",
+            Self::Link => "link",
+            Self::LaneWindow => "lane window",
+        }
+    }
+}
+
+/// Halves every field of a model whose name ends in `suffix`.
+fn halve<T: Serialize + DeserializeOwned>(model: &mut T, suffix: &str) {
+    let mut fields = serde_json::to_value(&*model).expect("a model serializes to JSON");
+    for (name, value) in fields.as_object_mut().into_iter().flatten() {
+        match value.as_u64() {
+            Some(time) if name.ends_with(suffix) => *value = time.div_ceil(2).into(),
+            _ if value.is_object() => halve::<Value>(value, suffix),
+            _ => {}
+        }
+    }
+    *model = serde_json::from_value(fields).expect("the fields keep their types");
+}
+
+impl Plan {
+    /// The plan in which all nodes or links have twice as much of a resource. `None` if it does not limit that.
+    #[doc(hidden)]
+    pub fn with_twice(&self, resource: Resource) -> Option<Self> {
+        let mut plan = self.clone();
+        match resource {
+            // More cores would not help the work of a single task.
+            Resource::Processor => {
+                halve(&mut plan.profile.costs, "_ns");
+                plan.change_extensions(|extensions| halve(&mut extensions.processor_model, "_ns"));
+                if self.protection.is_external() {
+                    plan.config.change(|config: &mut Value| halve(config, "cpu_us"));
+                }
+            }
+            Resource::Disk => {
+                halve(&mut plan.profile.disk_latency, "_ns");
+                plan.change_extensions(|extensions| halve(&mut extensions.disk_model, "_ns"));
+            }
+            Resource::Link => plan.double_bandwidths(),
+            Resource::LaneWindow => {}
+        }
+        self.protection.double(resource, &mut plan);
+        (plan != *self).then_some(plan)
+    }
+
+    fn double_bandwidths(&mut self) {
+        for link in &mut self.links {
+            link.bandwidth_bytes_per_s = link.bandwidth_bytes_per_s.saturating_mul(2);
+        }
+        for fault in &mut self.faults {
+            if let FaultKind::Link { fault: LinkFault::Bandwidth { bytes_per_s }, .. } = &mut fault.kind {
+                *bytes_per_s = bytes_per_s.saturating_mul(2);
+            }
+        }
+    }
+}
