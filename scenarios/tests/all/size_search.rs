@@ -153,7 +153,16 @@ fn a_trial_that_ended_in_its_warm_up_has_metrics_and_is_marked_in_csv() {
     let rows = Vec::from_iter(csv.lines().map(|line| Vec::from_iter(line.split(','))));
     assert_eq!(
         rows[0][4..],
-        ["refused", "offered_per_s", "p50_ns", "verdict", "long_run", "ended_early", "lower_bounds"]
+        [
+            "refused",
+            "offered_per_s",
+            "p50_ns",
+            "verdict",
+            "long_run",
+            "ended_early",
+            "lower_bounds",
+            "overloaded"
+        ]
     );
     let ended = rows.iter().find(|row| row[9] == "true").unwrap_or_else(|| panic!("{csv}"));
     let [refused, offered, p50_ns] = [4, 5, 6].map(|column| ended[column].parse::<f64>().expect("a number"));
