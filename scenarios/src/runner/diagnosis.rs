@@ -43,8 +43,10 @@ pub fn cause(
     record: &FaultRecord,
     general_cause: Vec<String>,
 ) -> Vec<String> {
-    let mut cause =
-        if diagnosis.needs_no_crash { vec![NO_CRASH.to_owned()] } else { diagnosis.crashes.clone() };
+    let mut cause = diagnosis.crashes.clone();
+    if diagnosis.needs_no_crash {
+        cause.push(NO_CRASH.to_owned());
+    }
     let is_minimal_case = plan.shows.is_some();
     // Without effects, the general cause only lists the faults, which those of a minimal case do below.
     let faults = diagnosis.describe_other_faults(plan);

@@ -52,6 +52,20 @@ pub(crate) struct PlanFields {
     /// Whether a failed flush of an external program reaches the simulated disk.
     #[serde(skip_serializing_if = "is_default")]
     pub drops_failed_pages: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub lost_replies: LostReplies,
+}
+
+/// Which external programs lose some of the replies of their verdicts.
+#[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum LostReplies {
+    #[default]
+    Never,
+    /// Those that declare `lossy_replies`.
+    IfDeclared,
+    /// Also those whose sender takes a reply for an acknowledgement.
+    IfAcknowledging,
 }
 
 impl PlanFields {

@@ -48,7 +48,7 @@ pub struct Message {
     pub(super) skip_to: Option<u64>,
     /// Whether the application sends it again after an acceptance or, in a Rust program, after a refusal. The
     /// receiver may refuse such a retry.
-    pub(super) is_repeat: bool,
+    pub(crate) is_repeat: bool,
     /// The receiver.
     pub to: NodeId,
     /// The payload size that the scenario requests.

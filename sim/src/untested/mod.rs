@@ -263,7 +263,7 @@ impl Tested {
                 r#"run it without "numbers_wrap" too"#.to_owned()
             }
             (Topic::DiskErrors, _) if self.has_server() => "not supported for a shared server".to_owned(),
-            _ if is_retried || !self.is_ruled_out(topic) => {
+            _ if is_retried || topic == Topic::LostAcknowledgements || !self.is_ruled_out(topic) => {
                 remedy::for_available_topic(topic, caller, is_external)
             }
             _ => match remedy::for_service(topic) {
@@ -294,6 +294,7 @@ impl Tested {
             Topic::DeeperReordering => was_tried(Topic::Reordering) && self.reordering_depth.is_some(),
             Topic::LongerHolds => self.has_server(),
             Topic::UnjudgedLosses => self.unjudged_losses > 0,
+            Topic::LostAcknowledgements => self.tried.get(&topic) == Some(&0) || self.is_ruled_out(topic),
             // The entry for signatures covers it.
             Topic::Forgeries if self.is_ruled_out(Topic::Signatures) => false,
             // One entry covers both.

@@ -62,6 +62,7 @@ fn enabling_settings(topic: Topic) -> Vec<(&'static str, &'static str)> {
         Topic::Outages => vec![(SERVER.outages.path, "2")],
         Topic::LostReplies => vec![(SERVER.lost_replies.path, "2")],
         Topic::LongOutages | Topic::ClientTimeouts => vec![(SERVER.stall_ms.path, "3m")],
+        Topic::LostAcknowledgements => vec![(EXEC.lost_replies.path, "1")],
         Topic::Overlaps => vec![(EXEC.overlaps.path, "4")],
         Topic::Sweep
         | Topic::LateRetries
@@ -252,6 +253,9 @@ pub(super) fn for_available_topic(topic: Topic, caller: Caller, is_external: boo
         Topic::LongOutages => format!("an odd seed with {keys}"),
         Topic::ClientTimeouts => format!("an even seed with {keys}"),
         Topic::NumberWrap => format!("{keys}; with `sends`, start just below the highest number"),
+        Topic::LostAcknowledgements => {
+            format!(r#"if replies can be lost, declare "lossy_replies":true, with {keys}"#)
+        }
         Topic::UnjudgedLosses => "check that a failed write leaves no message marked as seen".to_owned(),
         Topic::NumberGaps => format!("obey skip_to, then {keys}"),
         // The topic is replays to nodes other than the original receiver, which not every protection must

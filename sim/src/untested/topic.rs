@@ -45,6 +45,7 @@ topics! {
     BlockingForgeries = "blocking-forgeries", "whether a forgery blocks genuine packets, because refusals after forgeries were excused";
     BlockingCopies = "blocking-copies", "whether a refused copy blocks its original, because copies were refused for a declared reason";
     Retries = "retries", "retries of accepted messages";
+    LostAcknowledgements = "lost-acknowledgements", "the loss of the reply at each step of an exchange";
     LateRetries = "late-retries", "retries after minutes or days, when ids may have expired";
     NumberWrap = "number-wrap", "a late packet from before the numbers wrap around";
     Races = "races", "one packet at two replicas at the same time";
@@ -91,6 +92,7 @@ impl Topic {
                 | Self::BlockingCopies
                 | Self::Loss
                 | Self::UnjudgedLosses
+                | Self::LostAcknowledgements
                 | Self::NumberWrap
                 | Self::LaterReplays
                 | Self::LongerHolds

@@ -152,8 +152,27 @@ fn the_printed_settings_find_a_bug_at_the_wrap_of_numbers() {
         remedy("number-wrap").contains("links.jitter_us") && remedy("number-gaps").contains("numbers_wrap")
     );
     let reordering = remedy("deeper-reordering");
-    project.assert_run(&exec(reordering, "forgets-late"), exit::FAILED, "program/acted-once");
+    let text = project.assert_run(&exec(reordering, "forgets-late"), exit::FAILED, "program/acted-once");
+    assert!(single_spaced(&text).contains("crossed their wrap from 65535 to 0"), "{text}");
     assert!(!untested_topics(&project, &exec(reordering, "")).contains(&"number-wrap".to_owned()));
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_program_whose_own_numbers_wrap_is_stopped_after_half_of_the_range() {
+    let scenario = "format = 1\nname = 'one'\nnodes = 2\nload = { bursts = 0, after_quiesce_bursts = 0, replays = 0 }\n\
+        script = [{ at_us = '10ms', do = 'send', node = 0, to = 1, count = 40, every_us = '5ms' }]";
+    let project = Project::new()
+        .with_file("one.toml", scenario)
+        .with_file("own_counter.py", include_str!("own_counter.py"));
+    for (modes, code, expected) in [
+        ("1", exit::SUCCESS, "16 delivered"),
+        ("3", exit::SUCCESS, "6 delivered"),
+        ("1 goes-back", exit::FAILED, "exec/number-once"),
+    ] {
+        let line = format!("{IN_MEMORY} --scenario one.toml --seed 0 -- python3 own_counter.py {modes}");
+        project.assert_run(&line, code, expected);
+    }
 }
 
 #[test]

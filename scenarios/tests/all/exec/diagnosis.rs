@@ -45,6 +45,28 @@ fn a_request_that_wrote_nothing_is_named() {
 
 #[test]
 #[ignore = "needs strace and python3"]
+fn a_cause_compares_the_packets_and_names_only_their_lost_writes() {
+    for (replayed, is_write_lost) in [(0, false), (5, true)] {
+        let scenario = format!(
+            "format = 1\nname = 'six'\nnodes = 2\nlinks.jitter_us = 0\ndisk = 'strict'\n\
+            crashes.recent_replays = 0\nexec.recent_replays = 0\nscript = [\n\
+            {{ do = 'send', at_us = '10ms', node = 0, to = 1, count = 6, every_us = '10ms' }},\n\
+            {{ do = 'power-failure', at_us = '100ms', node = 1, down_us = '1ms' }},\n\
+            {{ do = 'replay', at_us = '120ms', node = 0, to = 1, number = {replayed}, manner = 'altered' }},\n]"
+        );
+        let project = project()
+            .with_file("six.toml", &scenario)
+            .with_file("malleable.py", include_str!("malleable.py"));
+        let summary =
+            stdout_json(&project.run("run six.toml --seed 1 --no-shrink --json -- python3 malleable.py"));
+        let cause = summary["failures"][0]["details"]["cause"].as_str().unwrap();
+        assert!(cause.starts_with("the second packet had `unsigned` 1 instead of 0"), "{cause}");
+        assert_eq!(cause.contains("lost power"), is_write_lost, "{cause}");
+    }
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
 fn a_cause_gives_a_request_no_write_of_another() {
     let scenario = "format = 1\nname = 'three'\nnodes = 2\nlinks.jitter_us = 0\ndisk = 'strict'\n\
         crashes.recent_replays = 0\nscript = [\n\

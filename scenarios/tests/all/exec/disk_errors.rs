@@ -61,6 +61,9 @@ fn experiments_judge_a_lost_retry_whatever_the_files_and_reasons() {
         ("no-space", "forgets-id", "", exit::SUCCESS, "2 delivered"),
         ("no-space", "pauses", "", exit::SUCCESS, "1 not delivered"),
         ("no-space", "stops-half", "", exit::SUCCESS, UNJUDGED),
+        ("no-space", "leases", "", exit::SUCCESS, UNJUDGED),
+        ("no-space", "backs-off acks", "", exit::SUCCESS, "1 not delivered"),
+        ("no-space", "parks acks", "", exit::SUCCESS, UNJUDGED),
         // The write has landed.
         ("failed-flush", "keeps-id", "", exit::SUCCESS, UNJUDGED),
         ("failed-flush", "keeps-id", "--set guarantee.restarts=forget", exit::SUCCESS, UNJUDGED),
@@ -74,6 +77,22 @@ fn experiments_judge_a_lost_retry_whatever_the_files_and_reasons() {
         let output = project.assert_run(&exec, code, text);
         assert_eq!(output.contains("the loss of"), text == UNJUDGED, "{output}");
     }
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_reply_does_not_hide_a_mark_while_the_disk_keeps_failing() {
+    let scenario = "format = 1\nname = 'one'\nnodes = 2\nload = { bursts = 0, after_quiesce_bursts = 0, replays = 0 }\n\
+        script = [{ at_us = '20ms', do = 'send', node = 0, to = 1, count = 2, every_us = '20ms' },\n\
+        { at_us = '35ms', do = 'no-space', node = 1, lasts_us = '100ms' }]";
+    let project =
+        Project::new().with_file("one.toml", scenario).with_file("logs_ids.py", include_str!("logs_ids.py"));
+    let exec = |mode: &str| {
+        format!("exec --scenario one.toml --seed 0 --no-shrink -- python3 logs_ids.py {mode} logs acks")
+    };
+    project.assert_run(&exec("keeps-id"), exit::FAILED, "like a duplicate");
+    let output = project.assert_run(&exec("forgets-id"), exit::SUCCESS, "PASSED");
+    assert!(!output.contains("the loss of 1"), "{output}");
 }
 
 #[test]

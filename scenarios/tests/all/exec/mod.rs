@@ -20,6 +20,7 @@ mod own_server;
 mod real_servers;
 mod recipes;
 mod remedies;
+mod replies;
 mod secrets;
 mod shared_server;
 mod starts;

@@ -11,6 +11,7 @@ use crate::external::system::secrets::masked;
 use crate::ledger::event::{DiagramStep, Event, Observation};
 use crate::units::{Life, MessageId, NodeId};
 use groundhog_engine::host::observe::{self, Encode, NodeLookup, Reported};
+use serde_json::Value;
 use std::fmt;
 use std::process::ExitStatus;
 use std::sync::Arc;
@@ -23,10 +24,18 @@ pub enum Step {
     /// What faults have done to the files since the previous boot.
     Lost(Arc<[Loss]>),
     /// The program is asked to decide a genuine packet or a copy of one. `altered` names the field that an
-    /// attacker has changed, and `request` identifies the request within its boot.
-    Asked { request: u64, message: MessageId, copy: u32, altered: Option<&'static str> },
-    /// The decision or the response that follows belongs to this request.
-    Answering { request: u64 },
+    /// attacker has changed, and `request` identifies the request within its boot. A service has no `fields`.
+    Asked {
+        request: u64,
+        message: MessageId,
+        copy: u32,
+        altered: Option<&'static str>,
+        fields: Option<PacketFields>,
+    },
+    /// The decision or the response that follows belongs to this request. `reply` is that of the verdict.
+    Answering { request: u64, reply: Option<Value> },
+    /// The sender retries this message without the receiver's `reply`.
+    RetriedWithoutReply(MessageId),
     /// The program refuses a packet that is not a replay. This holds its standard error so far.
     Stderr(Vec<String>),
     /// The simulated disk begins this operation of the program.
@@ -68,12 +77,24 @@ pub enum Step {
     GaveUp { server_index: usize, timeout: Timeout },
 }
 
+/// The fields by which a program can tell two packets of one message apart.
+#[derive(Clone, Copy, Debug)]
+pub struct PacketFields {
+    pub number: u64,
+    pub stamp_ms: u64,
+    pub unsigned: u64,
+    /// The highest number, if 0 follows it.
+    pub wraps_after: Option<u64>,
+}
+
 /// Why a program may exit although it is ready.
 #[derive(Clone, Copy, Debug)]
 pub enum Excuse {
     DiskError,
     /// It need only not act on a forgery, and the run reports that it exited.
     MalformedSignature,
+    /// It has not declared that it can retry without a reply.
+    LostReply,
 }
 
 impl Excuse {
@@ -82,6 +103,7 @@ impl Excuse {
         match self {
             Self::DiskError => "after-disk-error",
             Self::MalformedSignature => "at-malformed-signature",
+            Self::LostReply => "at-lost-reply",
         }
     }
 }
@@ -159,6 +181,7 @@ impl ProgramEvent {
             Step::Lost(_) => (51, "lost"),
             Step::Asked { .. } => (70, "ask"),
             Step::Answering { .. } => (79, "answer"),
+            Step::RetriedWithoutReply(_) => (80, "lost-reply"),
             Step::Stderr(_) => (71, "stderr"),
             Step::File(_) => (52, "call"),
             Step::Answered(_) => (59, "answer"),
@@ -213,7 +236,8 @@ impl Reported for ProgramEvent {
             Step::Asked { request, message, altered: None, .. } => {
                 write!(out, "about message {message} (request {request})")
             }
-            Step::Answering { request } => write!(out, "to request {request}"),
+            Step::Answering { request, .. } => write!(out, "to request {request}"),
+            Step::RetriedWithoutReply(message) => write!(out, "to message {message}"),
             Step::Asked { request, message, altered: Some(field), .. } => {
                 write!(out, "about message {message} with {field} changed (request {request})")
             }
@@ -258,6 +282,7 @@ impl Observation for ProgramEvent {
             Step::Called { chunk, .. } | Step::Replied { chunk, .. } | Step::ReplyLost { chunk, .. } => {
                 &chunk.messages
             }
+            Step::RetriedWithoutReply(message) => std::slice::from_ref(message),
             _ => &[],
         }
     }
@@ -274,6 +299,7 @@ impl Observation for ProgramEvent {
             Step::Replied { from, chunk, .. } => Some(DiagramStep::Arrow { from: *from, label: &chunk.text }),
             &Step::Asked { message, altered, .. } => Some(DiagramStep::Request { message, altered }),
             Step::ReplyLost { .. }
+            | Step::RetriedWithoutReply(_)
             | Step::DiskError(_)
             | Step::WorkStruck
             | Step::ProcessGone { .. }

@@ -1,6 +1,7 @@
 //! Reads the scenario keys of an external program, and the options of its command.
 
 use super::ExternalProgram;
+use crate::plan::keys::CRASHES;
 use crate::plan::keys::program::EXEC;
 use crate::plan::{Draft, Key, Scenario};
 use serde::Deserialize;
@@ -54,6 +55,12 @@ pub fn server_count() -> usize {
 pub fn sample<T: TryFrom<i64>>(draft: &Draft, key: &Key) -> T {
     let mut random_stream = draft.dice(key.path, 0);
     draft.roll(key, &mut random_stream)
+}
+
+pub fn has_crashes(scenario: &Scenario) -> bool {
+    [&CRASHES.at_time, &CRASHES.at_operation, &CRASHES.at_poll]
+        .into_iter()
+        .any(|key| can_be_positive(scenario, key))
 }
 
 /// Whether the key is above 0 for some seed.

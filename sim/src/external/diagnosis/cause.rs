@@ -198,6 +198,17 @@ pub fn has_request_survived(crashes: &[Crash], first_request: &FirstRequest) -> 
     !first_request.work.changed.is_empty() && !losses.any(harms_request)
 }
 
+/// Whether a crash lost a write of the first request, or an earlier one to the same files. A request that wrote nothing
+/// may have left its write for later, so any crash can have lost that.
+pub fn has_lost_write_of(crashes: &[Crash], first_request: &FirstRequest) -> bool {
+    let work = &first_request.work;
+    let concerns_request = |loss: &Loss| {
+        let is_later = loss.operations.iter().min().is_some_and(|first| *first >= work.operations.end);
+        loss.relation(Some(first_request)) != Relation::Other && !is_later
+    };
+    work.changed.is_empty() || crashes.iter().flat_map(|crash| &*crash.losses).any(concerns_request)
+}
+
 /// Describes the crashes since the node was last known to be correct. `first_request` is `None` if the
 /// violation is not a repeated action, or if tracing is off.
 pub fn describe_crashes(crashes: &[Crash], first_request: Option<&FirstRequest>) -> Diagnosis {

@@ -61,6 +61,8 @@ pub struct Diagnosis {
     /// If the node accepted a message twice: the kind of the second packet, and how many newer ones it had
     /// accepted by then.
     pub repetition: Option<String>,
+    /// A sentence if the packet numbers had wrapped.
+    pub(super) wrap: Option<String>,
     /// The files that the most relevant crash left.
     pub(super) files: Option<Arc<Directory>>,
     /// The planned crashes that `crashes` names, the likeliest cause first.
@@ -102,7 +104,7 @@ impl Diagnosis {
     /// The sentences about the message that hold whatever the cause.
     #[doc(hidden)]
     pub fn describe_message(&self) -> Vec<String> {
-        self.repetition.iter().chain(&self.story).cloned().collect()
+        self.repetition.iter().chain(&self.story).chain(&self.wrap).cloned().collect()
     }
 
     /// Whether it names a race or a fault.

@@ -122,6 +122,13 @@ impl History {
         self.repeated.as_ref().is_some_and(|earlier| earlier.crashes_before == self.crashes.len())
     }
 
+    /// Whether the latest event repeats an action whose writes no fault has touched.
+    pub fn has_kept_repeated_action(&self) -> bool {
+        self.repeated.as_ref().is_some_and(|earlier| {
+            earlier.disk_error.is_none() && !cause::has_lost_write_of(self.crashes_since(earlier), earlier)
+        })
+    }
+
     /// Explains a violation at this point of the history.
     pub fn diagnose(&self, invariant: &str) -> Diagnosis {
         let mut diagnosis = self.blame_crashes(invariant);

@@ -55,7 +55,7 @@ pub struct NoExit {
 
 impl Judge for NoExit {
     const ID: &'static str = "exec/no-exit";
-    const STATES: &'static str = "Once it is ready, the program answers each request instead of exiting. It may exit after a disk error, if it started from data that a fault had corrupted, or if the request had a malformed signature.";
+    const STATES: &'static str = "Once it is ready, the program answers each request instead of exiting. It may exit after a disk error, if it started from data that a fault had corrupted, if the request had a malformed signature, or if its reply was lost although it has not declared lossy_replies.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         match ProgramEvent::node_and_step(event) {

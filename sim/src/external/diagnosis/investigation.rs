@@ -12,7 +12,8 @@ use super::evidence::{Diagnosis, Incident};
 use super::history::History;
 use super::invariants::NoExit;
 use super::narrator::{self, Account};
-use super::record::{Crash, Decision, Record, ServerUse};
+use super::packets::{describe_lost_reply, describe_wrap};
+use super::record::{Acceptance, Crash, Decision, Record, ServerUse};
 use super::service_invariants::Acknowledged;
 use super::story::Story;
 use crate::external::boot::event::{ProgramEvent, Step};
@@ -106,7 +107,8 @@ impl Investigation {
 
     fn record_violation(&mut self, violation: &Violation, event: &ViolatingEvent) {
         if !self.first_diagnoses.contains_key(&violation.invariant) {
-            let diagnosis = self.diagnose_event(violation, event);
+            let mut diagnosis = self.diagnose_event(violation, event);
+            diagnosis.wrap = event.decision.and_then(|(message, _)| describe_wrap(&self.record, message));
             self.first_diagnoses.insert(violation.invariant, diagnosis);
         }
         // The crashes of a replica do not matter, because its state is on the server.
@@ -162,6 +164,9 @@ impl Investigation {
                 diagnosis = Diagnosis { crashes: vec![race.to_owned()], ..Diagnosis::default() };
             }
         }
+        if let Some(index) = by_same_node.or(previous) {
+            self.compare_packets(&mut diagnosis, &record.acceptances[index], second);
+        }
         diagnosis.repetition = by_same_node.and_then(|index| describe_repetition(record, index, latest));
         diagnosis.incident = Some(Incident { message, earlier, violating: second.decision });
         let is_logged = ExternalProgram::http().is_some_and(|file| matches!(file.acted, Acted::Log(_)));
@@ -169,6 +174,22 @@ impl Investigation {
             Some(story) if is_logged => narrator::explain_second_line(diagnosis, &story, second),
             _ => diagnosis,
         }
+    }
+
+    /// Begins the cause with how two accepted packets differ. If that is enough to explain the second acceptance,
+    /// drops the crashes that lost only the writes of other messages.
+    fn compare_packets(&self, diagnosis: &mut Diagnosis, first: &Acceptance, second: &Acceptance) {
+        let fields = |acceptance: &Acceptance| self.record.requests[acceptance.request?].fields;
+        let Some((earlier, later)) = fields(first).zip(fields(second)) else { return };
+        let Some(difference) = earlier.describe_difference(later) else { return };
+        let is_kept =
+            self.record.server.is_none() && self.histories[&second.decision.node].has_kept_repeated_action();
+        if earlier.has_other_identity(later) && is_kept && !diagnosis.blamed_crashes.is_empty() {
+            *diagnosis = Diagnosis { lost: std::mem::take(&mut diagnosis.lost), ..Diagnosis::default() };
+        }
+        diagnosis.is_only_advice |= diagnosis.crashes.is_empty();
+        let lost_reply = describe_lost_reply(&self.record, second.message);
+        diagnosis.crashes.splice(..0, [difference].into_iter().chain(lost_reply));
     }
 
     /// Explains the verdict on a message to an HTTP service.

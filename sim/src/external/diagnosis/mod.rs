@@ -12,6 +12,7 @@ pub(super) mod lost_retries;
 mod narrator;
 mod operation_log;
 mod overtaking;
+mod packets;
 mod record;
 pub(super) mod service_invariants;
 mod small_cases;

@@ -1,7 +1,7 @@
 //! The facts of a run that explain a failure: each request with its answer, each call with its reply, each
 //! acceptance, each crash and each exit of a process. [`story`](super::story) selects those about one message.
 
-use crate::external::boot::event::{Chunk, ProgramEvent, Step, Timeout};
+use crate::external::boot::event::{Chunk, PacketFields, ProgramEvent, Step, Timeout};
 use crate::external::files::losses::RequestWork;
 use crate::external::files::operation::Operation;
 use crate::external::node::http::{TIMED_OUT, file_with_effects};
@@ -13,7 +13,11 @@ use crate::program::prelude::*;
 use crate::program::service_events::{Fact, Finding, Response};
 use crate::sorted::{SharedSort, SortedMap, SortedSet};
 use crate::units::FaultId;
+use serde_json::Value;
 use std::sync::Arc;
+
+/// The answer of a request that is not refused.
+pub const ACCEPTED: &str = "accepted";
 
 #[derive(Clone, Copy, Debug)]
 pub struct Crash {
@@ -76,6 +80,9 @@ pub struct Request {
     pub asked_at: SimTime,
     /// The field that an attacker has changed.
     pub altered: Option<&'static str>,
+    pub fields: Option<PacketFields>,
+    /// The `reply` of its verdict.
+    pub reply: Option<Value>,
     is_decided: bool,
     pub was_held: bool,
     /// Whether a line of the log reported an act while it was in progress.
@@ -139,6 +146,8 @@ pub struct MessageRecord {
     pub acceptances: Vec<usize>,
     /// Whether its sender sent a copy other than the original.
     pub was_retried: bool,
+    /// When its sender last retried it without the receiver's reply.
+    pub reply_lost_at: Option<SimTime>,
     /// Whether a forgery with its id preceded it.
     pub was_forged: bool,
     /// The latest timeout during one of its requests that no fault explains, with the node, the server and the time.
@@ -255,7 +264,7 @@ impl Record {
         if let Some(index) = request {
             self.requests[index].is_decided = true;
             if file_with_effects().is_none() {
-                self.end_request(refusal.unwrap_or("accepted"), at);
+                self.end_request(refusal.unwrap_or(ACCEPTED), at);
             } else if !is_response {
                 self.requests[index].has_logged = true;
             }
@@ -277,7 +286,7 @@ impl Record {
     pub(super) fn record_step(&mut self, node: NodeId, step: Step, at: SimTime) {
         match step {
             Step::Listening => self.server = Some(node),
-            Step::Asked { request, message, copy, altered } => {
+            Step::Asked { request, message, copy, altered, fields } => {
                 let index = self.requests.len();
                 self.open.entry(node).or_default().push(index);
                 self.message(message).requests.push(index);
@@ -288,15 +297,20 @@ impl Record {
                     copy,
                     asked_at: at,
                     altered,
+                    fields,
                     ..Request::default()
                 });
                 let is_overlap = self.open_at(node).len() > 1;
                 self.for_open(node, |request| request.has_overlapped |= is_overlap);
             }
-            Step::Answering { request } => {
+            Step::Answering { request, reply } => {
                 self.answering =
                     self.open_at(node).into_iter().find(|index| self.requests[*index].number == request);
+                if let Some(index) = self.answering {
+                    self.requests[index].reply = reply;
+                }
             }
+            Step::RetriedWithoutReply(message) => self.message(message).reply_lost_at = Some(at),
             Step::File(Operation::Write { .. }) => self.for_open(node, |request| request.file_writes += 1),
             Step::DiskError(failure) => {
                 self.for_open(node, |request| _ = request.disk_error.get_or_insert(failure.clone()));

@@ -8,6 +8,7 @@
 mod disk_errors;
 pub(super) mod http;
 pub(super) mod progress;
+mod replies;
 mod requests;
 mod service;
 mod stand_in;
@@ -100,6 +101,10 @@ pub async fn run(peer: Peer, has_server: bool) {
     let Err(stop) = node.serve(has_server).await;
     if node.pending.values().any(|pending| pending.has_malformed_signature) {
         node.boot.excuse = Some(Excuse::MalformedSignature);
+    }
+    if node.pending.values().any(Pending::may_need_lost_reply) {
+        node.boot.excuse = Some(Excuse::LostReply);
+        node.peer.observe(&TopicReport::Unavailable(Topic::LostAcknowledgements));
     }
     node.boot.end(stop);
 }

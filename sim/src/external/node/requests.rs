@@ -1,8 +1,9 @@
 //! Turns work into requests, and answers into decisions. [`protocol`](crate::external::protocol) defines the
 //! requests and answers, and [`http`](super::http) those of a service.
 
+use super::replies::Reply;
 use super::{ProgramNode, intern};
-use crate::external::boot::event::Step;
+use crate::external::boot::event::{PacketFields, Step};
 use crate::external::boot::sessions::Session;
 use crate::external::boot::{SEED_PURPOSE, Stop};
 use crate::external::command::ExternalProgram;
@@ -10,8 +11,8 @@ use crate::external::command::request_file::RequestFile;
 use crate::external::protocol::numbering::Numbering;
 use crate::external::protocol::wire::{self, Wire};
 use crate::external::protocol::{
-    Answer, Decision, Echo, Header, NUMBER_LIMIT, Number, Numbered, Opened, Request, VERSION, Verdict,
-    excerpt, extra_output,
+    Answer, Decision, Echo, Header, NUMBER_LIMIT, Number, Numbered, Opened, Request, UNSPECIFIED_REASON,
+    VERSION, Verdict, excerpt, extra_output,
 };
 use crate::program::attacks::forgeries::SignatureDefect;
 use crate::program::peer::NUMBERS_USED_UP;
@@ -20,6 +21,7 @@ use crate::program::{Message, Packet, Refusing, ServerAccess, Work};
 use crate::units::{MessageId, NodeId, REPLAYED};
 use crate::untested::Topic;
 use futures_util::FutureExt;
+use serde_json::Value;
 use std::time::Duration;
 
 /// The number of requests that a concurrent program gets at a time.
@@ -43,6 +45,12 @@ pub struct Pending {
     pub has_malformed_signature: bool,
 }
 
+impl Pending {
+    pub fn may_need_lost_reply(&self) -> bool {
+        matches!(self.task, Task::Number(Outgoing { reply: Reply::LostUndeclared, .. }))
+    }
+}
+
 /// What an answer is needed for.
 pub enum Task {
     Open,
@@ -58,6 +66,7 @@ pub struct Outgoing {
     stamp_ms: u64,
     /// For a program that declares retries: an id that is the same in every retry of the message.
     stable_id: Option<u64>,
+    reply: Reply,
 }
 
 /// The field in which the program gets this packet altered, if it does.
@@ -100,8 +109,11 @@ impl ProgramNode {
         let mut numbers = Vec::new();
         let mut next = Some(first);
         while let Some(work) = next.take() {
+            let is_used_up = self.boot.with_session(|session| session.numbering.is_used_up);
             match work {
                 Work::Send(message) if !self.declarations.sends => self.count_and_send(message),
+                // A retry may still reuse its number.
+                Work::Send(new) if new.copy == 0 && is_used_up => self.peer.discard(&new, NUMBERS_USED_UP),
                 work => {
                     self.spend_cpu_time().await;
                     // The program's timers must not see a request that it has not got yet.
@@ -155,10 +167,10 @@ impl ProgramNode {
     }
 
     /// Ends a request, and returns what its answer is needed for.
-    pub(super) fn finish_request(&mut self, number: u64) -> Option<Task> {
+    pub(super) fn finish_request(&mut self, number: u64, reply: Option<Value>) -> Option<Task> {
         let pending = self.pending.remove(&number)?;
         if pending.message.is_some() {
-            self.boot.report(Step::Answering { request: number });
+            self.boot.report(Step::Answering { request: number, reply });
         }
         self.answered_at = self.elapsed();
         if self.pending.is_empty() {
@@ -198,7 +210,7 @@ impl ProgramNode {
             .declarations
             .retries
             .then(|| self.boot.with_session(|session| session.numbering.stable_id(message.id)));
-        Outgoing { message, stamp_ms: self.boot.now().wall_ms(), stable_id }
+        Outgoing { message, stamp_ms: self.boot.now().wall_ms(), stable_id, reply: Reply::Absent }
     }
 
     /// Sends a message for a program that does not number its own packets.
@@ -221,14 +233,12 @@ impl ProgramNode {
     }
 
     fn ask_for_number(&mut self, message: Message) -> u64 {
-        let outgoing = self.prepare_to_send(message);
-        // For a retry, this is the `reply` from the receiver's earlier verdict, if it had one.
-        let reply = self.peer.take_reply(&message);
+        let outgoing = Outgoing { reply: self.take_reply(&message), ..self.prepare_to_send(message) };
         let text = self.to_json(&Request::Send {
             at_ms: outgoing.stamp_ms,
             to: message.to.0,
             message: outgoing.stable_id.map(|id| wire::message_field(self.peer.id().0, id)),
-            reply: reply.map(|reply| serde_json::from_slice(&reply).expect("a reply is stored as JSON")),
+            reply: if let Reply::Passed(reply) = &outgoing.reply { Some(reply.clone()) } else { None },
             skip_to: message.skip_to(),
         });
         self.add_request(Task::Number(outgoing), text, None)
@@ -254,6 +264,7 @@ impl ProgramNode {
                 message,
                 copy: packet.copy,
                 altered,
+                fields: self.service.is_none().then(|| self.fields_of(&header)),
             });
             self.peer.observe(&ServerAccess::Began(message));
             if packet.copy == 0 && self.service.is_none() {
@@ -265,6 +276,11 @@ impl ProgramNode {
             }
         }
         self.add_request(Task::Decide(packet), text, message)
+    }
+
+    fn fields_of(&self, &Header { number, stamp_ms, unsigned, .. }: &Header) -> PacketFields {
+        let wraps_after = self.declarations.numbers_wrap.then(|| self.declarations.max_number());
+        PacketFields { number, stamp_ms, unsigned, wraps_after }
     }
 
     /// Counts an original packet if it is from before the wrap, and follows one from after it.
@@ -280,14 +296,22 @@ impl ProgramNode {
     pub(super) fn handle_answer(&mut self, line: &[u8]) -> Result<(), Stop> {
         let oldest = *self.pending.first_key_value().ok_or_else(|| extra_output(line))?.0;
         let number = if self.declarations.concurrent { Echo::parse(line)?.request } else { oldest };
-        match self.finish_request(number) {
+        let decision = Decision::parse(line);
+        let reply = decision.as_ref().ok().and_then(|decision| decision.reply.clone());
+        match self.finish_request(number, reply) {
             Some(Task::Open) => self.become_ready(Opened::parse(line)?)?,
-            Some(Task::Number(outgoing)) => self.send_numbered(outgoing, Numbered::parse(line)?)?,
+            Some(Task::Number(outgoing)) => match self.parse_number(line) {
+                Err(_) if outgoing.reply == Reply::LostUndeclared => {
+                    self.peer.observe(&TopicReport::Unavailable(Topic::LostAcknowledgements));
+                    self.peer.withhold(&outgoing.message);
+                }
+                answer => self.send_numbered(outgoing, answer?),
+            },
             Some(Task::Decide(packet)) => {
                 if packet.is_authentic() {
                     self.decided.insert(packet.id());
                 }
-                self.decide(packet, Decision::parse(line)?);
+                self.decide(packet, decision?);
             }
             Some(Task::Respond(_)) | None => {
                 return Err(format!("the answer {} is for no request in progress", excerpt(line)).into());
@@ -296,30 +320,42 @@ impl ProgramNode {
         Ok(())
     }
 
+    fn parse_number(&self, line: &[u8]) -> Result<Numbered, String> {
+        match Numbered::parse(line)? {
+            Numbered::Number(number) if number > self.declarations.max_number() => {
+                Err(format!("the program gave a packet the number {number}, which exceeds its number_bits"))
+            }
+            answer => Ok(answer),
+        }
+    }
+
     /// Sends a message with the number that the program chose, unless it has withheld the message.
-    fn send_numbered(&self, outgoing: Outgoing, answer: Numbered) -> Result<(), String> {
+    fn send_numbered(&self, outgoing: Outgoing, answer: Numbered) {
         let message = outgoing.message;
         let Numbered::Number(number) = answer else {
-            self.peer.withhold(&message);
-            return Ok(());
+            if matches!(outgoing.reply, Reply::Passed(_)) && message.is_repeat {
+                self.record_acknowledgement();
+            }
+            return self.peer.withhold(&message);
         };
-        if number > self.declarations.max_number() {
-            return Err(format!(
-                "the program gave a packet the number {number}, which exceeds its number_bits"
-            ));
-        }
         // A retry may reuse a number of its own message, so `exec/number-once` must not see that number
         // twice.
         let is_reused = self.declarations.retries
             && !self.boot.with_session(|session| session.numbering.record_if_new(message.id, number));
-        if !is_reused {
-            self.boot.report(Step::Numbered { to: message.to, number });
+        if is_reused || outgoing.reply == Reply::LostUndeclared {
+            return self.send(outgoing, number);
         }
+        let max_number = self.declarations.max_number();
+        let has_room =
+            |session: &mut Session| session.numbering.record_wrapping(message.to, number, max_number);
+        if self.declarations.numbers_wrap && !self.boot.with_session(has_room) {
+            return self.peer.discard(&message, NUMBERS_USED_UP);
+        }
+        self.boot.report(Step::Numbered { to: message.to, number });
         self.send(outgoing, number);
-        Ok(())
     }
 
-    fn send(&self, Outgoing { mut message, stamp_ms, stable_id }: Outgoing, number: u64) {
+    fn send(&self, Outgoing { mut message, stamp_ms, stable_id, .. }: Outgoing, number: u64) {
         // `skip_to` asks the sender to raise its counter. If it has not, the packet does not count as a skip.
         if message.skip_to().is_some_and(|skip_to| number < skip_to) {
             message = message.without_skip();
@@ -356,7 +392,7 @@ impl ProgramNode {
         }
         match verdict {
             Verdict::Accept => self.peer.act(packet),
-            Verdict::Refuse { reason } => self.peer.refuse(packet, reason.map_or("unspecified", intern)),
+            Verdict::Refuse { reason } => self.peer.refuse(packet, reason.map_or(UNSPECIFIED_REASON, intern)),
             Verdict::Challenge { token: Number(token) } => self.peer.challenge(packet, token),
         }
     }

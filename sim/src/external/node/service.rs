@@ -108,7 +108,7 @@ impl ProgramNode {
         } else if is_malformed {
             self.boot.excuse.get_or_insert(Excuse::MalformedSignature);
         }
-        if let Some(task) = self.finish_request(request) {
+        if let Some(task) = self.finish_request(request, None) {
             self.record_response(task, response);
         }
     }
@@ -158,7 +158,7 @@ impl ProgramNode {
             if !is_same(packet) {
                 return None;
             }
-            self.boot.report(Step::Answering { request });
+            self.boot.report(Step::Answering { request, reply: None });
             let acted = Task::Respond(packet.frameless_copy());
             let Task::Decide(packet) = std::mem::replace(&mut pending.task, acted) else { return None };
             Some(packet)

@@ -153,7 +153,7 @@ impl ProgramNode {
             return Ok(false);
         }
         let declarations = service.declarations();
-        self.finish_request(number);
+        self.finish_request(number, None);
         self.become_ready(declarations)?;
         Ok(true)
     }

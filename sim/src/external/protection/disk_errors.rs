@@ -1,8 +1,8 @@
 //! Adapts the disk errors of a plan to an external program, whose writes and flushes are all that can fail.
 
-use crate::external::command::settings::{can_be_positive, sample};
+use crate::external::command::settings::{can_be_positive, has_crashes, sample};
+use crate::plan::keys::DISKS;
 use crate::plan::keys::program::EXEC;
-use crate::plan::keys::{CRASHES, DISKS};
 use crate::plan::{Action, Dice, DiskFault, DiskOperation, Draft, Draw, FaultKind, Key, When};
 use crate::program::plan_fields::PlanFields;
 use crate::program::{Act, Burst, add_action};
@@ -38,8 +38,7 @@ pub fn add_defaults(draft: &mut Draft) {
     let drops_failed_pages =
         is_scripted || is_set(&DISKS.failed_flushes) || is_set(&DISKS.failed_directory_flushes);
     // Each error brings a crash, which a scenario without crashes must not get.
-    let has_crashes = [&CRASHES.at_time, &CRASHES.at_operation, &CRASHES.at_poll].into_iter().any(is_set);
-    if has_crashes && sample::<u8>(draft, &EXEC.disk_errors) == 1 {
+    if has_crashes(&draft.scenario) && sample::<u8>(draft, &EXEC.disk_errors) == 1 {
         let mut defaults = vec![(&DISKS.errors, 4), (&DISKS.no_space, 6)];
         if !drops_failed_pages {
             defaults.push((&DISKS.failed_flushes, 4));

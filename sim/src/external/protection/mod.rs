@@ -28,7 +28,7 @@ use crate::plan::keys::program::{EXEC, ExecKeys, ServerKeys};
 use crate::plan::script::EntryKind;
 use crate::plan::{Draft, Fault, FaultDescription, FaultKind, NodePlan, PlanError, Scenario, When};
 use crate::program::attacks::{Attack, after_faults};
-use crate::program::plan_fields::PlanFields;
+use crate::program::plan_fields::{LostReplies, PlanFields};
 use crate::program::prelude::*;
 use crate::program::{Abilities, LostRetriesQuery, REFUSES_AFTER_DISK_ERROR, default_invariants, protected};
 use crate::protection::{EXTERNAL_ID, Protected, Protection, Setup, Vocabulary};
@@ -150,9 +150,16 @@ impl Protection for Supervised {
         let timed_boots: u8 = settings::sample(draft, &EXEC.timed_boots);
         // Unless the scenario gives boots a duration, the load and the faults wait until a node is ready.
         draft.own.change(|fields: &mut PlanFields| fields.instant_boots = timed_boots == 0);
-        // These keys have become actions and faults. In the configuration, a report would name them as part of a
-        // failure.
-        for name in ["overlaps", "disk_errors"] {
+        if settings::sample::<u8>(draft, &EXEC.lost_replies) == 1 && ExternalProgram::http().is_none() {
+            // A sender that needs its replies may exit, and only a scenario with crashes expects it to survive that.
+            let has_crashes = settings::has_crashes(&draft.scenario);
+            let lost_replies =
+                if has_crashes { LostReplies::IfAcknowledging } else { LostReplies::IfDeclared };
+            draft.own.change(|fields: &mut PlanFields| fields.lost_replies = lost_replies);
+        }
+        // These keys have become other parts of the plan. In the configuration, a report would name them as part of
+        // a failure.
+        for name in ["overlaps", "disk_errors", "lost_replies"] {
             draft.config.change(|config: &mut Map<String, Value>| _ = config.shift_remove(name));
         }
     }

@@ -22,6 +22,9 @@ pub const NUMBER_BITS: u32 = 53;
 /// All numbers in the protocol are below this.
 pub const NUMBER_LIMIT: u64 = 1 << NUMBER_BITS;
 
+/// The reason of a refusal that gives none.
+pub const UNSPECIFIED_REASON: &str = "unspecified";
+
 #[derive(Serialize)]
 #[serde(tag = "do", rename_all = "lowercase")]
 pub enum Request<'a> {
@@ -139,6 +142,9 @@ pub struct Opened {
     /// Whether the program accepts a retried message only once. If so, each packet has the field `message`.
     #[serde(default)]
     pub retries: bool,
+    /// Whether its sender can retry without any `reply`.
+    #[serde(default)]
+    pub lossy_replies: bool,
     /// Whether the program takes further requests before it has answered. If so, each has the field `request`.
     #[serde(default)]
     pub concurrent: bool,

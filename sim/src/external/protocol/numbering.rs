@@ -2,11 +2,11 @@
 //! crashes.
 
 use crate::sorted::{SortedMap, SortedSet};
-use crate::units::MessageId;
+use crate::units::{MessageId, NodeId};
 
 #[derive(Default)]
 pub struct Numbering {
-    /// The last number that the simulator assigned for a program that does not number its own packets.
+    /// The last number that the simulator assigned. If numbers wrap, it counts the packets instead.
     last_number: u64,
     /// The number with which [`next_wrapping`](Self::next_wrapping) began.
     first_number: Option<u64>,
@@ -14,6 +14,10 @@ pub struct Numbering {
     stable_ids: SortedMap<MessageId, u64>,
     /// The numbers that the program gave to each message, if it declares retries.
     used: SortedSet<(MessageId, u64)>,
+    /// The first and the latest number that the program's own counter has given each receiver, if it wraps.
+    own_numbers: SortedMap<NodeId, (u64, u64)>,
+    /// Whether that counter has covered half of its range.
+    pub is_used_up: bool,
 }
 
 impl Numbering {
@@ -33,6 +37,20 @@ impl Numbering {
         let first = *self.first_number.get_or_insert(max.saturating_sub(below_max));
         let count = self.next(None, max.div_ceil(2))?;
         Some((first + count - 1) % (max + 1))
+    }
+
+    /// Records a new number of the program's own counter, which wraps after `max`. Returns false once the counter has
+    /// covered half of the range, which it does in fewer packets if it skips numbers.
+    pub fn record_wrapping(&mut self, to: NodeId, number: u64, max: u64) -> bool {
+        let range = max + 1;
+        let (first, latest) = self.own_numbers.entry(to).or_insert((number, number));
+        let distance = |from: u64, to: u64| (to + range - from) % range;
+        // A counter that goes back a little has a bug, which stopping it would hide.
+        let has_gone_back = distance(number, *latest) <= range / 4;
+        let is_beyond_half = distance(*first, number) >= range / 2 && !has_gone_back;
+        *latest = number;
+        self.is_used_up |= is_beyond_half || self.next(None, range / 2).is_none();
+        !self.is_used_up
     }
 
     /// The id by which the program knows a message. Ids count from 1, and all retries of a message have the

@@ -113,6 +113,8 @@ declare! {
         overlaps = 0, COUNT;
         /// If 1, about half of the seeds have a failed write or flush, and a crash after it. This applies only if the scenario has other crashes, and only to those of disks.errors, disks.no_space and disks.failed_flushes that it does not set.
         disk_errors = 0, 0..=1, exec: IfTraced;
+        /// If 1, half of the replies that reach a retrying sender are lost until the faults end. Unless the program declares lossy_replies, this applies only to acknowledged messages, and only if the scenario has crashes.
+        lost_replies = 0, 0..=1;
         /// Date on which the clocks of the program and its server start, at midnight UTC.
         start_date = 20_454, 10_957..=47_482, notation: Date;
     }

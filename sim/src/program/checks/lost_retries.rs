@@ -16,7 +16,7 @@ use std::cell::RefCell;
 #[derive(Clone, Copy)]
 pub(crate) struct Refusing {
     pub packet: RecordedPacket,
-    /// Whether the verdict has a `reply`, which asks the sender to retry.
+    /// Whether the verdict has a `reply`.
     pub has_reply: bool,
 }
 
@@ -30,16 +30,18 @@ pub(crate) struct LostRetry {
     pub at: SimTime,
     /// Whether the node's files are as they were before the message's first try.
     pub are_files_unchanged: bool,
+    /// Whether the request met a fault and got a reply, so that the program has probably asked for another retry.
+    may_be_temporary: bool,
 }
 
-/// An observation at the end of a run, which the checker fills with the lost retries, oldest first.
+/// An observation at the end of a run, which the checker fills with the lost retries, the most suspect first.
 #[derive(Default)]
 pub(crate) struct LostRetriesQuery(pub RefCell<Vec<LostRetry>>);
 
 #[derive(Default)]
 pub(super) struct LostRetries {
     refusing: Option<Refusing>,
-    /// The first such retry of each message.
+    /// The first such retry of each message, unless it may be temporary and another has followed.
     retries: SortedMap<MessageId, LostRetry>,
 }
 
@@ -49,7 +51,7 @@ impl LostRetries {
             self.refusing = Some(*refusing);
         } else if let Some(LostRetriesQuery(answer)) = value.downcast_ref() {
             let mut retries = Vec::from_iter(std::mem::take(&mut self.retries).into_values());
-            retries.order_by_key(|retry| retry.at);
+            retries.order_by_key(|retry| (retry.may_be_temporary, retry.at));
             answer.replace(retries);
         }
     }
@@ -59,14 +61,15 @@ impl LostRetries {
         let Refusal { message, why, .. } = refusal;
         // An HTTP service has no such observation, because its effects show what it has lost.
         let Some(Refusing { packet, has_reply }) = self.refusing.take() else { return };
-        // The program has failed again and asked for another retry, so it has not given the message up.
-        if request.has_met_fault && has_reply {
+        if self.retries.get(&message).is_some_and(|earlier| !earlier.may_be_temporary) {
             return;
         }
+        let may_be_temporary = request.has_met_fault && has_reply;
         let are_files_unchanged = request.are_files_unchanged;
         let name = found.name(message);
-        let retry = LostRetry { message, name, packet, why, at: found.at, are_files_unchanged };
-        self.retries.entry(message).or_insert(retry);
+        let retry =
+            LostRetry { message, name, packet, why, at: found.at, are_files_unchanged, may_be_temporary };
+        self.retries.insert(message, retry);
     }
 
     pub fn record_act(&mut self, message: MessageId) {

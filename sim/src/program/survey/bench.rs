@@ -6,7 +6,7 @@ use crate::plan::{
     Action, ClockFault, ClockPlan, Death, Entry, Fault, FaultKind, LinkPlan, NodePlan, Plan, When,
 };
 use crate::program::guarantee::{Guarantee, HorizonStart, Restarts, Scope};
-use crate::program::plan_fields::PlanFields;
+use crate::program::plan_fields::{LostReplies, PlanFields};
 use crate::program::{Act, Burst, RecordedPacket, ReplayMode};
 use crate::units::{ActionId, FaultId, NodeId};
 
@@ -57,6 +57,7 @@ impl Bench {
         empty.own.change(|fields: &mut PlanFields| {
             fields.server = server;
             fields.overtime_ms = 0;
+            fields.lost_replies = LostReplies::Never;
             fields.runs_only_receiver = base.protection.is_external();
             // Every second acceptance is then a violation, which `replay` explains.
             fields.guarantee = Guarantee {
@@ -164,7 +165,8 @@ impl Bench {
         let just_before = |tick| self.time_us(tick) - 1;
         let Experiment { lead_ms, burst, .. } = *experiment;
         if lead_ms == 0 {
-            return (0..).map(just_before).zip(experiment.first_leads_ms.iter().copied()).collect();
+            let ticks = (0..burst).chain(experiment.singles.iter().copied());
+            return ticks.map(just_before).zip(experiment.first_leads_ms.iter().copied()).collect();
         }
         if self.server.is_none() {
             return vec![(just_before(0), lead_ms)];
