@@ -2,6 +2,7 @@
 
 fresh: refuses timestamps that are more than 30 s off.
 expires: drops ids after 30 s, but only when it adds one.
+rounds: drops an id when its timestamp, cut to seconds, is 30 s old, but only when it adds one.
 evicts: keeps the latest 20 ids.
 crowded: drops ids after 3 s while it has more than 20.
 unlucky: drops the 173rd id of a sender when the next arrives.
@@ -40,7 +41,7 @@ def refusal(key: str, stamp_ms: int, now_ms: int) -> str | None:
         return "replay"
     if "sheds" in MODES and len(added_ms) == CAPACITY:
         return "full"
-    added_ms[key] = now_ms
+    added_ms[key] = stamp_ms // 1000 * 1000 if "rounds" in MODES else now_ms
     if "clears" in MODES and len(added_ms) > CAPACITY:
         added_ms.clear()
     if "unlucky" in MODES and key.endswith("-174"):
@@ -54,7 +55,8 @@ def refusal(key: str, stamp_ms: int, now_ms: int) -> str | None:
         for old in [old for old in added_ms if old.startswith(senders[0] + "-")]:
             del added_ms[old]
     for old, at_ms in list(added_ms.items()):
-        if ("expires" in MODES and now_ms - at_ms > LIMIT_MS) or ("evicts" in MODES and len(added_ms) > CAPACITY):
+        is_expired = ("expires" in MODES or "rounds" in MODES) and now_ms - at_ms > LIMIT_MS
+        if is_expired or ("evicts" in MODES and len(added_ms) > CAPACITY):
             del added_ms[old]
     return None
 

@@ -122,6 +122,10 @@ impl<'a> Lab<'a> {
         })
     }
 
+    pub fn is_accepted(&self, new: &MessageRecord) -> bool {
+        new.has_effect() && new.answer == self.usual_answer
+    }
+
     fn is_refused(&self, new: &MessageRecord) -> bool {
         new.answer.is_some() && new.answer != self.usual_answer
     }

@@ -1,8 +1,8 @@
 //! Measures what a program remembers: for how long, through how many newer packets, and across a restart.
 //!
 //! A survey runs a few *experiments*, in which one node sends packets to another and an attacker replays them.
-//! `search` and `worst_case` choose them, `bench` builds their plans, `lab` runs them, and `summary` words the result.
-//! `direct` adds experiments for what the user requires.
+//! `search`, `worst_case` and `window_end` choose them, `bench` builds their plans, `lab` runs them, and `summary`
+//! words the result. `direct` adds experiments for what the user requires.
 
 mod bench;
 #[cfg(feature = "external")]
@@ -14,6 +14,7 @@ mod ladder;
 mod observations;
 mod search;
 mod summary;
+mod window_end;
 mod worst_case;
 
 use super::guarantee::Guarantee;
@@ -100,6 +101,8 @@ pub struct Survey {
     searched_uptime_us: u64,
     /// The lead of the sender's clock that the limit in time needs.
     lead_us: u64,
+    /// How long after a whole second a packet must be stamped for the limit in time, if that matters.
+    stamp_fraction_ms: Option<u64>,
     /// The age of the oldest timestamp that was accepted, if an older one was refused.
     fresh_for_us: Option<u64>,
     has_real_clock: bool,

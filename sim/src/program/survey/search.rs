@@ -31,6 +31,9 @@ const MIN_BURST_WORK: u64 = 2_000;
 /// The shortest interval between requests that leave work to a worker.
 const WORKER_INTERVAL_US: u64 = 20_000;
 
+/// A replay at the end of a timestamp's window follows this many packets.
+const PACKETS_AT_WINDOW_END: u64 = 3;
+
 /// How wrong a timestamp may be.
 #[derive(Clone, Copy)]
 struct Freshness {
@@ -151,7 +154,7 @@ impl Lab<'_> {
         let seen = self.observe(&experiment);
         self.bench.start_us -= HOUR_US;
         let (lagging, leading) = seen.originals().split_at_checked(errors_us.len())?;
-        let is_accepted = |new: &MessageRecord| new.has_effect() && new.answer == self.usual_answer;
+        let is_accepted = |new: &MessageRecord| self.is_accepted(new);
         let refused = lagging.iter().position(is_accepted).filter(|refused| *refused > 0)?;
         let lag_us = errors_us[errors_us.len() - 1 - refused];
         // Some programs accept any lead, but no real clock is days ahead.
@@ -239,6 +242,13 @@ impl Lab<'_> {
         }
         if self.survey.time.searched > 0 {
             self.survey.searched_uptime_us = self.bench.time_us(self.survey.time.searched).min(WEEK_US);
+        }
+        let (spare, _) = self.spare_packets();
+        if let Some(Freshness { lag_us, .. }) = freshness
+            && self.survey.time.accepted.is_none()
+            && spare > PACKETS_AT_WINDOW_END
+        {
+            self.search_window_end(2 * lag_us + SECOND_US);
         }
     }
 

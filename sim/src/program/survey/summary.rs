@@ -186,6 +186,9 @@ impl fmt::Display for Survey {
                 write!(f, " from a sender whose clock leads by {}", age(self.lead_us))?;
             }
             f.write_str(while_fresh)?;
+            if let Some(fraction_ms) = self.stamp_fraction_ms {
+                write!(f, ", if that is {fraction_ms} ms after a whole second")?;
+            }
             if self.time.is_lower_later {
                 write!(f, ", if the original came at an uptime of {}", time(self.time.replay.sent_us))?;
             }
