@@ -276,6 +276,7 @@ fn exits(counts: Counts<'_>) -> Option<String> {
     let occasions = [
         ("after-disk-error", "after a disk error"),
         ("at-malformed-signature", "at a missing or malformed signature, which anyone can send"),
+        ("at-lost-reply", "at a retry whose reply was lost"),
     ];
     let occurred = occasions.into_iter().filter(|(id, _)| counts.of(id) > 0);
     comma_separated(occurred.map(|(id, occasion)| format!("{} {occasion}", count(counts.of(id)))).collect())

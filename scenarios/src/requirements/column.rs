@@ -25,11 +25,12 @@ pub(super) const NS_PER_MS: f64 = 1e6;
 const OPTIONAL_FIGURES: [&str; 3] = ["attackers", "custody-stalls", "redeliveries"];
 
 /// The counts that a run omits if they stay at zero.
-const OPTIONAL_COUNTS: [&str; 9] = [
+const OPTIONAL_COUNTS: [&str; 10] = [
     "drained",
     "drained.backlog",
     "exits",
     "exits.after-disk-error",
+    "exits.at-lost-reply",
     "exits.at-malformed-signature",
     "mail",
     "redeliveries",
