@@ -187,8 +187,8 @@ impl Investigation {
         if earlier.has_other_identity(later) && is_kept && !diagnosis.blamed_crashes.is_empty() {
             *diagnosis = Diagnosis { lost: std::mem::take(&mut diagnosis.lost), ..Diagnosis::default() };
         }
-        diagnosis.is_only_advice |= diagnosis.crashes.is_empty();
         let lost_reply = describe_lost_reply(&self.record, second.message);
+        diagnosis.is_only_advice = !diagnosis.blames_race_or_fault() && lost_reply.is_none();
         diagnosis.crashes.splice(..0, [difference].into_iter().chain(lost_reply));
     }
 
