@@ -29,7 +29,7 @@ pub(crate) const RESTART: About = About {
     id: "store/restart",
     kind: InvariantKind::Mechanism,
     states: "If an idle node crashed or lost power, it would open its store and find everything that it still relies on. \
-             No table would exceed its limit. Unless a disk error or a power failure has left work undone, nothing \
+             No table would exceed its limit, apart from spent streams. Unless a disk error or a power failure has left work undone, nothing \
              that it has removed would come back, and a newcomer would find the same room.",
 };
 

@@ -3,7 +3,7 @@
 
 use super::{Process, store_root};
 use crate::protections::streams::model::stored_records::{ReferenceWindow, record_name_of};
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::world::restarts::StoreCopy;
 use groundhog_engine::streams::Streams;
 use groundhog_engine::streams::key::Table;
@@ -37,12 +37,21 @@ pub(super) fn compare(process: &Process, copy: &StoreCopy) -> Result<(), String>
     if let Some(stream) = restored_streams.values().next().filter(|_| copy.is_settled) {
         return Err(format!("restore the removed or undone stream in record {}", name(stream)));
     }
+    let spent = memory.streams.iter().filter(|stream| !is_needed(stream));
+    let spent_streams = SortedSet::from_iter(spent.map(|stream| (stream.table(), *stream.key())));
     for table in [Table::Sender, Table::Receiver] {
-        let count = |streams: &[Stored]| {
-            streams.iter().filter(|stream| stream.table() == table).filter(is_needed).count()
-        };
-        let limit = count(&memory.streams).max(process.plan.config.stream_capacity as usize);
-        let restored_count = count(&restored.streams);
+        let is_counted = |stream: &&Stored| stream.table() == table && is_needed(stream);
+        let limit = memory
+            .streams
+            .iter()
+            .filter(is_counted)
+            .count()
+            .max(process.plan.config.stream_capacity as usize);
+        // A failed batch may have left a later version of a spent stream, and so have brought it back to life.
+        let is_revived =
+            |stream: &Stored| copy.may_be_ahead && spent_streams.contains(&(table, *stream.key()));
+        let restored_count =
+            restored.streams.iter().filter(|stream| is_counted(stream) && !is_revived(stream)).count();
         if restored_count > limit && !copy.may_have_lost_removals {
             return Err(format!("restore {restored_count} {} streams; the limit is {limit}", table.id()));
         }
