@@ -1,8 +1,8 @@
 //! Decides which changes are slowdowns. Every scenario has the default thresholds unless its file overrides
 //! them.
 //!
-//! Three kinds of metric have thresholds: latency percentiles, costs per delivered message, and the share of
-//! messages that were not delivered.
+//! Four kinds of metric have thresholds: latency percentiles, the time until a node is ready, costs per delivered
+//! message, and the share of messages that were not delivered.
 
 use super::brief::delivery_row;
 use super::noise::describe_noise;
@@ -10,7 +10,7 @@ use super::render::relative_change;
 use super::rescued::APPROXIMATE_NOTE;
 use super::{DIFFERENT_SEEDS_MESSAGE, Measured, ScenarioPair};
 use crate::failure::{Exit, Failure};
-use crate::format::{measurement, percentage};
+use crate::format::{duration, measurement, percentage};
 use crate::plot::to_f64;
 use groundhog_sim::latency::LADDER;
 use groundhog_sim::metrics::{BYTES, CRYPTOGRAPHY, DISK_OPERATIONS};
@@ -27,6 +27,10 @@ const DEFAULT_COST_PERCENT: u64 = 10;
 pub(super) const UNDELIVERED: &str = "undelivered";
 /// The permitted rise of that share, in percentage points.
 const DEFAULT_UNDELIVERED_POINTS: u64 = 2;
+
+/// The threshold for the longest time from a restart until the node is ready, and its default.
+const READY: &str = "ready";
+const DEFAULT_READY_PERCENT: u64 = 50;
 
 /// A count that is compared per delivered message.
 pub(crate) struct Cost {
@@ -50,7 +54,7 @@ pub(crate) const COSTS: [Cost; 7] = [
 
 /// The keys of a scenario's `[may_rise_percent]` section.
 pub fn threshold_names() -> impl Iterator<Item = &'static str> {
-    latency_labels().chain(COSTS.iter().map(|cost| cost.threshold)).chain([UNDELIVERED])
+    latency_labels().chain(COSTS.iter().map(|cost| cost.threshold)).chain([UNDELIVERED, READY])
 }
 
 /// The label of each percentile that reports show, and `max`.
@@ -86,7 +90,10 @@ impl Measured {
     /// The value of every metric that can have a threshold. Costs and the share of messages are in millionths.
     pub(super) fn limited_metrics(&self) -> BTreeMap<String, u64> {
         let costs = COSTS.iter().map(|cost| (cost.threshold, self.per_delivery(cost)));
-        let metrics = self.percentiles().chain(costs).chain([(UNDELIVERED, self.delivered_share())]);
+        let metrics = self
+            .percentiles()
+            .chain(costs)
+            .chain([(UNDELIVERED, self.delivered_share()), (READY, self.ready_ns())]);
         metrics.filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
     }
 
@@ -112,7 +119,7 @@ pub(super) fn applicable_thresholds<'a>(before: &Measured, after: &'a Measured) 
     if COSTS.iter().any(|cost| before.total_of(cost).is_some()) {
         thresholds.extend(DEFAULT_LATENCY_PERCENT);
         thresholds.extend(COSTS.iter().map(|cost| (cost.threshold, DEFAULT_COST_PERCENT)));
-        thresholds.insert(UNDELIVERED, DEFAULT_UNDELIVERED_POINTS);
+        thresholds.extend([(UNDELIVERED, DEFAULT_UNDELIVERED_POINTS), (READY, DEFAULT_READY_PERCENT)]);
     }
     thresholds.extend(after.may_rise_percent.iter().map(|(name, percent)| (name.as_str(), *percent)));
     thresholds
@@ -151,6 +158,16 @@ impl ScenarioPair<'_> {
         let change_of = |ratio: &dyn Fn(&Measured) -> Option<u64>, threshold: &str| {
             Some(Change { before: ratio(before)?, after: ratio(after)?, noise: before.noise(threshold) })
         };
+        if let Some((change, percent)) = change_of(&Measured::ready_ns, READY).zip(thresholds.get(READY)) {
+            let Change { before, after, .. } = change;
+            let row = vec![
+                "time until ready".to_owned(),
+                duration(before),
+                duration(after),
+                relative_change(before, after),
+            ];
+            slowdowns.extend(self.check_rise(Limited::Latency, row, &change, *percent));
+        }
         let delivered = change_of(&Measured::delivered_share, UNDELIVERED).zip(thresholds.get(UNDELIVERED));
         let losses = delivered.and_then(|(change, points)| self.check_delivered_share(&change, *points));
         for cost in &COSTS {

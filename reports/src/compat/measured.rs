@@ -11,7 +11,7 @@ use super::metric_key::{
 use crate::compare::{COSTS, Cost, Measured, fields_of};
 use groundhog_sim::metrics::stored::{LOWER_BOUNDS, RANGE_PREFIX, REMOVAL_PREFIX, STAGES_PREFIX, flatten};
 use groundhog_sim::metrics::{
-    EFFECT_PREFIX, Estimate, OTHER_CAUSES, THROUGHPUT, Throughput, TimeRange, TimeSpent,
+    EFFECT_PREFIX, Estimate, OTHER_CAUSES, RECOVERY, THROUGHPUT, Throughput, TimeRange, TimeSpent,
 };
 use hdrhistogram::Histogram;
 use serde::Deserialize;
@@ -81,6 +81,10 @@ impl Measured {
     #[doc(hidden)]
     pub fn events(&self) -> Option<u64> {
         self.number("events")
+    }
+
+    pub(crate) fn ready_ns(&self) -> Option<u64> {
+        self.number(&format!("{RECOVERY} 0 longest ns"))
     }
 
     pub(crate) fn offered(&self) -> Option<u64> {

@@ -7,7 +7,8 @@ use crate::totals::ATTACKERS;
 use groundhog_sim::cases::{CHECKED, SKIP_REASONS, SKIPPED, UNSERVED};
 use groundhog_sim::latency::LADDER;
 use groundhog_sim::metrics::{
-    BYTES, CRYPTOGRAPHY, DISK_OPERATIONS, EFFECT_PREFIX, OTHER_CAUSES, REFUSED_MESSAGES, THROUGHPUT, stored,
+    BYTES, CRYPTOGRAPHY, DISK_OPERATIONS, EFFECT_PREFIX, OTHER_CAUSES, RECOVERY, REFUSED_MESSAGES,
+    THROUGHPUT, stored,
 };
 
 /// The path segment of latencies that are measured from the actual send time.
@@ -62,7 +63,7 @@ impl<'a> MetricKey<'a> {
             // A total such as `events` has one segment. Costs are counts of operations and bytes.
             [_] | [DISK_OPERATIONS | BYTES | CRYPTOGRAPHY | SKIP_REASONS, _] => true,
             ["latency", .., UNCORRECTED, _] => false,
-            ["latency", ..] => true,
+            ["latency", ..] | [RECOVERY, _, "longest", "ns"] => true,
             // Injected bugs, violations and losses.
             _ => self.is_omitted_when_zero(),
         }

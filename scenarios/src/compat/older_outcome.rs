@@ -1,7 +1,7 @@
 //! Reads the released keys under which an older build prints an outcome.
 
-use crate::runner::deliveries::Delivery;
-use groundhog_sim::metrics::{EFFECT_PREFIX, MAIL_TAKING, REFUSED_MESSAGES};
+use crate::runner::deliveries::{Delivery, Times};
+use groundhog_sim::metrics::{EFFECT_PREFIX, MAIL_TAKING, RECOVERY, REFUSED_MESSAGES};
 use std::collections::BTreeMap;
 
 /// The columns of a fault's effect that count undelivered messages.
@@ -31,6 +31,38 @@ impl Delivery {
             }
         }
         let offered = number("messages intended")?;
-        Some(Self { offered, delivered: number("messages dispatched")?, untaken, reasons, faults })
+        Some(Self {
+            offered,
+            delivered: number("messages dispatched")?,
+            untaken,
+            reasons,
+            faults,
+            times: Times::read(values),
+        })
+    }
+}
+
+impl Times {
+    pub fn read(values: &BTreeMap<String, String>) -> Self {
+        let number = |key: String| values.get(&key)?.parse::<u64>().ok();
+        let mut times = BTreeMap::new();
+        let mut add =
+            |name, time, samples| times.extend(number(time).zip(number(samples)).map(|time| (name, time)));
+        let restarts = format!("figure {RECOVERY} table rows 0");
+        add("time until ready".to_owned(), format!("{restarts} 1 ns"), format!("{restarts} 0"));
+        for key in values.keys() {
+            let class = key
+                .strip_prefix("figure latency latency ")
+                .and_then(|key| key.strip_suffix(" from_intended samples"));
+            let Some(class) = class else { continue };
+            for label in ["p50", "p90", "p99", "max"] {
+                add(
+                    format!("{label} latency of {class}"),
+                    key.replace("samples", &format!("{label}_ns")),
+                    key.clone(),
+                );
+            }
+        }
+        Self(times)
     }
 }

@@ -1,8 +1,9 @@
-//! Decides whether one build delivers clearly fewer messages of a plan than another.
+//! Decides whether one build delivers clearly fewer messages of a plan than another, or takes clearly longer.
 //!
 //! Any change of the code can reorder tasks, and so move messages into or out of a fault. A difference therefore
 //! counts only if every task order in one build is clearly worse than every order in the other.
 
+use super::times::Times;
 use crate::input::targets::reordered;
 use crate::process::clock::Instant;
 use crate::runner::campaign::check::OlderBuild;
@@ -51,6 +52,8 @@ pub enum Comparison {
 pub struct Shortfall {
     pub here: Vec<Delivery>,
     pub there: Vec<Delivery>,
+    /// The name of a time that is clearly longer, if this build delivers enough.
+    pub slower: Option<String>,
     /// The real time that all these runs took.
     pub cost: Duration,
 }
@@ -64,6 +67,7 @@ pub struct Delivery {
     /// The undelivered messages by the reason of their refusal or loss, and by the kind of fault that cost them.
     pub reasons: BTreeMap<String, u64>,
     pub faults: BTreeMap<String, u64>,
+    pub times: Times,
 }
 
 impl Delivery {
@@ -81,6 +85,7 @@ impl Delivery {
             untaken: measured.effect(MAIL_TAKING).map_or(0, |effect| effect.traced.waiting),
             reasons,
             faults: faults.collect(),
+            times: Times::of(outcome),
         }
     }
 
@@ -118,7 +123,8 @@ impl Shortfall {
 
     /// Messages without a reason were still waiting at the end.
     pub fn main_reason(&self) -> &str {
-        self.additional_reasons().first().map_or("waiting", |(reason, _)| reason)
+        let loss = self.additional_reasons().first().map_or("waiting", |(reason, _)| reason);
+        self.slower.as_deref().unwrap_or(loss)
     }
 }
 
@@ -136,6 +142,17 @@ fn increases<'a>(here: &'a BTreeMap<String, u64>, there: &BTreeMap<String, u64>)
 
 fn are_all_below(lower: &[Delivery], higher: &[Delivery]) -> bool {
     lower.iter().all(|low| higher.iter().all(|high| low.is_clearly_below(high)))
+}
+
+/// A time that is clearly longer in every run of `here` than in every run of `there`.
+fn slower_time<'a>(here: &'a [Delivery], there: &[Delivery]) -> Option<&'a String> {
+    let is_slower =
+        |run: &Delivery, name: &str| there.iter().all(|other| run.times.is_clearly_above(&other.times, name));
+    here[0].times.names().find(|name| here.iter().all(|run| is_slower(run, name)))
+}
+
+fn is_worse(here: &[Delivery], there: &[Delivery]) -> bool {
+    are_all_below(here, there) || slower_time(here, there).is_some()
 }
 
 /// The results of `plan` in this build, unless that is `known`, and in the older one. An error ends the comparison.
@@ -177,7 +194,7 @@ fn is_due_to_timing(
         let mut variant = plan.clone();
         variant.config.change(|config: &mut Value| config["mail"]["drain_every_us"] = longer_us.into());
         let [here, there] = run_both(older, &variant, None, events, run_settings)?;
-        shortfalls += u64::from(here.is_clearly_below(&there));
+        shortfalls += u64::from(is_worse(&[here], &[there]));
     }
     Ok(shortfalls < OTHER_INTERVALS / 2)
 }
@@ -200,13 +217,14 @@ pub fn compare(older: &OlderBuild, plan: &Plan, outcome: &Outcome, run_settings:
             }
             Err(comparison) => return *comparison,
         }
-        if !are_all_below(&here, &there) && !are_all_below(&there, &here) {
+        if !is_worse(&here, &there) && !are_all_below(&there, &here) {
             break;
         }
     }
-    if are_all_below(&here, &there) {
+    if is_worse(&here, &there) {
+        let slower = if are_all_below(&here, &there) { None } else { slower_time(&here, &there).cloned() };
         match is_due_to_timing(older, plan, outcome.events, run_settings) {
-            Ok(false) => return Comparison::Worse(Shortfall { here, there, cost: began.elapsed() }),
+            Ok(false) => return Comparison::Worse(Shortfall { here, there, slower, cost: began.elapsed() }),
             Ok(true) => {}
             Err(comparison) => return *comparison,
         }
@@ -223,8 +241,14 @@ mod tests {
     use super::*;
 
     fn runs(offered: u64, delivered: &[u64]) -> Vec<Delivery> {
-        let run =
-            |&delivered| Delivery { offered, delivered, untaken: 0, reasons: [].into(), faults: [].into() };
+        let run = |&delivered| Delivery {
+            offered,
+            delivered,
+            untaken: 0,
+            reasons: [].into(),
+            faults: [].into(),
+            times: Times::default(),
+        };
         delivered.iter().map(run).collect()
     }
 

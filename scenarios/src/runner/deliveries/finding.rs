@@ -1,4 +1,4 @@
-//! Describes a plan that delivers fewer messages than in an older build, and shrinks it while that holds.
+//! Describes a plan that delivers fewer messages or takes longer than in an older build, and shrinks it while that holds.
 
 use super::experiment::{Comparison, Delivery, MIN_MESSAGES, ORDERS, Shortfall, compare};
 use crate::error::Result;
@@ -9,7 +9,7 @@ use crate::runner::campaign::signals;
 use crate::runner::explanation::{MINIMAL_CASE, SETTINGS, changed_settings};
 use crate::runner::shrinking::{Budget, Criterion, FirstRun, shrink_from};
 use crate::runner::simulate::{RunSettings, simulate};
-use groundhog_reports::{Exit, Failure, count};
+use groundhog_reports::{Exit, Failure, count, duration};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The shrinker's name for what it preserves.
-const FEWER_DELIVERIES: &str = "fewer deliveries";
+const FEWER_DELIVERIES: &str = "fewer or later deliveries";
 
 /// Shrinking repeats the experiment this often to confirm its first and its last plan, even after its deadline.
 const CONFIRMATIONS: u32 = 5;
@@ -35,6 +35,8 @@ pub struct Finding {
     pub reason: String,
     /// Whether shrinking has been tried.
     pub is_final: bool,
+    #[serde(default)]
+    is_slower: bool,
     older: PathBuf,
     offered: u64,
     cost: Duration,
@@ -42,12 +44,16 @@ pub struct Finding {
 
 impl Finding {
     pub fn new(plan: &Plan, shortfall: &Shortfall, older: &OlderBuild) -> Self {
-        let Shortfall { here, there, cost } = shortfall;
+        let Shortfall { here, there, slower, cost } = shortfall;
         let plan = &older.adapted(plan).unwrap_or_else(|| plan.clone());
-        let description = format!(
-            "{} seed {} delivers {}, but {} in the older build",
-            plan.scenario, plan.seed, here[0], there[0]
-        );
+        let difference = match slower {
+            Some(name) => {
+                let [here, there] = [here, there].map(|runs| duration(runs[0].times.ns(name)));
+                format!("has a {name} of {here}, but {there}")
+            }
+            None => format!("delivers {}, but {}", here[0], there[0]),
+        };
+        let description = format!("{} seed {} {difference} in the older build", plan.scenario, plan.seed);
         let ranges =
             format!("{} in this build and {} in the older one", describe_range(here), describe_range(there));
         let mut failure =
@@ -69,6 +75,7 @@ impl Finding {
             plan: plan.to_json(),
             reason: shortfall.main_reason().to_owned(),
             is_final: false,
+            is_slower: slower.is_some(),
             older: older.program().to_owned(),
             offered: here[0].offered,
             cost: *cost,
@@ -119,7 +126,8 @@ impl Finding {
         let time = budget.time.checked_sub(self.cost * CONFIRMATIONS).ok_or("too little time was left")?;
         let shortfall_of = |plan: &Plan, outcome: &Outcome, run_settings: &RunSettings| {
             // Most candidates lose nothing, which saves starting the older build.
-            if !outcome.has_passed() || outcome.intended < outcome.dispatched + MIN_MESSAGES {
+            let loses_nothing = outcome.intended < outcome.dispatched + MIN_MESSAGES;
+            if !outcome.has_passed() || (loses_nothing && !self.is_slower) {
                 return None;
             }
             match compare(older, plan, outcome, run_settings) {

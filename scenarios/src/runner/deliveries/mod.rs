@@ -1,4 +1,4 @@
-//! Finds plans that pass, but in which this build delivers fewer messages than an older one.
+//! Finds plans that pass, but in which this build delivers fewer messages than an older one, or takes longer.
 //!
 //! An invariant excuses a loss by rules, which can be wrong in the same way as the engine. This check needs none.
 //! `experiment` tells a difference from chance, `finding` describes and shrinks one, and `tally` counts the results.
@@ -6,10 +6,12 @@
 mod experiment;
 mod finding;
 mod tally;
+mod times;
 
 pub use experiment::{Comparison, Delivery, compare};
 pub use finding::Finding;
 pub use tally::DeliveryTally;
+pub use times::Times;
 
 use crate::runner::campaign::check::OlderBuild;
 use crate::runner::simulate::RunSettings;
