@@ -161,6 +161,7 @@ fn the_printed_settings_find_a_bug_at_the_wrap_of_numbers() {
 #[ignore = "needs python3"]
 fn a_program_whose_own_numbers_wrap_is_stopped_after_half_of_the_range() {
     let scenario = "format = 1\nname = 'one'\nnodes = 2\nload = { bursts = 0, after_quiesce_bursts = 0, replays = 0 }\n\
+        crashes.power_per_mille = 0\n\
         script = [{ at_us = '10ms', do = 'send', node = 0, to = 1, count = 40, every_us = '5ms' }]";
     let project = Project::new()
         .with_file("one.toml", scenario)

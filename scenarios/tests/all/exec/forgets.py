@@ -2,7 +2,7 @@
 
 fresh: refuses timestamps that are more than 30 s off.
 expires: drops ids after 30 s, but only when it adds one.
-rounds: drops an id when its timestamp, cut to seconds, is 30 s old, but only when it adds one.
+rounds: like `expires`, but counts from the timestamp cut to seconds, and the limits are 32 s, which is not round.
 evicts: keeps the latest 20 ids.
 crowded: drops ids after 3 s while it has more than 20.
 unlucky: drops the 173rd id of a sender when the next arrives.
@@ -20,7 +20,7 @@ import signal
 import sys
 
 MODES: list[str] = sys.argv[1:]
-LIMIT_MS: int = 30_000
+LIMIT_MS: int = 32_000 if "rounds" in MODES else 30_000
 CAPACITY: int = 20
 added_ms: dict[str, int] = {}
 started_ms: int = json.loads(input())["at_ms"]

@@ -25,7 +25,7 @@ fn each_limit_is_reported_without_failing_the_command() {
             "horizon_ms=28s",
         ),
         ("fresh expires", "after 33 s from a sender whose clock leads by 28 s", "survey-few-0/time.json"),
-        ("fresh rounds", "after 29.999 s, while its timestamp is still fresh", "survey-few-0/time.json"),
+        ("fresh rounds", "after 31.999 s, while its timestamp is still fresh", "survey-few-0/time.json"),
         (
             "fresh evicts",
             "after 20 newer packets, while its timestamp is still fresh",
