@@ -2,7 +2,6 @@
 
 use groundhog_sim::external;
 use groundhog_sim::protection::{self, Protected};
-use groundhog_sim::protections::RANDOM_CALLS;
 use std::path::PathBuf;
 use std::sync::{LazyLock, OnceLock};
 
@@ -22,12 +21,10 @@ pub struct Own {
 }
 
 /// The protections that the manual and `explain` describe. They include `exec`, which is registered only with
-/// `-- COMMAND`, but not the random calls, which no user configures.
+/// `-- COMMAND`.
 pub fn documented_protections() -> &'static [Protected] {
-    static WITH_EXEC: LazyLock<Vec<Protected>> = LazyLock::new(|| {
-        let listed = protection::all().iter().copied().filter(|known| known.id() != RANDOM_CALLS);
-        listed.chain([external::protection()]).collect()
-    });
+    static WITH_EXEC: LazyLock<Vec<Protected>> =
+        LazyLock::new(|| [protection::all(), &[external::protection()]].concat());
     if REGISTERED.get().is_some() { protection::all() } else { &WITH_EXEC }
 }
 

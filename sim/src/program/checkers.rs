@@ -17,13 +17,13 @@ use crate::ledger::paged_map::PagedMap;
 use crate::ledger::totals::RunTotals;
 use crate::metrics::Instrument;
 use crate::outcome::{Outcome, Violation};
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::SortedSet;
 use crate::units::ActionId;
 use std::any::Any;
 use std::mem::take;
 use std::sync::Arc;
 
-pub(crate) struct ProgramMonitor {
+pub(super) struct ProgramMonitor {
     plan: Arc<Plan>,
     checkers: Checkers<Box<dyn Invariant>>,
     /// Violations found in observations. They are reported with the next event, which gives them a line in
@@ -37,10 +37,8 @@ pub(crate) struct ProgramMonitor {
     backlog: Explained,
     /// The number of refused packets, by reason.
     refusals_by_reason: BTreeMap<&'static str, u64>,
-    /// The latency of each message's first delivery, by its class.
-    latencies: SortedMap<&'static str, Latency>,
-    /// The actions whose messages are not of the class `packet`.
-    pub classes: SortedMap<ActionId, &'static str>,
+    /// The latency of each message's first delivery.
+    latency: Latency,
     /// Their messages are meant to wait, so they have no part in the latency.
     drills: SortedSet<ActionId>,
     /// `None` unless the run reports its topics.
@@ -62,8 +60,7 @@ impl ProgramMonitor {
             timed: PagedMap::default(),
             backlog: Explained::default(),
             refusals_by_reason: BTreeMap::new(),
-            latencies: [("packet", Latency::default())].into(),
-            classes: SortedMap::new(),
+            latency: Latency::default(),
             drills: drills::actions_of(plan),
             tested_topics,
         }
@@ -77,8 +74,7 @@ impl ProgramMonitor {
                 let is_first_delivery = self.timed.insert(message, ()).is_none();
                 if is_first_delivery && !self.drills.contains(&message.action) {
                     let SimTime(now_ns) = at;
-                    let class = self.classes.get(&message.action).unwrap_or(&"packet");
-                    self.latencies.entry(class).or_default().record(now_ns - intended_ns, now_ns - sent_ns);
+                    self.latency.record(now_ns - intended_ns, now_ns - sent_ns);
                 }
             }
             Some(NodeEvent::Refused { why, .. }) => {
@@ -143,7 +139,7 @@ impl Monitor for ProgramMonitor {
         violations.append(&mut self.unreported);
         let mut outcome = self.totals.finish(at);
         // These two metrics come first in reports.
-        let latency = Shape::Latency(take(&mut self.latencies).into_iter().collect());
+        let latency = Shape::Latency([("packet", take(&mut self.latency))].into_iter().collect());
         outcome.figures.shift_insert(0, "latency", Figure::new("Latency", "messages", latency));
         let refused = Shape::Counts(take(&mut self.refusals_by_reason));
         outcome.figures.shift_insert(1, "refused", Figure::new("Refused packets", "packets", refused));

@@ -11,16 +11,8 @@ use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 static REGISTERED: OnceLock<Mutex<&'static [Protected]>> = OnceLock::new();
 
-fn default_list() -> Vec<Protected> {
-    let calls = [
-        #[cfg(all(feature = "streams", feature = "guard"))]
-        super::calls::Calls::default().into(),
-    ];
-    built_in().into_iter().chain(calls).collect()
-}
-
 fn lock_list() -> MutexGuard<'static, &'static [Protected]> {
-    let list = REGISTERED.get_or_init(|| Mutex::new(default_list().leak()));
+    let list = REGISTERED.get_or_init(|| Mutex::new(built_in().leak()));
     list.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -63,7 +55,7 @@ pub fn register(protection: Protected) {
     *current = list.leak();
 }
 
-/// The registered protections. By default these are the [built-in](built_in) ones, and the random calls of their engines.
+/// The registered protections. By default these are the [built-in](built_in) ones.
 pub fn all() -> &'static [Protected] {
     *lock_list()
 }

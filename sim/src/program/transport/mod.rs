@@ -15,7 +15,7 @@ pub(super) mod arrivals;
 mod decisions;
 pub(crate) mod drills;
 mod frames;
-pub(crate) mod inboxes;
+mod inboxes;
 pub(super) mod late_crashes;
 pub(super) mod replays;
 
