@@ -103,21 +103,24 @@ fn losses_for_several_reasons_are_one_failure_that_can_be_accepted() {
 }
 
 #[test]
-fn a_slower_restart_fails_the_comparison_of_builds_and_that_of_results() {
+fn a_slower_disk_fails_the_comparison_of_builds_and_that_of_results() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    let scenario = "format = 1\nname = 'slow'\nprotection = 'guard'\nnodes = 2\nmachines.read_us = 50000\n\
+    let scenario = "format = 1\nname = 'slow'\nprotection = 'guard'\nnodes = 2\nmachines.flush_us = 50000\n\
         script = [{ at_us = '1s', do = 'send', node = 0, to = 1 },\n\
         { at_us = '2s', do = 'process-crash', node = 1, down_us = '1s' }]";
     std::fs::write(folder.join("slow.toml"), scenario).unwrap();
-    write_older(folder, &format!(r#"sed -u 's/"read_ns":50000000/"read_ns":50000/' | '{THIS_BUILD}' "$@""#));
+    write_older(
+        folder,
+        &format!(r#"sed -u 's/"flush_ns":50000000/"flush_ns":50000/' | '{THIS_BUILD}' "$@""#),
+    );
     let text = single_spaced(&assert_exit(&nightly(folder, "slow.toml --seeds 1"), exit::METRIC_MISSED, ""));
-    assert!(text.contains("has a time until ready of"), "{text}");
+    assert!(text.contains("has a max latency of"), "{text}");
 
-    groundhog_in(folder, &["run", "slow.toml", "--set", "machines.read_us=50", "--out", "before"]);
+    groundhog_in(folder, &["run", "slow.toml", "--set", "machines.flush_us=50", "--out", "before"]);
     groundhog_in(folder, &["run", "slow.toml", "--out", "after"]);
     assert_exit(
-        &groundhog_in(folder, &["compare", "before", "after"]),
+        &groundhog_in(folder, &["compare", "before", "after", "-v"]),
         exit::METRIC_MISSED,
         "time until ready",
     );
