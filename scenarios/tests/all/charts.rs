@@ -43,7 +43,7 @@ fn each_fault_of_the_starter_has_the_same_cost_in_the_terminal_the_table_and_the
     let (html, chart) = (read("report.html"), read("charts/faults.svg"));
     let (header, _) = html.split_once("<nav").unwrap();
     let (_, log) = html.rsplit_once("Fault log").unwrap();
-    assert!(header.contains("mail in custody: 64 of 64"), "the limit that refused is named");
+    assert!(header.contains("config.custody_entries: 64 of 64"), "the limit that refused is named");
     assert!(!read("charts/backlog.svg").contains("custody stall"), "an endless stall is no short fault");
     for kind in ["Clock offset", "Crash", "Custody stall", "Flood", "Stalled channel"] {
         let caption = chart.lines().find_map(|line| line.strip_prefix(kind)?.strip_prefix(": ")).expect(kind);
@@ -132,7 +132,7 @@ fn a_lockout_is_shaded_and_its_remedy_is_no_slowdown() {
     run("run lockout.toml --set config.slot_pool=32 --out a");
     let read = |name: &str| fs::read_to_string(folder.path().join("a").join(name)).expect(name);
     assert!(read("charts/messages-per-second.svg").contains("\nrecovery from flood\n"));
-    assert!(read("report.html").contains(">60</b> shared pool: 32 of 32"));
+    assert!(read("report.html").contains(">60</b> config.slot_pool: 32 of 32"));
 
     run("run lockout.toml --out b");
     let comparison = assert_exit(&run("compare a b"), exit::SUCCESS, ", fastest 80");

@@ -4,9 +4,9 @@ use crate::error::Result;
 use crate::input::catalogue::{CATALOGUE, questions};
 use crate::input::scenario_file::question::Question;
 use crate::input::targets;
+use crate::process::invocation::subcommands;
 use crate::sizing::Arguments;
 use crate::words::spelling::nearest;
-use clap::Args;
 use groundhog_reports::input::has_extension;
 use std::path::Path;
 
@@ -48,9 +48,9 @@ fn scenario_text(name: &str) -> Result<String> {
     if name == "all" || name.contains('.') {
         return Err(format!("{name}: expected one question, scenario or scenario file (.toml)").into());
     }
-    let size_command = Arguments::augment_args(clap::Command::new("size"));
+    let size_command = subcommands().filter(|command| command.get_name() == "size");
     let mut names: Vec<&str> = entries().map(|entry| entry.name).collect();
-    names.extend(size_command.get_subcommands().map(clap::Command::get_name));
+    names.extend(size_command.flat_map(clap::Command::get_subcommands).map(clap::Command::get_name));
     let hint = match nearest(name, names.into_iter()) {
         Some(similar) => format!("the nearest is `{similar}`"),
         None => "see `list questions` and `list scenarios`".to_owned(),
