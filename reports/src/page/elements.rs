@@ -80,7 +80,7 @@ pub(super) fn failures(failures: &[Failure], timelines: &[Timeline]) -> Markup {
 pub(super) fn known_failures(known: &[Failure]) -> Markup {
     html! {
         h2.part { "Known failures" }
-        p.note { "The older build violates the same invariants on the same plans, so these do not change the verdict." }
+        p.note { "The last good run would have had these, or they were accepted, so they do not change the verdict." }
         @for failure in known {
             div.alarm.incomplete {
                 h2 { (Failure::KNOWN) " " code { (failure.what) } }

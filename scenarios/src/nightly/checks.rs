@@ -136,9 +136,12 @@ impl BaselineChecks {
         costs::sort_by_cost(&mut items);
         let missing = missing.map(|failure| (failure, shard_targets.len()));
         let mut waiting = items.clone();
+        // A shard cannot know whether its merge will have a history.
+        let arguments = worker.arguments;
+        let has_trend = arguments.history.is_some() || arguments.list.is_some() || arguments.shard.count > 1;
         // These only give the history its trend, so they come last, and it is no failure to skip them.
         for index in shard_targets.iter().copied() {
-            if worker.spec.has_trend && worker.baselines.for_target(&targets[index]).is_none() {
+            if has_trend && worker.baselines.for_target(&targets[index]).is_none() {
                 let seeds = (index, slowdowns::fixed_seeds(&targets[index], &worker.baselines));
                 waiting.push(item(&seeds));
                 seeds_by_target.push(seeds);

@@ -79,7 +79,6 @@ fn derive_list(arguments: &Arguments, now_s: u64) -> Result<List> {
         small_limits_one_in: Some(seed_list::SMALL_LIMITS_ONE_IN),
         rest_one_in: Some(seed_list::REST_ONE_IN),
         last_good_night,
-        has_trend: arguments.history.is_some(),
         accepted: arguments.accept.clone(),
     };
     let time = time_limit(arguments, None);

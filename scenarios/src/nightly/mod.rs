@@ -231,7 +231,7 @@ fn older_build(arguments: &Arguments, spec: &NightlySpec) -> Result<Option<Older
     };
     if spec.last_good_night.is_none() {
         text::err(
-            "warning: no --history records the scenarios of a run that passed, so a failure that an edit of a scenario causes will count as known\n",
+            "warning: until --history has a run that passed, a failure that an edit of a scenario causes counts as known\n",
         );
     }
     let mut older = OlderBuild::new(program, arguments.limits.run_time)?;

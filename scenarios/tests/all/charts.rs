@@ -132,7 +132,7 @@ fn a_lockout_is_shaded_and_its_remedy_is_no_slowdown() {
     run("run lockout.toml --set config.slot_pool=32 --out a");
     let read = |name: &str| fs::read_to_string(folder.path().join("a").join(name)).expect(name);
     assert!(read("charts/messages-per-second.svg").contains("\nrecovery from flood\n"));
-    assert!(read("report.html").contains(">60</b> config.slot_pool: 32 of 32"));
+    assert!(read("report.html").contains(">60</b> config.slot_floor or config.slot_pool: 32 of 32"));
 
     run("run lockout.toml --out b");
     let comparison = assert_exit(&run("compare a b"), exit::SUCCESS, ", fastest 80");

@@ -214,24 +214,17 @@ fn an_interrupted_corpus_run_or_self_test_neither_passes_nor_fails() {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn an_interrupted_campaign_names_the_seed_that_was_running() {
-    let mut process = spawn_piped(&mut command(&[
-        "run",
-        "all-faults",
-        "--from",
-        "7",
-        "--seeds",
-        "2",
-        "--jobs",
-        "1",
-        "--set",
-        "nodes=50",
-        "--json",
-    ]));
-    wait_for_signal_handler(&mut process, TERMINATE);
-    // The seed starts at once, and simulates a week.
-    std::thread::sleep(Duration::from_secs(1));
-    send_signal(&process, TERMINATE);
-    let summary = stdout_json(&process.wait_with_output().expect("the process exits"));
-    let running = summary["failures"][0]["details"]["was_running"].as_str().unwrap_or_default();
-    assert!(running.starts_with("seed 7: ") && running.contains(" run all-faults --seed 7 "), "{summary:#}");
+    let campaign =
+        [&["run", "lane-interleaving", "--seeds", "1000000", "--jobs", "1", "--json"], SMALL].concat();
+    // On a busy machine, the signal can come before the first seed.
+    let running = [100, 400, 1_600, 6_400].into_iter().find_map(|delay_ms| {
+        let mut process = spawn_piped(&mut command(&campaign));
+        wait_for_signal_handler(&mut process, TERMINATE);
+        std::thread::sleep(Duration::from_millis(delay_ms));
+        send_signal(&process, TERMINATE);
+        let summary = stdout_json(&process.wait_with_output().expect("the process exits"));
+        summary["failures"][0]["details"]["was_running"].as_str().map(str::to_owned)
+    });
+    let (seed, repeat) = running.as_deref().and_then(|line| line.split_once(": ")).expect("a seed is named");
+    assert!(repeat.contains(&format!(" run lane-interleaving --{seed} ")), "{repeat}");
 }

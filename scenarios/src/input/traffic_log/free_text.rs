@@ -86,7 +86,7 @@ impl FreeText {
         let pattern = format!(r"(?<time>{time}).*\b{label}(?<sender>[\d.]{{7,}}|\S*:\S*:\S*)");
         Some(format!(
             "The addresses come from lines of different shapes: they follow {} of the log's first lines. If only some \
-             are messages, select them, as in traffic.pattern='{}'.",
+             are messages, set traffic.pattern to '{}'",
             first_of(&shapes, MAX_LISTED),
             Vec::from_iter(pattern.split_whitespace()).join(r"\s+")
         ))

@@ -97,8 +97,8 @@ impl Results<'_> {
             return failure;
         }
         let names = quote(&Vec::from_iter(names).join(";"));
-        let scope = "every failure of such a name, and no other. But if that night passes, it becomes the last good one, so \
-            the failures that it has and does not find will be known too. A recipe takes the names from ACCEPT";
+        let scope = "all failures with these names. If that run passes, later runs compare with its build and scenarios, so any \
+            failure that it overlooked becomes known too. For a recipe, put the names in ACCEPT";
         failure
             .detail(Failure::IF_INTENDED, format!("run one night with --accept {names}"))
             .detail("which accepts", scope)

@@ -54,9 +54,6 @@ pub struct NightlySpec {
     /// `None` without a history that records the scenarios of a run that passed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_good_night: Option<LastGoodNight>,
-    /// Whether scenarios without a baseline run fixed seeds too, for the trend of a history.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub has_trend: bool,
     /// The names of the failures that count as known.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub accepted: Vec<String>,
@@ -154,7 +151,6 @@ mod tests {
             small_limits_one_in: Some(SMALL_LIMITS_ONE_IN),
             rest_one_in: None,
             last_good_night: None,
-            has_trend: false,
             accepted: Vec::new(),
         }
     }

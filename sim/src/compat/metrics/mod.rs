@@ -14,6 +14,7 @@ use crate::figures::{Cell, Figure, Shape};
 use crate::metrics::*;
 use crate::outcome::Outcome;
 use crate::plan::Resource;
+use crate::plan::script::INEFFECTIVE;
 use crate::untested::Tested;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -53,9 +54,6 @@ pub(crate) const PERIODS_PREFIX: &str = "groundhog-periods-of-";
 pub(crate) const RECOVERIES_PREFIX: &str = "groundhog-recoveries-from-";
 
 pub(crate) const REFUTED_EXCUSES: &str = "refuted-excuses";
-
-/// The id of the table of [`Measurements::ineffective_items`], and the name of its column.
-pub(crate) const INEFFECTIVE: &str = "without-target";
 
 /// The names of the counts of [`BACKLOG_TROUGHS`], in order of time.
 pub(crate) const QUARTERS: [&str; 4] = ["first", "second", "third", "fourth"];

@@ -23,7 +23,7 @@ pub use kind::{EntryKind, Role};
 pub use nodes::{NodeChoice, NodeName};
 #[cfg(feature = "streams")]
 pub(crate) use schema::{ClassName, TableName};
-pub(crate) use trace::{EntryTrace, IneffectiveItems};
+pub(crate) use trace::{EntryTrace, INEFFECTIVE, IneffectiveItems};
 
 use super::keys::program::{ATTACKS, LOAD};
 use super::{Draw, Key, Scenario};

@@ -2,7 +2,6 @@
 //! they were written.
 
 use super::SECTION;
-use crate::compat::metrics::INEFFECTIVE;
 use crate::figures::{Cell, Figure, Shape};
 use crate::outcome::{FaultSpan, Outcome};
 use crate::plan::crash_model::Point;
@@ -10,6 +9,9 @@ use crate::plan::{Adjustment, ClockFault, Death, Fault, FaultKind, Plan, PlanErr
 use crate::units::{ActionId, FaultId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The id of the metric that counts the [`IneffectiveItems`] of each entry, and the name of its column.
+pub(crate) const INEFFECTIVE: &str = "without-target";
 
 /// What one entry has become.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
