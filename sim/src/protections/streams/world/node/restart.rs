@@ -47,11 +47,8 @@ pub(super) fn compare(process: &Process, copy: &StoreCopy) -> Result<(), String>
             .filter(is_counted)
             .count()
             .max(process.plan.config.stream_capacity as usize);
-        // A failed batch may have left a later version of a spent stream, and so have brought it back to life.
-        let is_revived =
-            |stream: &Stored| copy.may_be_ahead && spent_streams.contains(&(table, *stream.key()));
-        let restored_count =
-            restored.streams.iter().filter(|stream| is_counted(stream) && !is_revived(stream)).count();
+        let needed = restored.streams.iter().filter(is_counted).map(|stream| (table, *stream.key()));
+        let restored_count = count_against_limit(needed, &spent_streams, copy.may_be_ahead);
         if restored_count > limit && !copy.may_have_lost_removals {
             return Err(format!("restore {restored_count} {} streams; the limit is {limit}", table.id()));
         }
@@ -62,6 +59,15 @@ pub(super) fn compare(process: &Process, copy: &StoreCopy) -> Result<(), String>
         return Err("restore the same streams, but leave other room for new ones".to_owned());
     }
     Ok(())
+}
+
+/// A failed batch may have left a later version of a stream that the node holds as spent, and so have revived it.
+fn count_against_limit<K: Ord>(
+    restored: impl Iterator<Item = K>,
+    spent: &SortedSet<K>,
+    has_failed_batch: bool,
+) -> usize {
+    restored.filter(|stream| !(has_failed_batch && spent.contains(stream))).count()
 }
 
 fn is_spent(stream: &Stored, now: WallMs) -> bool {
@@ -101,4 +107,21 @@ fn compare_stream(memory: &Stored, restored: &Stored, copy: &StoreCopy) -> Resul
         return Err("restore another window, lease, custody or introducer of");
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_spent_stream_behind_a_failed_batch_may_exceed_the_limit() {
+        let spent = SortedSet::from_iter(["spent"]);
+        let count = |restored: [&'static str; 2], has_failed_batch| {
+            count_against_limit(restored.into_iter(), &spent, has_failed_batch)
+        };
+        assert_eq!(count(["live", "spent"], true), 1);
+        assert_eq!(count(["live", "spent"], false), 2);
+        // A broken node has kept the record of a stream that it no longer holds.
+        assert_eq!(count(["live", "leftover"], true), 2);
+    }
 }
