@@ -58,6 +58,7 @@ pub(crate) use stages::{busy::BusyTimes, groups::Sums as StageSums};
 #[doc(hidden)]
 pub use {
     crate::compat::metrics as stored,
+    crate::compat::metrics::{BACKLOG_TROUGHS, MET_TRAFFIC, QUARTERS},
     crate::ledger::causes::FULL_DISK,
     estimate::{Estimate, TimeRange},
     journey::{Failure, FailureKind},

@@ -26,8 +26,13 @@ pub(crate) const REASONS: &str = "groundhog-reasons";
 pub(crate) const UNDELIVERED_CLASSES: &str = "groundhog-undelivered-classes";
 pub(crate) const LATENCY_SAMPLES: &str = "groundhog-latency-samples";
 pub(crate) const LARGEST_FLOOD: &str = "groundhog-largest-flood";
-pub(crate) const MET_TRAFFIC: &str = "groundhog-met-traffic";
-pub(crate) const BACKLOG_TROUGHS: &str = "groundhog-backlog-troughs";
+
+/// For each kind of fault or burst in a plan with `[traffic]`, how many affected the measured traffic.
+pub const MET_TRAFFIC: &str = "groundhog-met-traffic";
+
+/// The lowest backlog in each of the [`QUARTERS`] of the measured time.
+pub const BACKLOG_TROUGHS: &str = "groundhog-backlog-troughs";
+
 pub(crate) const RISING_GAUGES: &str = "groundhog-rising-gauges";
 pub(crate) const FAULT_SIZES: &str = "groundhog-fault-sizes";
 pub(crate) const ENDED_EARLY: &str = "groundhog-ended-early";
@@ -56,7 +61,7 @@ pub(crate) const RECOVERIES_PREFIX: &str = "groundhog-recoveries-from-";
 pub(crate) const REFUTED_EXCUSES: &str = "refuted-excuses";
 
 /// The names of the counts of [`BACKLOG_TROUGHS`], in order of time.
-pub(crate) const QUARTERS: [&str; 4] = ["first", "second", "third", "fourth"];
+pub const QUARTERS: [&str; 4] = ["first", "second", "third", "fourth"];
 
 /// The names of the counts of [`THROUGHPUT`], in the order of the fields of [`Throughput`].
 const THROUGHPUT_COUNTS: [&str; 5] = ["offered", "delivered", "refused", "completed", "window-us"];
