@@ -47,7 +47,8 @@ fn stream_table(load: &Load<'_>) -> Cycle {
 }
 
 fn replay_windows(load: &Load<'_>) -> Cycle {
-    let may_exceed_budget = load.senders() * FULL_RECORD_BYTES > load.lowest(&CONFIG.store_budget_bytes);
+    let records = load.senders().min(load.value(&CONFIG.stream_capacity));
+    let may_exceed_budget = records * FULL_RECORD_BYTES > load.lowest(&CONFIG.store_budget_bytes);
     Cycle {
         fill_s: WINDOW_DIGESTS * load.sender_interval_s(),
         reach: if may_exceed_budget { Reach::Everything } else { Reach::OwnMetrics },
