@@ -22,6 +22,9 @@ const OPERATORS: [(&str, &[Ordering]); 6] = [
     ("=", &[Equal]),
 ];
 
+/// The decimals of a nanosecond, in milliseconds.
+const NS_DECIMALS: usize = 6;
+
 /// The unit that a threshold's suffix selects, and the size of the suffix in that unit. For example, `ms`
 /// gives nanoseconds and 1,000,000.
 fn threshold_unit(metric: &str, suffix: &str) -> Option<(Unit, i128)> {
@@ -247,13 +250,16 @@ impl Check {
         }
     }
 
-    /// A time that would be rounded to the threshold gets more digits.
+    /// A time that would be rounded to the threshold gets the fewest digits that tell them apart.
     fn format_value(&self, column: &Column, value: f64) -> String {
         let threshold = self.requirement.threshold;
         let text = column.unit.format(Some(value));
         let looks_equal = value.total_cmp(&threshold).is_ne() && text == column.unit.format(Some(threshold));
         if looks_equal && column.unit == Unit::Nanoseconds {
-            format!("{} ms", value.round() / NS_PER_MS)
+            let with_decimals = |ns: f64, decimals: usize| format!("{:.decimals$} ms", ns / NS_PER_MS);
+            let differ =
+                |decimals: &usize| with_decimals(value, *decimals) != with_decimals(threshold, *decimals);
+            with_decimals(value, (1..NS_DECIMALS).find(differ).unwrap_or(NS_DECIMALS))
         } else {
             text
         }
@@ -447,6 +453,15 @@ mod tests {
             assert!(requirement.accepts(accepted), "{text}");
             assert!(!requirement.accepts(rejected), "{text}");
         }
+    }
+
+    #[test]
+    fn a_time_near_its_threshold_has_the_fewest_digits_that_differ() {
+        let mut check =
+            Check { requirement: Requirement::parse("p99<100ms").unwrap(), ..Check::on_peak("any") };
+        check.column.unit = Unit::Nanoseconds;
+        assert_eq!(check.format_value(&check.column, 100_383_524.0), "100.4 ms");
+        assert_eq!(check.format_value(&check.column, 100_001_234.0), "100.001 ms");
     }
 
     #[test]
