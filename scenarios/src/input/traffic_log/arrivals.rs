@@ -294,7 +294,7 @@ impl Arrivals {
         log.senders = self.read_columns.contains_key(&Field::Sender).then_some(self.senders.len() as u64);
         log.length_us = length_us(&log.rows);
         let summary = self.describe(&log, form);
-        let doubts = self.remarks.doubts(log.rows.len());
+        let doubts = self.remarks.doubts(log.rows.len(), !self.columns.pattern.is_empty());
         Ok(Reading { example: self.into_example(), log: Arc::new(log), summary, doubts })
     }
 

@@ -126,11 +126,13 @@ impl Remarks {
     }
 
     /// Sentences about what may make a result wrong, each after a space. `rows` were read.
-    pub fn doubts(&self, rows: usize) -> String {
+    pub fn doubts(&self, rows: usize, has_pattern: bool) -> String {
         let mut text = String::new();
         let skipped = self.skipped.len();
         let all = rows + self.rows_outside_period + skipped;
-        if skipped * 100 > all {
+        // A pattern also filters, so it is doubtful only if nearly nothing matches.
+        let tolerated_percent = if has_pattern { 99 } else { 1 };
+        if skipped * 100 > all * tolerated_percent {
             let percent = 100.0 * skipped as f64 / all as f64;
             let [skipped, all] = [skipped, all].map(|rows| count(rows as u64));
             text += &format!(

@@ -183,6 +183,10 @@ fn a_pattern_reads_each_group_and_counts_the_other_lines() {
         Vec::from_iter(reading.log.rows.iter().map(|row| (row.count, row.bytes, row.class.unwrap().id())));
     assert_eq!(rows, [(5, Some(70), "storage"), (2, Some(8), "e2e")]);
     assert!(reading.summary.starts_with("2 rows, 1 skipped (no match with a time in line 2)"));
+    assert_eq!(reading.doubts, "");
+
+    let hardly_any = format!("0: 5 storage of 70\n{}9: 2 e2e of 8", "restart\n".repeat(300));
+    assert!(read_stated(&hardly_any, pattern, "").unwrap().doubts.contains("(99.3 %) were skipped"));
 }
 
 #[test]
