@@ -81,16 +81,29 @@ impl Ending {
         // A flood takes any room.
         let needs_room = checks.iter().any(|check| check.limits_losses() && check.is_absolute())
             && !metrics.iter().any(|(name, _)| name.starts_with("attackers."));
-        let mut later = metrics.clone();
         for limit in self.limits.iter().filter(|limit| limit.is_lifted) {
-            let is_exceeded = raise_gauge(&mut later, limit, limit.needed()).is_some();
+            let used = limit.gauge().and_then(|gauge| metrics.use_of(gauge));
+            let is_exceeded = used.is_some_and(|used| limit.needed() > used.limit);
             if is_exceeded && needs_room && [limit.path, TRAFFIC.scale.path].contains(&varied) {
                 return Some(format!("{} has no headroom for a higher peak than the log's", limit.path));
             }
         }
+        self.tight_requirement(checks, metrics)
+    }
+
+    /// A requirement that is met, but not if each peak has its headroom, as a clause.
+    pub fn tight_requirement(&self, checks: &[Check], metrics: &Metrics) -> Option<String> {
+        let mut later = metrics.clone();
+        for limit in self.limits.iter().filter(|limit| limit.is_lifted) {
+            raise_gauge(&mut later, limit, limit.needed());
+        }
         settle_footprint(&mut later, self.protection?);
         let tight = checks.iter().find(|check| check.holds(metrics) && !check.holds(&later))?;
-        Some(format!("{} has no headroom for a higher peak than the log's", tight.requirement.text))
+        let needed = tight.describe_value(&later);
+        Some(format!(
+            "{} has no headroom for a higher peak than the log's ({needed} with it)",
+            tight.requirement.text
+        ))
     }
 }
 

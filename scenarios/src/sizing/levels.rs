@@ -18,6 +18,11 @@ pub struct History {
 }
 
 impl History {
+    /// Its first slice starts with the traffic.
+    pub const fn of_traffic(values: Vec<u64>, slice_s: f64) -> Self {
+        Self { values, slice_s, traffic_start_s: 0.0 }
+    }
+
     pub fn slice_at(&self, time_s: f64) -> usize {
         ((self.traffic_start_s + time_s) / self.slice_s) as usize
     }

@@ -83,6 +83,8 @@ pub struct SizedLimit {
     pub first_loss_s: Option<f64>,
     /// If its use depends on senders or relays that the simulator has invented: the key that supplies them.
     pub missing_key: Option<&'static str>,
+    /// Whether the runs leave out messages that would use more of it.
+    pub is_partly_used: bool,
     /// Whether the runs that measure the peaks lift it.
     pub is_lifted: bool,
     /// Whether its peak is known, so that those runs use its recommended value.
@@ -145,7 +147,10 @@ impl SizedLimit {
         if let Some(peak) = self.peak_in(metrics).filter(|peak| *peak > self.measured) {
             self.measured = peak;
             let mut histories = series_of_runs.iter().filter_map(|series| series.gauges.get(gauge));
-            self.history = histories.find(|history| history.values.contains(&peak)).cloned();
+            // Every simulated sender connects at boot, whenever the real one did.
+            if self.path != SLOTS {
+                self.history = histories.find(|history| history.values.contains(&peak)).cloned();
+            }
         }
         if let (SLOTS, Some(0), Some(used)) = (self.path, self.present, metrics.use_of(gauge)) {
             // Other keys determine its default.
@@ -180,9 +185,11 @@ impl SizedLimit {
         with_headroom(peak).max(rounded_up(peak + margin, 2))
     }
 
-    /// Whether the runs show only that the load would use more than the present value.
+    /// Whether the runs show only that the load would use more than they have measured.
     pub fn is_lower_bound(&self) -> bool {
-        self.usage == Usage::Evicts || (self.lost_share > 0.0 && Some(self.measured) <= self.present)
+        self.usage == Usage::Evicts
+            || self.is_partly_used
+            || (self.lost_share > 0.0 && Some(self.measured) <= self.present)
     }
 
     /// Whether the recommended value lacks some of the headroom.

@@ -20,6 +20,7 @@ mod ending;
 mod evidence;
 mod experiment;
 mod html_report;
+mod invented_senders;
 mod levels;
 mod limit;
 mod long_run;
@@ -68,6 +69,9 @@ pub struct Arguments {
     /// Run the scenario once and list the metrics that a requirement can name
     #[arg(long, conflicts_with_all = ["Question", "json", "csv", "out", "for_time"])]
     metrics: bool,
+    /// Without --vary, also list the limits that need no change
+    #[arg(long, short)]
+    verbose: bool,
     /// Print the answer and the trials as JSON
     #[arg(long)]
     json: bool,

@@ -55,7 +55,8 @@ impl<'a> Results<'a> {
             match answer.status {
                 Status::NonePass => failures.push(Failure::new(Exit::Slow, "requirements", &answer.sentence)),
                 Status::Inconclusive => {
-                    failures.push(Failure::new(Exit::NothingChecked, "question", &answer.sentence))
+                    let exit = if search.lacks_senders { Exit::Incomplete } else { Exit::NothingChecked };
+                    failures.push(Failure::new(exit, "question", &answer.sentence));
                 }
                 _ => {}
             }

@@ -7,7 +7,7 @@ use groundhog_engine::streams::RELAY_INBOX_MAX_MS;
 use groundhog_sim::plan::Scenario;
 use groundhog_sim::plan::cycles::Load;
 use groundhog_sim::protection::Content;
-use groundhog_sim::traffic::log::Log;
+use groundhog_sim::traffic::log::{Log, scaled};
 
 /// The new senders of a log are counted in this many steps.
 const STEPS: u64 = 64;
@@ -29,6 +29,9 @@ pub fn estimate(limits: &mut [SizedLimit], scenario: &Scenario) {
     let cycles = scenario.protection.cycles(&Load::of(scenario));
     let rise_of = |limit: &SizedLimit| {
         let gauge = limit.gauge().filter(|_| limit.missing_key.is_none())?;
+        if limit.path == SLOTS {
+            return connections(limit, filling?, scaled(scenario, log.senders?), scenario);
+        }
         if matches!(limit.facts.content, Content::Ids | Content::Other) {
             let cycle = cycles.iter().find(|cycle| cycle.metrics.contains(&gauge))?;
             return growth(limit, length_s, cycle.fill_s);
@@ -54,7 +57,7 @@ pub fn elapsed(time_s: f64) -> String {
 }
 
 /// How long a silent sender is remembered, if the protection remembers senders.
-fn sender_lifetime_s(limits: &[SizedLimit]) -> Option<f64> {
+pub fn sender_lifetime_s(limits: &[SizedLimit]) -> Option<f64> {
     let lifetime_ms = match find(limits, PEER_AGE) {
         Some(peer_age) => peer_age.recommended? + CLEANUP_MS,
         None => find(limits, "config.transaction_lifetime_ms")?.recommended? + RELAY_INBOX_MAX_MS,
@@ -80,6 +83,13 @@ fn new_senders(log: &Log, lifetime_s: f64) -> Option<Rise> {
     let (samples, steps) = final_rise(&senders_by_step, 0, MIN_RISE)?;
     let per_s = samples as f64 / senders as f64 / (length_s * steps as f64 / STEPS as f64);
     Some(Rise { from_s: length_s, until_s: lifetime_s, level: 1.0, per_s, samples })
+}
+
+/// The rise of the connection slots, if each of the log's `senders` has its own. It keeps that while it is remembered.
+fn connections(slots: &SizedLimit, filling: Rise, senders: u64, scenario: &Scenario) -> Option<Rise> {
+    let is_direct = max_value(scenario, "traffic.relays") == 0 && slots.measured >= senders;
+    let per_s = senders as f64 * filling.per_s;
+    is_direct.then_some(Rise { level: slots.measured as f64, per_s, ..filling })
 }
 
 /// What a rising number of senders means for one limit.

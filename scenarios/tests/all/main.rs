@@ -60,6 +60,7 @@ mod sim_test;
 mod size;
 mod size_advice;
 mod size_ending;
+mod size_excerpt;
 mod size_fault_keys;
 mod size_faults;
 mod size_later_traffic;

@@ -73,7 +73,7 @@ fn invented_senders_and_relays_give_no_number() {
     let text = folder.assert_prints(&size, SUCCESS, "guard.max_peers 4,096 unknown unknown unknown");
     assert!(text.contains("Without traffic.senders") && !text.contains("max_peers="), "{text}");
     folder.assert_prints(&format!("{size} --csv"), SUCCESS, "guard.max_peers,4096,,,4096,invented");
-    folder.assert_prints(&format!("{size} --set traffic.senders=3"), SUCCESS, "guard.max_peers 4,096 3 4");
+    folder.assert_prints(&format!("{size} --set traffic.senders=3 -v"), SUCCESS, "guard.max_peers 4,096 3 4");
     folder.assert_prints(
         &format!("{size} --set guard.max_peers=2"),
         METRIC_MISSED,
@@ -172,4 +172,28 @@ fn a_search_narrows_a_range_that_the_simulator_cannot_run() {
     let passing = format!("{size} guard.max_age_ms=1m..2h");
     folder.assert_prints(&passing, INCOMPLETE, "from 1 min to 54 min 59.999 s passes");
     folder.assert_prints(&format!("{size} guard.max_peers=2M..5M"), ERROR, "from 1 to 1000000");
+}
+
+#[test]
+fn invented_senders_meet_no_requirement() {
+    let folder = Folder::with("log.csv", "time_s,count\n0,40\n10,0");
+    for search in ["", "--vary traffic.scale=1..2", "--vary guard.max_peers=2,30"] {
+        let size = format!("size steady-guard {LOG} --require undelivered==0 {search}");
+        let text = folder.assert_prints(&size, INCOMPLETE, "or set traffic.senders to their number");
+        assert!(text.contains("INCOMPLETE") && !text.contains("is met"), "{text}");
+        folder.run(&format!("{size} --set traffic.senders=3"), SUCCESS);
+    }
+    // The ids of a registry do not depend on who sends them, but its memory does.
+    let registry = format!("size steady-registry {LOG} --set registry.valid_for_s=2 --require");
+    folder.run(&format!("{registry} undelivered==0"), SUCCESS);
+    folder.run(&format!("{registry} footprint.memory<=1G"), INCOMPLETE);
+}
+
+#[test]
+fn the_changes_come_first_and_other_limits_need_verbose() {
+    let folder = log(50, 10, 1);
+    let size = format!("size steady-streams {LOG} --long-run 0");
+    let text = folder.assert_prints(&size, SUCCESS, "at most. set to engine config.quota_message");
+    assert!(text.contains("63 LaneQuota::messages_per_s") && !text.contains("config.slots"), "{text}");
+    folder.assert_prints(&format!("{size} -v"), SUCCESS, "config.slots 328");
 }

@@ -91,3 +91,28 @@ fn a_search_of_uneven_arrivals_keeps_the_headroom_of_the_table() {
     folder.assert_prints(&size, SUCCESS, "is 10; 9 may fail");
     folder.assert_prints(&format!("{size} --confirm-seeds 0"), SUCCESS, "is 8; 7 fails");
 }
+
+#[test]
+fn the_table_requires_the_headroom_of_a_search() {
+    let row = |index: u64| format!("{},s{}\n", 1_000 * index + index * index * 37 % 900, index % 8);
+    let folder = Folder::with("log.csv", format!("time_ms,sender\n{}", String::from_iter((0..32).map(row))));
+    // Eight peers take 294,912 bytes.
+    let size = "size steady-guard --require footprint.memory<=300000";
+    assert_contains(&missed(&folder, size)["answer"], "footprint.memory<=300000 has no headroom");
+    folder.assert_prints(&format!("{size} {LOG} --confirm-seeds 0"), SUCCESS, "That is the worst case");
+    let raised = format!("size steady-guard {LOG} --set guard.max_peers=2 --require peers<=90%");
+    folder.assert_prints(&raised, SUCCESS, "peers<=90% is met");
+}
+
+#[test]
+fn the_slots_of_new_senders_run_out() {
+    // With a new sender every 100 s, the 328 slots last for nine hours.
+    let result = missed(&log(36, 100_000, 36), "size steady-streams --long-run 0");
+    assert_contains(&result["answer"], "config.slots will be exceeded");
+    assert_contains(&result["answer"], "set traffic.relays");
+    let exceeded_at_s = limit(&result, "config.slots")["exceeded_at_s"].as_f64().unwrap();
+    assert!((31_000.0..34_000.0).contains(&exceeded_at_s), "{result}");
+
+    let settled = log(36, 1_000, 4).json(&format!("size steady-streams {LOG} --long-run 0 --json"));
+    assert!(limit(&settled, "config.slots")["peak_at_s"].is_null(), "{settled}");
+}

@@ -132,6 +132,13 @@ fn make_disk_space(limits: &mut [SizedLimit], scenario: &Scenario) -> Option<()>
     Some(())
 }
 
+/// Whether the recommended store and disk have room for full tables, whatever the messages are.
+pub fn holds_full_tables(limits: &[SizedLimit], scenario: &Scenario) -> bool {
+    let value = |path| find(limits, path)?.recommended;
+    let budget_bytes = value(STREAMS).map(|streams| streams * BUDGET_PER_STREAM_BYTES);
+    value(STORE_BUDGET) >= budget_bytes && value(DISK) >= fillable_bytes(limits, RECOMMENDED, scenario)
+}
+
 /// The disk space that a store takes once its tables are full. `None` if that is not known for the protection.
 pub fn fillable_bytes(limits: &[SizedLimit], column: Column, scenario: &Scenario) -> Option<u64> {
     let value = |path| column(find(limits, path)?);

@@ -68,8 +68,11 @@ impl Study<'_> {
         let mut paths = Vec::new();
         for (index, pair) in self.limits.windows(2).enumerate() {
             let [SizedLimit { usage: Usage::Refill(tokens), path, .. }, burst] = pair else { continue };
+            if !load.is_log() || !burst.is_raised() {
+                continue;
+            }
             let rate = with_headroom(refill::rate(*tokens, &load, SECOND_US).ceil() as u64);
-            if load.is_log() && burst.is_raised() && Some(rate) < burst.recommended {
+            if Some(rate) < burst.recommended {
                 limits[index].recommended = limits[index].recommended.max(Some(rate));
                 limits[index + 1].recommended = burst.present.max(Some(rate));
                 paths.push(*path);

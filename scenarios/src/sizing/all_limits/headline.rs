@@ -48,12 +48,13 @@ pub fn service(present: Option<&Runs>, recommended: &Runs) -> (Service, String) 
     (Service { present_undelivered_percent, undelivered_percent, p50_ns, p99_ns, max_ns }, text)
 }
 
-pub fn describe_limits(rows: &[Row], scenario: &Scenario) -> String {
+pub fn describe_limits(rows: &[Row], scenario: &Scenario, is_excerpt: bool) -> String {
     // A full floor refuses nothing while the pool has room.
     let rows = Vec::from_iter(rows.iter().filter(|row| row.key != FLOOR || row.share_used <= 1.0));
     let mut exceeded = Vec::from_iter(rows.iter().filter(|row| row.lost_share > 0.0 || row.share_used > 1.0));
     exceeded.sort_by(|left, right| by_time_of_excess(left, right));
-    let mut sentences = Vec::from_iter(exceeded.first().map(|row| describe_excess(row, scenario)));
+    let mut sentences =
+        Vec::from_iter(exceeded.first().map(|row| describe_excess(row, scenario, is_excerpt)));
     if exceeded.len() > 1 {
         let others = Vec::from_iter(exceeded[1..].iter().map(|row| row.key));
         sentences.push(format!("The load also needs more of {}.", others.join(" and ")));
@@ -85,7 +86,7 @@ pub fn by_time_of_excess(left: &Row, right: &Row) -> Ordering {
     time_s(left).total_cmp(&time_s(right))
 }
 
-fn describe_excess(row: &Row, scenario: &Scenario) -> String {
+fn describe_excess(row: &Row, scenario: &Scenario, is_excerpt: bool) -> String {
     let present = count(row.present.expect("only a finite limit is exceeded"));
     let excess = if row.lost_share > 0.0 {
         format!("the limit of {present} loses {}% of the messages", measurement(100.0 * row.lost_share))
@@ -98,7 +99,8 @@ fn describe_excess(row: &Row, scenario: &Scenario) -> String {
     };
     let mut text = format!("The load exceeds {}: {excess}.", row.key);
     if row.exceeded_at_s.is_some() && Log::of(scenario).is_some() {
-        text += &format!(" That begins{}.", when(row.exceeded_at_s, scenario));
+        let doubt = if is_excerpt { ", or earlier" } else { "" };
+        text += &format!(" That begins{}{doubt}.", when(row.exceeded_at_s, scenario));
     }
     text
 }

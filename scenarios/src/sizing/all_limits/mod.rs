@@ -2,10 +2,13 @@
 //!
 //! [`study`] measures the peak of each limit in runs that lift them all. [`advice`] derives the recommended values, and
 //! the [ending](super::ending) judges them, the present ones and any [`alternatives`]. [`report`] presents the result.
+//! Of a large log, the runs play only an [`excerpt`].
 
 mod advice;
 mod alternatives;
+mod excerpt;
 mod headline;
+mod judgement;
 mod page;
 mod refill;
 mod remarks;
@@ -27,5 +30,5 @@ pub fn main(name: &str, arguments: &Arguments, question: &Question) -> Result<Ex
     if !question.by.is_empty() || !question.show.is_empty() || question.precision.is_some() {
         return Err("--by, --show and --precision apply to a search: add --vary KEY=LO..HI".into());
     }
-    run_and_present(name, arguments, |runner| study.run(runner).map(Report::new))
+    run_and_present(name, arguments, |runner| Ok(Report::new(study.run(runner)?, arguments.verbose)))
 }

@@ -8,6 +8,7 @@ use crate::sizing::limit::{SizedLimit, find};
 use crate::sizing::rise::elapsed;
 use groundhog_reports::sizing::{TableReport, TimeChart};
 use groundhog_reports::{count, counted, duration, measurement};
+use groundhog_sim::plan::Scenario;
 use groundhog_sim::traffic::log::Log;
 
 /// A limit has a chart if the load uses this share of it, or if it is the tightest one with a time series.
@@ -16,7 +17,7 @@ const TIGHT_SHARE: f64 = 0.5;
 /// A rise is drawn up to this multiple of the time at which it exceeds the limit. Any more would dwarf the log.
 const MAX_RISE_LENGTHS: f64 = 1.25;
 
-pub fn new(rows: &[Row], limits: &[SizedLimit], measured: &Runs) -> TableReport {
+pub fn new(rows: &[Row], limits: &[SizedLimit], measured: &Runs, scenario: &Scenario) -> TableReport {
     let mut page = TableReport::default();
     page.headings = &HEADINGS;
     page.rows = rows.iter().map(Row::cells).collect();
@@ -33,7 +34,7 @@ pub fn new(rows: &[Row], limits: &[SizedLimit], measured: &Runs) -> TableReport 
             [row.exceeded_at_s, row.peak_at_s].map(|time_s| time_s.map_or_else(|| "-".to_owned(), describe));
         page.times.push(vec![row.key.to_owned(), exceeded, peak]);
     }
-    let log = Log::of(&measured.scenario);
+    let log = Log::of(scenario);
     page.load = log.as_deref().map(describe_log);
 
     let log_length_s = log.map(|log| log.length_us as f64 / 1e6);

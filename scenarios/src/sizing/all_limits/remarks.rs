@@ -50,7 +50,9 @@ impl Study<'_> {
         Some(text)
     }
 
-    pub fn notes(&self) -> Vec<String> {
+    /// `is_shown` takes the key of a limit, and returns whether the reader sees its row.
+    pub fn notes(&self, is_shown: impl Fn(&str) -> bool) -> Vec<String> {
+        let shown = || self.sized().filter(|limit| is_shown(limit.path));
         let mut notes = Vec::new();
         let lacks_senders = |limit: &SizedLimit| limit.missing_key == Some(TRAFFIC.senders.path);
         if self.limits.iter().any(|limit| limit.measured > 0 && lacks_senders(limit)) {
@@ -67,7 +69,7 @@ impl Study<'_> {
                     .to_owned(),
             );
         }
-        if let Some(rise) = self.sized().find_map(|limit| limit.rise) {
+        if let Some(rise) = shown().find_map(|limit| limit.rise) {
             notes.push(format!(
                 "~ marks an estimate. The use was still rising at the end of the log, so that rise was continued for \
                  the lifetime of an entry, until {} after the log's start. A longer log gives a better figure.",
@@ -83,11 +85,14 @@ impl Study<'_> {
                     .to_owned(),
             );
         }
-        if self.sized().any(|limit| matches!(limit.usage, Usage::Refill(_))) {
+        if shown().any(|limit| matches!(limit.usage, Usage::Refill(_))) {
             notes.push("For a rate limit, the peak is the highest mean rate, rounded up. Its burst is sized at the recommended rate.".to_owned());
         }
-        for limit in self.sized() {
+        for limit in shown() {
             let note = match limit.usage {
+                _ if limit.is_partly_used => {
+                    "holds full tables. Its peak is a lower bound, because not all messages were simulated."
+                }
                 Usage::AtMost(_) => "refuses messages. It has no gauge, so its peak is an upper bound.",
                 Usage::Searched if limit.is_raised() => {
                     "has no gauge, so its peak is the lowest tested value that lost nothing. If wrong clocks or \

@@ -1,6 +1,7 @@
 //! Presents all limits on the terminal, and as JSON, CSV and HTML.
 
 use super::alternatives::Alternative;
+use super::excerpt::Excerpt;
 use super::row::{self, Row};
 use super::study::{SUBJECT, Study};
 use super::{headline, page};
@@ -11,10 +12,10 @@ use crate::requirements::requirement::can_bind;
 use crate::runner::exit::with_verdict;
 use crate::sizing::assumptions;
 use crate::sizing::experiment::assignment;
-use crate::sizing::limit::{HEADROOM_PERCENT, sender_table};
+use crate::sizing::limit::{HEADROOM_PERCENT, PEERS, find, sender_table};
 use crate::sizing::output::{LABEL_WIDTH, Presentation};
 use groundhog_reports::sizing::TableReport;
-use groundhog_reports::{Failure, ReportError, count, csv, labelled, table, write_files};
+use groundhog_reports::{Failure, ReportError, count, counted, csv, labelled, table, write_files};
 use groundhog_sim::metrics::UTILISATION;
 use groundhog_sim::protection::Limit;
 use serde::Serialize;
@@ -22,6 +23,9 @@ use serde_json::{Value, json};
 use std::path::Path;
 
 const WARNING: &str = "warning";
+
+const GUARD_MEMORY: &str = " That is the worst case, in which each peer has sent thousands of messages. A peer with few \
+    takes a small part of it.";
 
 /// The fields are those of docs/summary.schema.json.
 #[derive(Default, Serialize)]
@@ -40,11 +44,20 @@ pub struct Report {
     cpu_busy_percent: Option<u64>,
     assumes: Option<String>,
     confirmed: Option<String>,
+    excerpt: Option<Excerpt>,
     notes: Vec<String>,
     warnings: Vec<String>,
     repeat: String,
     #[serde(skip)]
     headroom: Option<String>,
+    #[serde(skip)]
+    memory_remark: &'static str,
+    /// Whether the terminal shows the limits that need no change.
+    #[serde(skip)]
+    is_verbose: bool,
+    /// The notes without those on such limits.
+    #[serde(skip)]
+    brief_notes: Vec<String>,
     /// The parts of the HTML report that the terminal lacks.
     #[serde(skip)]
     page: TableReport,
@@ -53,27 +66,37 @@ pub struct Report {
 }
 
 impl Report {
-    pub fn new(study: Study<'_>) -> Self {
+    pub fn new(study: Study<'_>, is_verbose: bool) -> Self {
         let mut report = Self {
             question: study.name.to_owned(),
             answer: "The peaks could not be measured.".to_owned(),
             headroom_percent: HEADROOM_PERCENT,
             repeat: current_command_line(),
+            memory_remark: find(&study.limits, PEERS).map_or("", |_| GUARD_MEMORY),
+            is_verbose,
             ..Self::default()
         };
         if let Some(measured) = &study.measured {
             report.limits = row::all(&study.limits);
-            report.answer = headline::describe_limits(&report.limits, &study.scenario);
+            report.answer =
+                headline::describe_limits(&report.limits, &study.scenario, study.excerpt.is_some());
             if let Some(runs) = &study.at_recommended {
                 let (service, text) = headline::service(study.at_present.as_ref(), runs);
                 report.service = service;
                 report.answer += &text;
+                if study.excerpt.is_some() {
+                    report.answer +=
+                        " These figures are for the busiest parts of the log, not for all of it.";
+                }
                 if sender_table(&study.limits).is_none_or(|table| table.missing_key.is_none()) {
                     report.memory_bytes =
                         Some(runs.metrics.footprint.memory_bytes).filter(|bytes| *bytes > 0);
                 }
-                [report.disk_busy_percent, report.cpu_busy_percent, _] =
-                    UTILISATION.map(|gauge| runs.metrics.peak(gauge));
+                // The means of an excerpt include the time of the messages that it leaves out.
+                if study.excerpt.is_none() {
+                    [report.disk_busy_percent, report.cpu_busy_percent, _] =
+                        UTILISATION.map(|gauge| runs.metrics.peak(gauge));
+                }
             }
             if let Some(Failure { what, saw, .. }) = study.failures.first() {
                 let cause = if what == SUBJECT { format!(": {saw}") } else { String::new() };
@@ -81,38 +104,41 @@ impl Report {
             } else {
                 report.settings = Some(study.changes().iter().map(assignment).collect());
             }
-            report.answer += &crate::input::traffic_log::doubts(&measured.scenario);
-            report.page = page::new(&report.limits, &study.limits, measured);
+            report.answer += &crate::input::traffic_log::doubts(&study.scenario);
+            report.page = page::new(&report.limits, &study.limits, measured, &study.scenario);
             report.headroom = Some(study.describe_headroom());
             report.assumes = assumptions::describe(&measured.scenario, &measured.metrics);
             report.confirmed = study.describe_confirmation();
-            report.notes = study.notes();
-            report
-                .notes
-                .extend(describe_unknown_gauges(&study.scenario.protection.all_limits(), &measured.metrics));
+            let unknown = describe_unknown_gauges(&study.scenario.protection.all_limits(), &measured.metrics);
+            let is_brief =
+                |key: &str| report.limits.iter().any(|row| row.key == key && row.needs_attention());
+            report.brief_notes = [study.notes(is_brief), unknown.clone()].concat();
+            report.notes = [study.notes(|_| true), unknown].concat();
             report.warnings = study.warnings();
         }
-        Self { failures: study.failures, alternatives: study.alternatives, ..report }
+        Self { failures: study.failures, alternatives: study.alternatives, excerpt: study.excerpt, ..report }
     }
 
     /// The labels and texts below the table.
-    fn details(&self) -> Vec<(&'static str, String)> {
-        let memory = self
-            .memory_bytes
-            .map(|bytes| format!("The tables take at most {} bytes at their peak.", count(bytes)));
+    fn details(&self, is_verbose: bool) -> Vec<(&'static str, String)> {
+        let memory = self.memory_bytes.map(|bytes| {
+            format!("The tables take at most {} bytes at their peak.{}", count(bytes), self.memory_remark)
+        });
         let busy = self.disk_busy_percent.zip(self.cpu_busy_percent);
         let busy =
             busy.map(|(disk, cpu)| format!("On average, the disk is {disk}% busy and the processor {cpu}%."));
         let optional = [
             ("memory", memory),
             ("utilisation", busy),
-            ("headroom", self.headroom.clone()),
+            ("headroom", if is_verbose { self.headroom.clone() } else { None }),
+            ("simulated", self.excerpt.as_ref().map(Excerpt::describe)),
             ("assumes", self.assumes.clone()),
             ("confirmed", self.confirmed.clone()),
         ];
         let mut details =
             Vec::from_iter(optional.into_iter().filter_map(|(label, text)| Some((label, text?))));
-        details.extend(self.notes.iter().map(|note| ("note", note.clone())));
+        let notes = if is_verbose { &self.notes } else { &self.brief_notes };
+        details.extend(notes.iter().map(|note| ("note", note.clone())));
         details.extend(self.warnings.iter().map(|warning| (WARNING, warning.clone())));
         details.extend(self.alternatives.iter().map(|alternative| ("trade", alternative.trade.clone())));
         details
@@ -130,6 +156,42 @@ impl Report {
         commands.push(("repeat", self.repeat.clone()));
         commands
     }
+
+    fn labelled_details(&self, is_verbose: bool, commands: &[(&str, String)]) -> String {
+        let paragraph = |(label, text): (&str, String)| labelled(label, &text, LABEL_WIDTH, text::width());
+        String::from_iter(self.details(is_verbose).into_iter().map(paragraph)) + &unwrapped(commands)
+    }
+
+    /// The confirmed changes, each with the field that sets it in the engine.
+    fn changes_table(&self) -> String {
+        let changed = self.limits.iter().filter(|row| row.recommended != row.present);
+        let cells = |row: &Row| {
+            let value = row.recommended.map(count).unwrap_or_default();
+            vec![row.key.to_owned(), value, row.field.unwrap_or("-").to_owned()]
+        };
+        let rows = Vec::from_iter(changed.map(cells));
+        if rows.is_empty() {
+            String::new()
+        } else {
+            table(&["set", "to", "engine"], &rows, text::width()) + "\n"
+        }
+    }
+
+    fn limits_table(&self) -> String {
+        let shown = self.limits.iter().filter(|row| self.is_verbose || row.needs_attention());
+        let mut rows = Vec::from_iter(shown.map(Row::cells));
+        // One table of that width would wrap its keys.
+        let fields = Vec::from_iter(rows.iter_mut().map(|cells| vec![cells[0].clone(), cells.remove(5)]));
+        let [headings @ .., field_heading] = row::HEADINGS;
+        let mut out = if rows.is_empty() { String::new() } else { table(&headings, &rows, text::width()) };
+        if rows.len() < self.limits.len() {
+            let hidden = counted((self.limits.len() - rows.len()) as u64, "limit");
+            out += &format!("  -v adds {hidden} that can stay the same.\n");
+        } else if self.is_verbose && !rows.is_empty() {
+            out += &format!("\n{}", table(&[headings[0], field_heading], &fields, text::width()));
+        }
+        if out.is_empty() { out } else { out + "\n" }
+    }
 }
 
 impl Presentation for Report {
@@ -138,27 +200,17 @@ impl Presentation for Report {
     }
 
     fn details_text(&self) -> String {
-        let mut out = String::new();
-        for (label, text) in self.details() {
-            out += &labelled(label, &text, LABEL_WIDTH, text::width());
-        }
-        for (label, text) in self.commands() {
-            out += &format!("{:LABEL_WIDTH$}{text}\n", format!("  {label}"));
-        }
-        out
+        self.labelled_details(/* is_verbose */ true, &self.commands())
     }
 
     fn terminal_text(&self) -> String {
         let mut out = text::wrapped(&self.answer, text::width(), 0) + "\n\n";
-        if !self.limits.is_empty() {
-            // One table of that width would wrap its keys.
-            let mut rows = Vec::from_iter(self.limits.iter().map(Row::cells));
-            let fields = Vec::from_iter(rows.iter_mut().map(|cells| vec![cells[0].clone(), cells.remove(5)]));
-            let [headings @ .., field_heading] = row::HEADINGS;
-            out += &(table(&headings, &rows, text::width()) + "\n");
-            out += &(table(&[headings[0], field_heading], &fields, text::width()) + "\n");
+        let mut commands = self.commands();
+        if self.settings.is_some() {
+            let settings = commands.remove(0);
+            out += &format!("{}{}\n", self.changes_table(), unwrapped(&[settings]));
         }
-        out + &self.details_text()
+        out + &self.limits_table() + &self.labelled_details(self.is_verbose, &commands)
     }
 
     fn csv(&self) -> String {
@@ -177,11 +229,16 @@ impl Presentation for Report {
         page.answer.clone_from(&self.answer);
         let describe =
             |failure: &Failure| (failure.exit.verdict(), format!("{}: {}", failure.what, failure.saw));
-        (page.warnings, page.details) = self.details().into_iter().partition(|(label, _)| *label == WARNING);
+        (page.warnings, page.details) =
+            self.details(/* is_verbose */ true).into_iter().partition(|(label, _)| *label == WARNING);
         page.warnings.extend(self.failures.iter().map(describe));
         page.commands = self.commands();
         page.write(folder).map(drop)
     }
+}
+
+fn unwrapped(commands: &[(&str, String)]) -> String {
+    commands.iter().map(|(label, text)| format!("{:LABEL_WIDTH$}{text}\n", format!("  {label}"))).collect()
 }
 
 /// The gauges that belong to no declared limit.

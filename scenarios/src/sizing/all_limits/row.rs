@@ -26,7 +26,7 @@ pub enum Basis {
 #[derive(Serialize)]
 pub struct Row {
     pub key: &'static str,
-    field: Option<&'static str>,
+    pub field: Option<&'static str>,
     pub present: Option<u64>,
     pub peak: u64,
     needed: u64,
@@ -91,6 +91,15 @@ impl Row {
             };
         }
         row
+    }
+
+    /// Whether the user should change it, or cannot rely on it.
+    pub fn needs_attention(&self) -> bool {
+        self.recommended != self.present
+            || self.share_used > 1.0
+            || self.lost_share > 0.0
+            || self.basis == Basis::Invented
+            || (self.share_used > 0.0 && self.basis != Basis::LowerBound && Some(self.needed) > self.present)
     }
 
     pub fn cells(&self) -> Vec<String> {

@@ -1,14 +1,16 @@
 //! Runs the seeds that measure and confirm all limits of a scenario.
 
 use super::alternatives::Alternative;
+use super::excerpt::Excerpt;
 use super::variant::{self, Variant};
 use super::{advice, refill, ungauged};
 use crate::error::{CallError, Result};
 use crate::input::scenario_file::Setting;
 use crate::input::scenario_file::question::Question;
 use crate::input::steady_state::{self, cannot_be_diluted, has_script};
-use crate::input::targets::{self, Source, Target};
+use crate::input::targets::{Source, Target};
 use crate::process::invocation::current_command_line;
+use crate::requirements::column::Unit;
 use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::{Check, Requirement};
 use crate::runner::options::check_seed_range;
@@ -16,19 +18,19 @@ use crate::sizing::confirmation::has_traffic;
 use crate::sizing::ending::Ending;
 use crate::sizing::experiment::{scenario_of, target_with};
 use crate::sizing::levels::Series;
-use crate::sizing::limit::{SizedLimit, find, refusing};
+use crate::sizing::limit::SizedLimit;
 use crate::sizing::long_run::{self, Length, Stretch};
 use crate::sizing::runs::{Runner, out_of_time_failure, require_options, run_command};
 use crate::sizing::sampling::Randomness;
-use crate::sizing::sequential::LARGE_RUN_MESSAGES;
+use crate::sizing::sequential::{LARGE_RUN_MESSAGES, Variation};
 use crate::sizing::trials::ran_to_end;
-use crate::sizing::{Arguments, rise};
-use groundhog_reports::{Exit, Failure, measurement};
+use crate::sizing::{Arguments, invented_senders, rise};
+use groundhog_reports::{Exit, Failure};
 use groundhog_sim::plan::cycles::Load;
 use groundhog_sim::plan::keys::TRAFFIC;
 use groundhog_sim::plan::keys::streams::RELAYS;
 use groundhog_sim::plan::{Adjustment, Plan, Scenario};
-use groundhog_sim::protection::{Driver, Usage};
+use groundhog_sim::protection::{Content, Driver, Usage};
 use groundhog_sim::traffic::log::{Log, scaled};
 use std::ops::Range;
 
@@ -54,6 +56,8 @@ pub struct Runs {
     pub adjustments: Vec<Adjustment>,
     /// Set only by [`Study::run_settled`].
     pub ending: Ending,
+    /// Why a requirement that is met may be missed by later traffic. It is set with `ending`.
+    pub missing_headroom: Option<String>,
     /// The command that repeats them.
     pub repeat: String,
 }
@@ -77,6 +81,9 @@ pub struct Study<'a> {
     pub scenario: Scenario,
     randomness: Randomness,
     pub limits: Vec<SizedLimit>,
+    /// What the runs play instead of the whole log.
+    pub excerpt: Option<Excerpt>,
+    pub invents_senders: bool,
     /// The settings that make each run a long run.
     lengths: Vec<Setting>,
     pub has_flood: bool,
@@ -96,8 +103,7 @@ pub struct Study<'a> {
 
 impl<'a> Study<'a> {
     pub fn new(name: &'a str, arguments: &'a Arguments, question: &'a Question) -> Result<Self> {
-        let target = arguments.plan_options.unchecked_target(name)?;
-        let first_plan = arguments.plan_options.checked_plan(&target, arguments.from)?;
+        let mut target = arguments.plan_options.unchecked_target(name)?;
         let scenario = scenario_of(&target).clone();
         let mut study = Self {
             name,
@@ -105,6 +111,8 @@ impl<'a> Study<'a> {
             question,
             randomness: Randomness::of(&scenario, target.swarm),
             limits: SizedLimit::all(&scenario),
+            excerpt: None,
+            invents_senders: false,
             scenario,
             lengths: Vec::new(),
             has_flood: false,
@@ -118,10 +126,17 @@ impl<'a> Study<'a> {
             checks: Vec::new(),
             failures: Vec::new(),
         };
-        if study.invents_senders() {
+        study.invents_senders = invented_senders::are_used(name, &study.scenario, |key| study.is_set(key));
+        if study.invents_senders {
             study.mark_invented(Driver::Senders, TRAFFIC.senders.path);
         }
-        study.inspect(&first_plan);
+        let load = Load::of(scenario_of(&target));
+        if load.is_log() {
+            study.size_rates(&load);
+            study.select_excerpt();
+        }
+        study.apply_excerpt(&mut target);
+        study.inspect(&arguments.plan_options.checked_plan(&target, arguments.from)?);
         Ok(study)
     }
 
@@ -129,18 +144,33 @@ impl<'a> Study<'a> {
         self.arguments.plan_options.set.iter().any(|setting| setting.key == path)
     }
 
-    /// Whether neither the log nor the user has chosen its senders. Those of a file describe the file's own load.
-    fn invents_senders(&self) -> bool {
-        if Log::of(&self.scenario).is_none_or(|log| log.senders.is_some())
-            || self.is_set(TRAFFIC.senders.path)
-        {
-            return false;
+    /// A requirement is about all messages, and chance can cause a peak at any time.
+    fn select_excerpt(&mut self) {
+        let is_calm = matches!(self.randomness.variation(), Variation::Jitter | Variation::Phase);
+        if is_calm && self.question.require.is_empty() && !self.is_set(TRAFFIC.warmup_ms.path) {
+            self.set_excerpt(Excerpt::select(&self.scenario, &self.limits));
         }
-        // A log overwrites the key, so only the scenario without it shows whether the file sets it.
-        let no_log = [Setting { key: TRAFFIC.log.path.to_owned(), value: String::new() }];
-        let sets_senders = |target: &Target| scenario_of(target).draws.contains_key(TRAFFIC.senders.path);
-        self.is_set(TRAFFIC.log.path)
-            || !targets::find(self.name, &no_log).is_ok_and(|targets| targets.iter().all(sets_senders))
+    }
+
+    fn set_excerpt(&mut self, excerpt: Option<Excerpt>) {
+        for limit in &mut self.limits {
+            // Records and journals grow with the messages that are left out.
+            limit.is_partly_used = excerpt.is_some() && limit.facts.content == Content::BytesOfSenders;
+        }
+        self.excerpt = excerpt;
+    }
+
+    fn apply_excerpt(&self, target: &mut Target) {
+        if let (Some(excerpt), Source::Scenario(scenario)) = (&self.excerpt, &mut target.source) {
+            excerpt.log.store(scenario);
+        }
+    }
+
+    fn needs_whole_log(&self) -> bool {
+        let metrics = &self.measured.as_ref().expect("the peaks were measured").metrics;
+        self.excerpt.as_ref().is_some_and(|excerpt| {
+            self.has_faults || self.has_flood || !excerpt.suffices(&self.limits, metrics, &self.scenario)
+        })
     }
 
     fn mark_invented(&mut self, invented: Driver, key: &'static str) {
@@ -193,10 +223,19 @@ impl<'a> Study<'a> {
         self.last_seeds = 0..self.question.seeds.map_or(default_seeds, u64::from);
         let confirm_seeds = self.question.confirm_seeds.map_or(self.last_seeds.end, u64::from);
         check_seed_range(self.arguments.from, self.last_seeds.end + MAX_CONFIRMATIONS * confirm_seeds)?;
+        let unmeasured = self.limits.clone();
         self.prepare(runner)?;
         let mut shortage = None;
         for _ in 0..MAX_CONFIRMATIONS {
             self.measure(runner, self.last_seeds.clone())?;
+            if self.needs_whole_log() {
+                self.limits = unmeasured;
+                self.measured_seeds = 0;
+                self.measured = None;
+                self.at_recommended = None;
+                self.set_excerpt(None);
+                return self.measure_and_confirm(runner);
+            }
             if confirm_seeds > 0 {
                 self.last_seeds = self.last_seeds.end..self.last_seeds.end + confirm_seeds;
             }
@@ -209,14 +248,7 @@ impl<'a> Study<'a> {
         }
         self.try_present_values(runner)?;
         self.try_alternatives(runner)?;
-        let runs = self.at_recommended.as_ref().expect("the loop has run");
-        let shortage = shortage.map(|shortage| {
-            format!("{shortage} at the recommended values; raise --seeds, or search with --vary")
-        });
-        match self.shortfall(runs).or(shortage) {
-            Some(cause) => Err(failure(Exit::Slow, &cause, runs)),
-            None => self.check_peaks(self.measured.as_ref().expect("the loop has run")),
-        }
+        self.judge(shortage)
     }
 
     /// Runs exactly these settings, and raises the metrics to their settled levels.
@@ -226,7 +258,17 @@ impl<'a> Study<'a> {
         let misses = |metrics: &Metrics| self.checks.iter().filter(|check| !check.holds(metrics)).count();
         let measured_misses = misses(&runs.metrics);
         runs.ending = Ending::settle(&runs.scenario, &mut runs.metrics, &runs.series);
-        if runs.ending.overflow.is_some() || misses(&runs.metrics) > measured_misses {
+        if self.randomness.is_sample && self.question.confirm_seeds != Some(0) {
+            // The headroom would fill a raised limit, and so miss any share of it.
+            let is_raised = |gauge: &str| {
+                self.limits.iter().any(|limit| limit.is_raised() && limit.gauge() == Some(gauge))
+            };
+            let mut checks = self.checks.clone();
+            checks.retain(|check| check.column.unit != Unit::Percent || !is_raised(&check.column.name));
+            runs.missing_headroom = runs.ending.tight_requirement(&checks, &runs.metrics);
+        }
+        let fails_later = runs.ending.overflow.is_some() || runs.missing_headroom.is_some();
+        if fails_later || misses(&runs.metrics) > measured_misses {
             // `run` would end before it shows that.
             runs.repeat = current_command_line();
         }
@@ -247,9 +289,21 @@ impl<'a> Study<'a> {
         Ok(())
     }
 
-    /// Sizes the refill rates, on which the use of burst allowances depends, and chooses the length of the runs.
+    /// The use of burst allowances depends on the refill rates, so those are sized before any run.
+    fn size_rates(&mut self, load: &Load<'_>) {
+        for limit in &mut self.limits {
+            if let Usage::Refill(tokens) = limit.usage {
+                let mean_rate = *limit.mean_rate.get_or_insert_with(|| refill::rate(tokens, load, u64::MAX));
+                limit.measured = mean_rate.ceil() as u64;
+            }
+        }
+        advice::recommend(&mut self.limits, &self.scenario);
+    }
+
+    /// Sizes the refill rates, and chooses the length of the runs.
     fn prepare(&mut self, runner: &Runner<'_>) -> Result<(), Stop> {
-        let mut load = Load::of(&self.scenario);
+        let scenario = self.scenario.clone();
+        let mut load = Load::of(&scenario);
         if has_traffic(&self.scenario) && load.rate_per_s <= 0.0 {
             // Only a run shows the rate of a closed loop.
             let pilot = self.run_seeds(runner, &self.lifted(), 0..1, Variant::AsPlanned)?;
@@ -257,14 +311,7 @@ impl<'a> Study<'a> {
                 load.rate_per_s = offered;
             }
         }
-        for limit in &mut self.limits {
-            if let Usage::Refill(tokens) = limit.usage {
-                let mean_rate = refill::rate(tokens, &load, u64::MAX);
-                limit.mean_rate = Some(mean_rate);
-                limit.measured = mean_rate.ceil() as u64;
-            }
-        }
-        advice::recommend(&mut self.limits, &self.scenario);
+        self.size_rates(&load);
         let checks = self.gauge_checks();
         let target = self.target(&self.lifted())?;
         let trial = scenario_of(&target);
@@ -272,7 +319,7 @@ impl<'a> Study<'a> {
         let is_set = |key: &str| self.is_set(key);
         self.lengths =
             steady_state::lengthen(trial, &checks, /* has random messages */ false, is_set).settings;
-        if messages > 0 && !self.is_set(TRAFFIC.warmup_ms.path) {
+        if messages > 0 && !self.is_set(TRAFFIC.warmup_ms.path) && self.excerpt.is_none() {
             self.lengths.extend(steady_state::log_warmup_for_gauges(trial, &checks));
         }
         let stretch = Stretch { trial, checks: &checks, messages, offered_per_s: load.rate_per_s };
@@ -368,73 +415,11 @@ impl<'a> Study<'a> {
         Ok(checks)
     }
 
-    /// Why the values of settled runs do not serve the load, with a remedy.
-    pub fn shortfall(&self, Runs { metrics, ending, .. }: &Runs) -> Option<String> {
-        let mut causes = ending.symptoms();
-        let mut declared = self.scenario.protection.all_limits();
-        declared.retain(|limit| find(&self.limits, limit.name).is_some());
-        let refusing = refusing(declared, metrics).map_or_else(Vec::new, |refusal| refusal.limits);
-        let losing = refusing.iter().filter_map(|limit| find(&self.limits, limit.name));
-        // Several limits can refuse for the same reason. A floor refuses only once the pool has.
-        let losing = losing.max_by_key(|limit| is_short(limit));
-        if let Some(limit) = losing {
-            let percent = measurement(100.0 * limit.losses(metrics));
-            causes.insert(0, format!("{} still loses {percent}% of the messages", limit.path));
-        }
-        for check in self.checks.iter().filter(|check| !check.holds(metrics)) {
-            causes.push(format!(
-                "{} is missed: {}",
-                check.requirement.text,
-                check.describe_observed(metrics)
-            ));
-        }
-        let remedy = match losing.or_else(|| find(&self.limits, ending.overflow?.key)) {
-            Some(SizedLimit { missing_key: Some(key), .. }) => format!("; set {key} to size it"),
-            Some(SizedLimit { usage: Usage::Fixed(..), .. }) => {
-                "; no key changes it, so lower the load or the faults".into()
-            }
-            Some(_) if !self.alternatives.is_empty() => "; the alternative prevents that".into(),
-            Some(_) => "; no tested value prevents that, so lower the load or the faults".into(),
-            None if ending.is_overloaded => "; the machine or its links cannot carry this load".into(),
-            None => String::new(),
-        };
-        (!causes.is_empty()).then(|| causes.join(", and ") + &remedy)
-    }
-
-    /// Fails if the real peaks may be higher than those of these runs.
-    fn check_peaks(&self, runs: &Runs) -> Result<(), Stop> {
-        let is_cut_off = |limit: &&SizedLimit| limit.gauge().is_some() && limit.measured >= limit.highest;
-        if let Some(limit) = self.limits.iter().find(is_cut_off) {
-            return Err(failure(Exit::Slow, &format!("even the highest {} is full", limit.path), runs));
-        }
-        match steady_state::doubt(&runs.scenario, &self.gauge_checks(), &runs.metrics) {
-            Some(doubt) => {
-                Err(failure(Exit::NothingChecked, &format!("there is no steady state: {doubt}"), runs))
-            }
-            None => Ok(()),
-        }
-    }
-
-    /// Why runs at the recommended values call for higher ones, as a clause.
-    fn shortage(&self, metrics: &Metrics) -> Option<String> {
-        let binds = |limit: &&SizedLimit| {
-            let is_free = !limit.is_settled && !limit.is_held_back() && limit.missing_key.is_none();
-            (is_free && limit.is_full(metrics)) || ungauged::needs_raise(limit, metrics)
-        };
-        if let Some(limit) = self.limits.iter().find(binds) {
-            return Some(format!("{} is reached", limit.path));
-        }
-        // A limit in bytes refuses before it is quite full, and the gauges of a flood's limits are full anyway.
-        let lifted = &self.measured.as_ref().expect("the peaks were measured").metrics;
-        let refuses_anew = metrics.refused_share > 0.0 && lifted.refused_share <= 0.0;
-        let is_expected = self.limits.iter().any(|limit| is_short(limit) && limit.losses(metrics) > 0.0);
-        (refuses_anew && !is_expected).then(|| "messages are refused".to_owned())
-    }
-
     fn target(&self, limits: &[Setting]) -> Result<Target> {
         // A run reports an invalid plan.
         let settings = [limits, &self.lengths].concat();
-        let target = target_with(self.name, &self.arguments.plan_options, &settings, None)?;
+        let mut target = target_with(self.name, &self.arguments.plan_options, &settings, None)?;
+        self.apply_excerpt(&mut target);
         let names_recovery = self.question.require.iter().any(Requirement::names_recovery);
         let confirmed_kinds = Requirement::kinds_to_confirm(&self.question.require);
         let scoped_metrics = Requirement::scoped_metrics(&self.question.require);
@@ -462,39 +447,37 @@ impl<'a> Study<'a> {
             (target, offset)
         };
         let runs = runner.run_over_time(seeds.map(run_of).collect(), /* tolerance */ None);
-        let (mut results, series): (Vec<_>, Vec<_>) =
+        let (mut results, mut series): (Vec<_>, Vec<_>) =
             runs.into_iter().map(|(results, over_time)| (results, over_time.series)).unzip();
         let is_complete = results.iter().all(ran_to_end);
         let mut pooled = results.remove(0);
         results.into_iter().for_each(|other| pooled.add(other));
         let settings = [limits, &self.lengths].concat();
         let mut failures = runner.failures(&pooled, self.name, &settings);
+        let options = format!(" --from {first_seed} --seeds {}", pooled.totals.seeds);
+        let mut repeat =
+            run_command(self.name, &settings, &(options + &require_options(&self.question.require)));
+        if let Some(excerpt) = &self.excerpt {
+            series.iter_mut().for_each(|series| excerpt.complete(series, &self.limits));
+            // `run` would play other messages.
+            repeat = current_command_line();
+            failures = failures.into_iter().map(|failure| failure.repeat(&repeat)).collect();
+        }
         if !is_complete && runner.is_out_of_time() {
             failures.push(out_of_time_failure());
         }
         if !is_complete || !failures.is_empty() {
             return Err(Stop::Failed(failures));
         }
-        let seeds = pooled.totals.seeds;
-        let options =
-            format!(" --from {first_seed} --seeds {seeds}{}", require_options(&self.question.require));
         Ok(Runs {
             scenario: scenario_of(&target).clone(),
-            seeds,
+            seeds: pooled.totals.seeds,
             metrics: pooled.metrics(),
             series,
             adjustments: pooled.totals.adjustments(),
             ending: Ending::default(),
-            repeat: run_command(self.name, &settings, &options),
+            missing_headroom: None,
+            repeat,
         })
     }
-}
-
-fn failure(exit: Exit, cause: &str, runs: &Runs) -> Stop {
-    Stop::Failed(vec![Failure::new(exit, SUBJECT, cause).repeat(&runs.repeat)])
-}
-
-/// Whether the measured load exceeds the recommended value.
-fn is_short(limit: &SizedLimit) -> bool {
-    limit.gauge().is_some() && limit.recommended.is_some_and(|value| value < limit.measured)
 }

@@ -190,6 +190,8 @@ pub struct SearchTrials {
     pub estimate: Option<Estimate>,
     /// Why the search was abandoned, as a clause.
     pub refusal: Option<String>,
+    /// Whether it was refused because the log names no senders.
+    pub lacks_senders: bool,
     /// Set if only a part of the range was searched.
     pub narrowed: Option<NarrowedRange>,
 }

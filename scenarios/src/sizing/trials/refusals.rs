@@ -2,8 +2,8 @@
 
 use super::simulation::{Simulation, Stop};
 use crate::sizing::experiment::{NarrowedRange, Values, furthest};
-use crate::sizing::objections;
 use crate::sizing::search::Phase;
+use crate::sizing::{invented_senders, objections};
 use groundhog_reports::adjustment_lines;
 use groundhog_sim::plan::Adjustment;
 
@@ -48,8 +48,28 @@ impl Simulation<'_> {
         if clamps.is_empty() || clamps_in(Phase::Long).is_empty() { Vec::new() } else { clamps }
     }
 
+    /// Ends a search at once if its requirements would be judged with senders that nobody has chosen.
+    fn refuse_invented_senders(&mut self) -> Result<(), Stop> {
+        let experiment = self.experiment;
+        let value = match &experiment.values {
+            Values::Range { low, high } => self.search.searched_part([*low, *high])[0],
+            Values::List(values) => values[0],
+        };
+        let Ok(open) = self.new_trial(value, Phase::Search) else { return Ok(()) };
+        let scenario = &open.trial.scenario;
+        if invented_senders::are_used(experiment.name, scenario, |key| experiment.sets_key(key))
+            && invented_senders::affect(scenario, &experiment.requirements)
+        {
+            self.search.refusal = Some(invented_senders::OBJECTION.to_owned());
+            self.search.lacks_senders = true;
+            return Err(Stop::Refused);
+        }
+        Ok(())
+    }
+
     /// Ends a search of a range at once if the reason to withhold its answer applies to both ends.
     pub(super) fn refuse_early(&mut self) -> Result<(), Stop> {
+        self.refuse_invented_senders()?;
         let Values::Range { low, high } = self.experiment.values else { return Ok(()) };
         let decisive_phase = self.experiment.decisive_phase();
         let longest_phase = if self.experiment.long_run == Some(0) { decisive_phase } else { Phase::Long };

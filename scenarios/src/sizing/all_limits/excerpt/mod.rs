@@ -1,0 +1,168 @@
+//! An *excerpt* is the part of a large log in which its limits are fullest. Runs play it instead of the log.
+//!
+//! Arithmetic only selects the messages, and the engine judges them. They keep their times, because idle time costs a
+//! run almost nothing. If the first runs contradict the selection, the whole log is played after all.
+
+mod peaks;
+mod selection;
+
+pub use peaks::{stream_count, stream_of};
+
+use super::{advice, refill};
+use crate::input::steady_state::{Lengths, has_script};
+use crate::requirements::metrics::Metrics;
+use crate::sizing::levels::{History, Series};
+use crate::sizing::limit::{SizedLimit, find, sender_table};
+use crate::sizing::rise::sender_lifetime_s;
+use groundhog_reports::count;
+use groundhog_sim::plan::cycles::{Load, Reach};
+use groundhog_sim::plan::{Scenario, series};
+use groundhog_sim::protection::{Content, Tokens, Usage};
+use groundhog_sim::traffic::log::{Log, Resolution, Row, scaled};
+use peaks::{Peak, STEPS};
+use selection::{Kept, Period, Selection};
+use serde::Serialize;
+use std::sync::Arc;
+
+/// A log with fewer messages is played whole.
+const MIN_MESSAGES: u64 = 50_000;
+
+/// Nothing is known about what fills the limits of other protections.
+const PROTECTIONS: [&str; 4] = ["streams", "guard", "registry", "receipts"];
+
+/// Queues and waits follow the busiest periods of these lengths.
+const WINDOWS_S: [f64; 6] = [0.001, 0.01, 0.1, 1.0, 10.0, 60.0];
+
+/// A higher latency may come from an overload that goes on for longer than any window.
+const MAX_P99_NS: u64 = 500_000_000;
+
+/// A run must fill a table to this share of its computed peak. The headroom then covers all of that peak.
+const MIN_SHARE_OF_PEAK: f64 = 0.9;
+
+/// The fields are those of docs/summary.schema.json.
+#[derive(Serialize)]
+pub struct Excerpt {
+    messages: u64,
+    log_messages: u64,
+    periods: Vec<Period>,
+    #[serde(skip)]
+    pub log: Arc<Log>,
+    #[serde(skip)]
+    scale: u64,
+    /// The key of the table whose entries expire during the log, and an upper bound on their number.
+    #[serde(skip)]
+    table: Option<(&'static str, Peak)>,
+}
+
+impl Excerpt {
+    /// `None` if the whole log must be played. The refill rates of `limits` must have their recommended values.
+    pub fn select(scenario: &Scenario, limits: &[SizedLimit]) -> Option<Self> {
+        let log = Log::of(scenario).filter(|log| is_suitable(log, scenario, limits))?;
+        let load = Load::of(scenario);
+        let windows = |length_s: f64| peaks::windows(&log, (length_s * 1e6) as u64);
+        let mut selection = Selection::new(&log);
+        let mut table = None;
+        if let Some((senders, lifetime_s)) = sender_table(limits).zip(sender_lifetime_s(limits))
+            && lifetime_s * 1e6 < log.length_us as f64
+        {
+            let peak = windows(lifetime_s).streams;
+            selection.add(peak.rows.clone(), Kept::LastOfEachSender);
+            table = Some((senders.path, peak));
+        }
+        let ids = limits.iter().find(|limit| limit.facts.content == Content::Ids);
+        let mut lengths_s = WINDOWS_S.to_vec();
+        for cycle in scenario.protection.cycles(&load) {
+            if let Some(ids) = ids.filter(|ids| ids.gauge().is_some_and(|id| cycle.metrics.contains(&id))) {
+                let peak = windows(cycle.fill_s).messages;
+                selection.add(peak.rows.clone(), Kept::All);
+                table = Some((ids.path, peak));
+            } else if cycle.reach == Reach::Everything && cycle.fill_s > 0.0 {
+                lengths_s.push(cycle.fill_s);
+            }
+        }
+        for fullest in lengths_s.into_iter().map(windows) {
+            for peak in [fullest.messages, fullest.streams, fullest.messages_of_one_stream] {
+                selection.add(peak.rows, Kept::All);
+            }
+        }
+        let scale = scaled(scenario, 1);
+        for limit in limits {
+            let Usage::Refill(tokens) = limit.usage else { continue };
+            let refill_per_s = limit.recommended? as f64;
+            if tokens == Tokens::Introductions {
+                let share = scale as f64 * refill::share_of_introductions(&load);
+                selection.add(peaks::emptiest_bucket(&log, refill_per_s, |_| (0, share)), Kept::All);
+            } else {
+                let cost = refill::cost(tokens, &load);
+                let take = |row: &Row| (stream_of(row), cost(row.bytes));
+                selection.add(peaks::emptiest_bucket(&log, refill_per_s, take), Kept::BusiestSender);
+            }
+        }
+        let (part, periods) = selection.finish();
+        let [messages, log_messages] = [part.messages, log.messages].map(|messages| scale * messages);
+        let excerpt = Self { messages, log_messages, periods, log: Arc::new(part), scale, table };
+        (2 * messages <= log_messages).then_some(excerpt)
+    }
+
+    /// Whether the runs with lifted limits have shown all that the whole log would.
+    pub fn suffices(&self, limits: &[SizedLimit], metrics: &Metrics, scenario: &Scenario) -> bool {
+        let fills_table = self.table.as_ref().is_none_or(|(path, peak)| {
+            let table = find(limits, path).expect("it was selected from these limits");
+            table.measured as f64 >= MIN_SHARE_OF_PEAK * (self.scale * peak.level).min(table.highest) as f64
+        });
+        // A raised lifetime would need other periods.
+        let keeps_lifetimes = limits.iter().all(|limit| limit.lost_share <= 0.0);
+        let is_prompt = metrics.latency_of_delivered(99).is_some_and(|ns| ns <= MAX_P99_NS);
+        fills_table && keeps_lifetimes && is_prompt && advice::holds_full_tables(limits, scenario)
+    }
+
+    /// Gives each gauge that follows the table the course that it has in the whole log, up to its measured peak. Its
+    /// own would rise in the selected period, as if the load did.
+    pub fn complete(&self, series: &mut Series, limits: &[SizedLimit]) {
+        let Some((_, peak)) = &self.table else { return };
+        let step_s = self.log.length_us as f64 / 1e6 / STEPS as f64;
+        let followers = limits.iter().filter(|limit| limit.facts.content != Content::Other);
+        for gauge in followers.filter_map(SizedLimit::gauge) {
+            let Some(history) = series.gauges.get_mut(gauge) else { continue };
+            let most = history.values.iter().copied().max().unwrap_or(0);
+            let values = peak.levels.iter().map(|level| level * most / peak.level).collect();
+            *history = History::of_traffic(values, step_s);
+        }
+    }
+
+    pub fn describe(&self) -> String {
+        let time = |s: u64| format!("{}:{:02}:{:02}", s / 3_600, s / 60 % 60, s % 60);
+        let span = |period: &Period| format!("{}-{}", time(period.from_s), time(period.until_s));
+        let mut parts = Vec::new();
+        for periods in self.periods.chunk_by(|one, next| one.kept == next.kept) {
+            let messages = match periods[0].kept {
+                Kept::All => "all",
+                Kept::LastOfEachSender => "the last of each sender",
+                Kept::BusiestSender => "those of the busiest sender",
+            };
+            parts.push(format!("{messages} in {}", Vec::from_iter(periods.iter().map(span)).join(", ")));
+        }
+        format!(
+            "{} of the log's {} messages, which fill its limits most. From the log's start, these are {}; and the first \
+             of each sender. To play everything, add --set traffic.warmup_ms=0.",
+            count(self.messages),
+            count(self.log_messages),
+            parts.join("; ")
+        )
+    }
+}
+
+/// Whether the log is large, is played once, and is all that happens.
+fn is_suitable(log: &Log, scenario: &Scenario, limits: &[SizedLimit]) -> bool {
+    let is_played_once = Lengths::of(&Load::of(scenario)).whole_ms() as u64 * 1_000 == log.length_us;
+    // A fraction merges senders, and would merge others in an excerpt.
+    let has_whole_scale = scaled(scenario, log.messages) == scaled(scenario, 1) * log.messages;
+    scaled(scenario, log.messages) >= MIN_MESSAGES
+        && PROTECTIONS.contains(&scenario.protection.id())
+        && log.resolution != Resolution::Counts
+        && (log.senders.is_some() || sender_table(limits).is_none())
+        && is_played_once
+        && has_whole_scale
+        && !has_script(scenario)
+        && series::Series::all(scenario).is_empty()
+}

@@ -1,0 +1,105 @@
+//! Decides whether the runs of a study confirm its recommended values.
+
+use super::study::{Runs, SUBJECT, Stop, Study};
+use super::ungauged;
+use crate::input::steady_state;
+use crate::requirements::metrics::Metrics;
+use crate::sizing::invented_senders;
+use crate::sizing::limit::{SLOTS, SizedLimit, find, refusing};
+use groundhog_reports::{Exit, Failure, measurement};
+use groundhog_sim::protection::Usage;
+
+impl Study<'_> {
+    /// Judges the runs at the recommended values, which may still have a `shortage`.
+    pub fn judge(&self, shortage: Option<String>) -> Result<(), Stop> {
+        let runs = self.at_recommended.as_ref().expect("the recommended values have run");
+        if self.invents_senders && invented_senders::affect(&self.scenario, &self.question.require) {
+            let cause = format!("the requirements were not judged, because {}", invented_senders::OBJECTION);
+            return Err(Stop::Failed(vec![Failure::new(Exit::Incomplete, SUBJECT, cause)]));
+        }
+        let shortage = shortage.map(|shortage| {
+            format!("{shortage} at the recommended values; raise --seeds, or search with --vary")
+        });
+        match self.shortfall(runs).or(shortage) {
+            Some(cause) => Err(failure(Exit::Slow, &cause, runs)),
+            None => self.check_peaks(self.measured.as_ref().expect("the peaks were measured")),
+        }
+    }
+
+    /// Why the values of settled runs do not serve the load, with a remedy.
+    pub fn shortfall(&self, Runs { metrics, ending, missing_headroom, .. }: &Runs) -> Option<String> {
+        let mut causes = ending.symptoms();
+        let mut declared = self.scenario.protection.all_limits();
+        declared.retain(|limit| find(&self.limits, limit.name).is_some());
+        let refusing = refusing(declared, metrics).map_or_else(Vec::new, |refusal| refusal.limits);
+        let losing = refusing.iter().filter_map(|limit| find(&self.limits, limit.name));
+        // Several limits can refuse for the same reason. A floor refuses only once the pool has.
+        let losing = losing.max_by_key(|limit| is_short(limit));
+        if let Some(limit) = losing {
+            let percent = measurement(100.0 * limit.losses(metrics));
+            causes.insert(0, format!("{} still loses {percent}% of the messages", limit.path));
+        }
+        for check in self.checks.iter().filter(|check| !check.holds(metrics)) {
+            causes.push(format!(
+                "{} is missed: {}",
+                check.requirement.text,
+                check.describe_observed(metrics)
+            ));
+        }
+        causes.extend(missing_headroom.clone());
+        let remedy = match losing.or_else(|| find(&self.limits, ending.overflow?.key)) {
+            Some(SizedLimit { missing_key: Some(key), .. }) => format!("; set {key} to size it"),
+            Some(SizedLimit { usage: Usage::Fixed(..), .. }) => {
+                "; no key changes it, so lower the load or the faults".into()
+            }
+            Some(SizedLimit { path: SLOTS, .. }) => {
+                "; each sender keeps its own connection, so set traffic.relays if they share some".into()
+            }
+            Some(_) if !self.alternatives.is_empty() => "; the alternative prevents that".into(),
+            Some(_) => "; no tested value prevents that, so lower the load or the faults".into(),
+            None if ending.is_overloaded => "; the machine or its links cannot carry this load".into(),
+            None if missing_headroom.is_some() => "; --confirm-seeds 0 judges only the log itself".into(),
+            None => String::new(),
+        };
+        (!causes.is_empty()).then(|| causes.join(", and ") + &remedy)
+    }
+
+    /// Fails if the real peaks may be higher than those of these runs.
+    fn check_peaks(&self, runs: &Runs) -> Result<(), Stop> {
+        let is_cut_off = |limit: &&SizedLimit| limit.gauge().is_some() && limit.measured >= limit.highest;
+        if let Some(limit) = self.limits.iter().find(is_cut_off) {
+            return Err(failure(Exit::Slow, &format!("even the highest {} is full", limit.path), runs));
+        }
+        match steady_state::doubt(&runs.scenario, &self.gauge_checks(), &runs.metrics) {
+            Some(doubt) => {
+                Err(failure(Exit::NothingChecked, &format!("there is no steady state: {doubt}"), runs))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Why runs at the recommended values call for higher ones, as a clause.
+    pub fn shortage(&self, metrics: &Metrics) -> Option<String> {
+        let binds = |limit: &&SizedLimit| {
+            let is_free = !limit.is_settled && !limit.is_held_back() && limit.missing_key.is_none();
+            (is_free && limit.is_full(metrics)) || ungauged::needs_raise(limit, metrics)
+        };
+        if let Some(limit) = self.limits.iter().find(binds) {
+            return Some(format!("{} is reached", limit.path));
+        }
+        // A limit in bytes refuses before it is quite full, and the gauges of a flood's limits are full anyway.
+        let lifted = &self.measured.as_ref().expect("the peaks were measured").metrics;
+        let refuses_anew = metrics.refused_share > 0.0 && lifted.refused_share <= 0.0;
+        let is_expected = self.limits.iter().any(|limit| is_short(limit) && limit.losses(metrics) > 0.0);
+        (refuses_anew && !is_expected).then(|| "messages are refused".to_owned())
+    }
+}
+
+fn failure(exit: Exit, cause: &str, runs: &Runs) -> Stop {
+    Stop::Failed(vec![Failure::new(exit, SUBJECT, cause).repeat(&runs.repeat)])
+}
+
+/// Whether the measured load exceeds the recommended value.
+fn is_short(limit: &SizedLimit) -> bool {
+    limit.gauge().is_some() && limit.recommended.is_some_and(|value| value < limit.measured)
+}

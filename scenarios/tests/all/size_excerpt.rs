@@ -1,0 +1,124 @@
+//! Of a large log, `size` simulates only what fills the limits most, and its advice holds for all of the log.
+
+use crate::common::exit::SUCCESS;
+use crate::common::folder::Folder;
+use crate::size_advice::{LOG, log};
+use crate::size_limits::limit;
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use serde_json::Value;
+
+/// The fewest of which an excerpt is taken.
+const MESSAGES: usize = 50_000;
+
+const HOUR_MS: u64 = 3_600_000;
+
+/// Each has limits that the logs exceed.
+const SCENARIOS: [&str; 4] = [
+    "steady-guard --set guard.max_peers=50",
+    "steady-registry --set registry.max_entries=500 --set registry.tries=1",
+    "steady-receipts --set receipts.attempts=1",
+    "steady-streams --set traffic.relays=60 --set config.stream_capacity=100",
+];
+
+/// Twelve hours, some of them quiet, with new senders that stay for a while, bursts of one sender, and crowds.
+fn generated_log(seed: u64) -> Folder {
+    let mut random = ChaCha8Rng::seed_from_u64(seed);
+    let mut arrivals = Vec::new();
+    let mut busy_hours = Vec::from_iter((0..12).filter(|_| random.random_ratio(2, 3)));
+    busy_hours.extend([0, 11, random.random_range(0..12)]);
+    let busy_ms = |random: &mut ChaCha8Rng| {
+        busy_hours[random.random_range(0..busy_hours.len())] * HOUR_MS + random.random_range(0..HOUR_MS)
+    };
+    let senders = random.random_range(100..400);
+    for _ in 0..20 {
+        let start_ms = busy_ms(&mut random);
+        let interval_ms = random.random_range(2..80);
+        let sender = random.random_range(0..senders);
+        let is_crowd = random.random_bool(0.3);
+        for index in 0..random.random_range(20..200) {
+            arrivals.push((start_ms + index * interval_ms, if is_crowd { sender + index } else { sender }));
+        }
+    }
+    while arrivals.len() < MESSAGES {
+        let ms = busy_ms(&mut random);
+        let newest = ms * senders / (12 * HOUR_MS);
+        arrivals.push((ms, newest.saturating_sub(random.random_range(0..40))));
+    }
+    let rows = arrivals.iter().map(|(ms, sender)| format!("{ms},s{sender}\n"));
+    Folder::with("log.csv", format!("time_ms,sender\n{}", String::from_iter(rows)))
+}
+
+fn size(folder: &Folder, options: &str) -> Value {
+    folder.json(&format!("size {options} {LOG} --json --jobs 1"))
+}
+
+fn assert_advice_holds(seed: u64) {
+    let scenario = SCENARIOS[seed as usize % SCENARIOS.len()];
+    let folder = generated_log(seed);
+    let table = size(&folder, scenario);
+    assert!(table["excerpt"].is_object(), "seed {seed}: {table}");
+    assert!(table["present_undelivered_percent"].as_f64() > Some(0.0), "seed {seed}: {table}");
+    let settings = table["settings"].as_array().unwrap().iter();
+    let advice = String::from_iter(settings.map(|setting| format!(" --set {}", setting.as_str().unwrap())));
+    println!("seed {seed}: {} messages give{advice}", table["excerpt"]["messages"]);
+    folder.run(&format!("run {scenario} {LOG}{advice} --seed {seed} --require undelivered==0"), SUCCESS);
+}
+
+#[test]
+fn the_advice_from_an_excerpt_holds_for_the_whole_log() {
+    assert_advice_holds(1);
+}
+
+#[test]
+#[ignore = "exhaustive: sizes and runs 40 logs of 50,000 messages"]
+fn exhaustive_the_advice_from_an_excerpt_holds_for_40_logs() {
+    (0..40).for_each(assert_advice_holds);
+}
+
+/// A message every second from one of ten senders. Later, 150 others come in a crowd, and one sends a burst of 100.
+fn late_peaks() -> Folder {
+    let folder = log(MESSAGES as u64, 1_000, 10);
+    let crowd = (0..150).map(|index| format!("{},new{index}\n", 30_000_000 + 100 * index));
+    let burst = (0..100).map(|index| format!("{},s3\n", 40_000_300 + index));
+    folder.write("log.csv", folder.read("log.csv") + &String::from_iter(crowd.chain(burst)));
+    folder
+}
+
+#[test]
+fn an_excerpt_has_the_peaks_of_the_log_at_their_times() {
+    let folder = late_peaks();
+    let guard = size(&folder, "steady-guard --set guard.max_peers=100");
+    let peers = limit(&guard, "guard.max_peers");
+    assert_eq!(peers["peak"], 160);
+    assert!((29_800.0..30_200.0).contains(&peers["exceeded_at_s"].as_f64().unwrap()), "{peers}");
+    assert!(guard["excerpt"]["messages"].as_u64() < Some(1_000), "{guard}");
+    assert_eq!(limit(&guard, "machines.disk_capacity_bytes")["basis"], "lower-bound");
+
+    let expected = "11:06:39-11:06:42; and the first of each sender";
+    let text = folder.assert_prints(&format!("size steady-streams {LOG}"), SUCCESS, expected);
+    assert!(text.contains("config.quota_message_burst 32 100"), "{text}");
+}
+
+#[test]
+fn a_peak_at_the_end_of_an_excerpt_is_no_rise() {
+    let folder = log(MESSAGES as u64, 200, 10);
+    folder.write("log.csv", folder.read("log.csv") + "9999900,s0\n9999950,s1\n");
+    let ids = size(&folder, "steady-registry");
+    assert!(ids["excerpt"].is_object(), "{ids}");
+    assert_eq!(limit(&ids, "registry.max_entries")["basis"], "measured");
+}
+
+#[test]
+fn the_whole_log_is_played_on_request_or_if_the_excerpt_does_not_settle_the_answer() {
+    let folder = late_peaks();
+    for options in [
+        "steady-registry --set traffic.warmup_ms=0",
+        // Such a latency could be the start of an overload.
+        "steady-registry --set registry.valid_for_s=60 --set registry.authentication_ms=600",
+    ] {
+        let result = size(&folder, options);
+        assert!(result["excerpt"].is_null(), "{result}");
+        assert!(result["confirmed"].as_str().unwrap().contains("50,250 messages"), "{result}");
+    }
+}
