@@ -116,9 +116,21 @@ fn the_whole_log_is_played_on_request_or_if_the_excerpt_does_not_settle_the_answ
         "steady-registry --set traffic.warmup_ms=0",
         // Such a latency could be the start of an overload.
         "steady-registry --set registry.valid_for_s=60 --set registry.authentication_ms=600",
+        "steady-receipts --set receipts.waits=2 --set receipts.ordinary_per_mille=1000",
     ] {
         let result = size(&folder, options);
         assert!(result["excerpt"].is_null(), "{result}");
         assert!(result["confirmed"].as_str().unwrap().contains("50,250 messages"), "{result}");
     }
+}
+
+#[test]
+fn streams_that_expire_sooner_than_others_are_all_counted() {
+    // Fifty control streams open one after another and expire, but later they all return within five minutes.
+    let regular = (0..MESSAGES).map(|index| format!("{index},s{},application\n", index % 10));
+    let times_s = |index: u64| [600 * index, 40_000 + 6 * index].map(|s| format!("{s},c{index},control\n"));
+    let rows = String::from_iter(regular.chain((0..50).flat_map(times_s)));
+    let folder = Folder::with("log.csv", format!("time_s,sender,class\n{rows}"));
+    let result = size(&folder, "steady-streams --confirm-seeds 0");
+    assert_eq!(limit(&result, "config.stream_capacity")["peak"], 60);
 }

@@ -33,6 +33,9 @@ const PROTECTIONS: [&str; 4] = ["streams", "guard", "registry", "receipts"];
 /// Queues and waits follow the busiest periods of these lengths.
 const WINDOWS_S: [f64; 6] = [0.001, 0.01, 0.1, 1.0, 10.0, 60.0];
 
+/// The windows only approximate the peak of a queue, so its limit must be this many times what it seems to need.
+const QUEUE_MARGIN: u64 = 2;
+
 /// A higher latency may come from an overload that goes on for longer than any window.
 const MAX_P99_NS: u64 = 500_000_000;
 
@@ -49,9 +52,17 @@ pub struct Excerpt {
     pub log: Arc<Log>,
     #[serde(skip)]
     scale: u64,
-    /// The key of the table whose entries expire during the log, and an upper bound on their number.
     #[serde(skip)]
-    table: Option<(&'static str, Peak)>,
+    table: Option<Table>,
+}
+
+/// The table of senders or of ids.
+struct Table {
+    path: &'static str,
+    /// An upper bound on its entries, because some may expire sooner than others.
+    peak: Peak,
+    /// Whether the log outlasts an entry. If not, the first messages fill the table as the whole log does.
+    has_expiry: bool,
 }
 
 impl Excerpt {
@@ -62,12 +73,13 @@ impl Excerpt {
         let windows = |length_s: f64| peaks::windows(&log, (length_s * 1e6) as u64);
         let mut selection = Selection::new(&log);
         let mut table = None;
-        if let Some((senders, lifetime_s)) = sender_table(limits).zip(sender_lifetime_s(limits))
-            && lifetime_s * 1e6 < log.length_us as f64
-        {
+        if let Some((senders, lifetime_s)) = sender_table(limits).zip(sender_lifetime_s(limits)) {
             let peak = windows(lifetime_s).streams;
-            selection.add(peak.rows.clone(), Kept::LastOfEachSender);
-            table = Some((senders.path, peak));
+            let has_expiry = lifetime_s * 1e6 < log.length_us as f64;
+            if has_expiry {
+                selection.add(peak.rows.clone(), Kept::LastOfEachSender);
+            }
+            table = Some(Table { path: senders.path, peak, has_expiry });
         }
         let ids = limits.iter().find(|limit| limit.facts.content == Content::Ids);
         let mut lengths_s = WINDOWS_S.to_vec();
@@ -75,7 +87,7 @@ impl Excerpt {
             if let Some(ids) = ids.filter(|ids| ids.gauge().is_some_and(|id| cycle.metrics.contains(&id))) {
                 let peak = windows(cycle.fill_s).messages;
                 selection.add(peak.rows.clone(), Kept::All);
-                table = Some((ids.path, peak));
+                table = Some(Table { path: ids.path, peak, has_expiry: true });
             } else if cycle.reach == Reach::Everything && cycle.fill_s > 0.0 {
                 lengths_s.push(cycle.fill_s);
             }
@@ -106,20 +118,22 @@ impl Excerpt {
 
     /// Whether the runs with lifted limits have shown all that the whole log would.
     pub fn suffices(&self, limits: &[SizedLimit], metrics: &Metrics, scenario: &Scenario) -> bool {
-        let fills_table = self.table.as_ref().is_none_or(|(path, peak)| {
+        let fills_table = self.table.as_ref().is_none_or(|Table { path, peak, .. }| {
             let table = find(limits, path).expect("it was selected from these limits");
             table.measured as f64 >= MIN_SHARE_OF_PEAK * (self.scale * peak.level).min(table.highest) as f64
         });
         // A raised lifetime would need other periods.
         let keeps_lifetimes = limits.iter().all(|limit| limit.lost_share <= 0.0);
         let is_prompt = metrics.latency_of_delivered(99).is_some_and(|ns| ns <= MAX_P99_NS);
-        fills_table && keeps_lifetimes && is_prompt && advice::holds_full_tables(limits, scenario)
+        let has_room = queues(limits)
+            .all(|queue| queue.present.is_none_or(|room| QUEUE_MARGIN * queue.needed() <= room));
+        fills_table && keeps_lifetimes && is_prompt && has_room && advice::holds_full_tables(limits, scenario)
     }
 
     /// Gives each gauge that follows the table the course that it has in the whole log, up to its measured peak. Its
     /// own would rise in the selected period, as if the load did.
     pub fn complete(&self, series: &mut Series, limits: &[SizedLimit]) {
-        let Some((_, peak)) = &self.table else { return };
+        let Some(Table { peak, has_expiry: true, .. }) = &self.table else { return };
         let step_s = self.log.length_us as f64 / 1e6 / STEPS as f64;
         let followers = limits.iter().filter(|limit| limit.facts.content != Content::Other);
         for gauge in followers.filter_map(SizedLimit::gauge) {
@@ -150,6 +164,13 @@ impl Excerpt {
             parts.join("; ")
         )
     }
+}
+
+/// The measured limits that are neither a table nor the burst of a rate limit, which follows that.
+fn queues(limits: &[SizedLimit]) -> impl Iterator<Item = &SizedLimit> {
+    let is_burst = |index: usize| index > 0 && matches!(limits[index - 1].usage, Usage::Refill(_));
+    let others = (0..limits.len()).filter(move |index| !is_burst(*index)).map(|index| &limits[index]);
+    others.filter(|limit| limit.usage == Usage::Lifted && limit.facts.content == Content::Other)
 }
 
 /// Whether the log is large, is played once, and is all that happens.
