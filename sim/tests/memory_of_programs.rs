@@ -4,7 +4,6 @@
 use groundhog_sim::plan::{Crypto, DiskProfile, Draw, Scenario, generate};
 use groundhog_sim::program::prelude::*;
 use groundhog_sim::program::protected;
-use groundhog_sim::protection;
 use groundhog_sim::run::{RunOptions, run};
 
 #[path = "all/support/resident.rs"]
@@ -35,7 +34,8 @@ impl Program for Leaky {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn memory_does_not_grow_with_the_number_of_runs() {
-    let programs = protection::all().iter().copied().filter(|protection| protection.id() != "streams");
+    let programs =
+        groundhog_sim::protections::built_in().into_iter().filter(|protection| protection.id() != "streams");
     for protection in programs.chain([protected(Leaky)]) {
         let draws = [
             ("load.bursts", 4),

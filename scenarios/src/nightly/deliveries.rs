@@ -12,6 +12,7 @@ use crate::runner::campaign::signals;
 use crate::runner::deliveries::Comparer;
 use crate::runner::random_settings::allows_scripts;
 use crate::runner::shrinking::Budget;
+use groundhog_sim::protections::RANDOM_CALLS;
 use std::time::Duration;
 
 /// With `--seeds` there is no time to divide. One more run for every four then takes a fifth of the total.
@@ -60,6 +61,22 @@ impl Worker<'_> {
                 return;
             }
         }
+    }
+
+    /// Runs the scenarios of random calls, and compares each seed if there is an older build.
+    pub fn make_random_calls(&self, time: Duration) {
+        let deadline = Instant::now() + time;
+        let targets = &self.results.seeds.targets;
+        let with_calls = (0..targets.len()).filter(|index| targets[*index].protection().id() == RANDOM_CALLS);
+        let queue = Queue::new(self, std::iter::empty()).with_later_seeds_of(self, with_calls);
+        // Leave some time to shrink the findings.
+        self.run_jobs(
+            queue,
+            deadline - time / 10,
+            &Progress::new(/* total */ None, "random calls"),
+            self.comparer(1),
+        );
+        self.shrink_plans_that_deliver_less(deadline);
     }
 
     fn compare_new_seeds(&self, deadline: Instant, comparer: Option<Comparer<'_>>) {

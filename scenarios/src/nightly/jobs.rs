@@ -70,8 +70,16 @@ impl<'a> Queue<'a> {
     }
 
     /// Adds as many seeds after the first as there is time for.
-    pub fn with_later_seeds(mut self, worker: &'a Worker<'_>) -> Self {
-        for target in 0..worker.results.seeds.targets.len() {
+    pub fn with_later_seeds(self, worker: &'a Worker<'_>) -> Self {
+        self.with_later_seeds_of(worker, 0..worker.results.seeds.targets.len())
+    }
+
+    pub fn with_later_seeds_of(
+        mut self,
+        worker: &'a Worker<'_>,
+        targets: impl Iterator<Item = usize>,
+    ) -> Self {
+        for target in targets {
             let seeds = worker.spec.later_seeds(target, worker.arguments.shard);
             self.seeds[target] = Box::new(seeds.filter(move |seed| worker.is_pending(&(*seed, target))));
         }

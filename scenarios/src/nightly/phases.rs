@@ -46,9 +46,10 @@ const LONGEST_RESERVE: Duration = Duration::from_secs(60);
 /// How long after the time limit the command exits, even if some work ignores the request to stop.
 const OVERRUN: Duration = Duration::from_secs(15);
 
-/// The lengths of the comparison with an older build and of the case sweeps, in thousandths of the time limit.
+/// The lengths of the comparison with an older build and of two later phases, in thousandths of the time limit.
 const COMPARISON_SHARE: u32 = 200;
 const CASE_SWEEPS_SHARE: u32 = 100;
+const RANDOM_CALLS_SHARE: u32 = 100;
 
 /// Some of a phase's items, and the time by which they must end.
 #[derive(Clone, Copy)]
@@ -194,10 +195,16 @@ impl Worker<'_> {
         }
         // Without a time limit, there is no share to take.
         if self.spec.seeds.is_none() {
-            let now = Instant::now();
-            let share = self.time_limit * CASE_SWEEPS_SHARE / RUN_END;
-            let half_of_the_rest = self.deadline(SEEDS_END).saturating_duration_since(now) / 2;
-            self.sweep_cases(&swept_cases, self.first_sweep_turn, now + share.min(half_of_the_rest));
+            let time_for = |share: u32| {
+                let half_of_the_rest = self.deadline(SEEDS_END).saturating_duration_since(Instant::now()) / 2;
+                half_of_the_rest.min(self.time_limit * share / RUN_END)
+            };
+            self.make_random_calls(time_for(RANDOM_CALLS_SHARE));
+            self.sweep_cases(
+                &swept_cases,
+                self.first_sweep_turn,
+                Instant::now() + time_for(CASE_SWEEPS_SHARE),
+            );
         }
         self.run_requested_random_settings(self.deadline(RUN_END));
     }

@@ -2,6 +2,7 @@
 
 use groundhog_sim::external;
 use groundhog_sim::protection::{self, Protected};
+use groundhog_sim::protections::RANDOM_CALLS;
 use std::path::PathBuf;
 use std::sync::{LazyLock, OnceLock};
 
@@ -21,10 +22,12 @@ pub struct Own {
 }
 
 /// The protections that the manual and `explain` describe. They include `exec`, which is registered only with
-/// `-- COMMAND`.
+/// `-- COMMAND`, but not the random calls, which no user configures.
 pub fn documented_protections() -> &'static [Protected] {
-    static WITH_EXEC: LazyLock<Vec<Protected>> =
-        LazyLock::new(|| [protection::all(), &[external::protection()]].concat());
+    static WITH_EXEC: LazyLock<Vec<Protected>> = LazyLock::new(|| {
+        let listed = protection::all().iter().copied().filter(|known| known.id() != RANDOM_CALLS);
+        listed.chain([external::protection()]).collect()
+    });
     if REGISTERED.get().is_some() { protection::all() } else { &WITH_EXEC }
 }
 

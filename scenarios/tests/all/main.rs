@@ -48,6 +48,7 @@ mod nightly_recovery;
 mod nightly_usage;
 mod output_errors;
 mod output_formats;
+mod random_calls;
 mod recipes;
 mod released;
 mod replay;

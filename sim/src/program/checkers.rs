@@ -17,13 +17,13 @@ use crate::ledger::paged_map::PagedMap;
 use crate::ledger::totals::RunTotals;
 use crate::metrics::Instrument;
 use crate::outcome::{Outcome, Violation};
-use crate::sorted::SortedSet;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::ActionId;
 use std::any::Any;
 use std::mem::take;
 use std::sync::Arc;
 
-pub(super) struct ProgramMonitor {
+pub(crate) struct ProgramMonitor {
     plan: Arc<Plan>,
     checkers: Checkers<Box<dyn Invariant>>,
     /// Violations found in observations. They are reported with the next event, which gives them a line in
@@ -37,8 +37,10 @@ pub(super) struct ProgramMonitor {
     backlog: Explained,
     /// The number of refused packets, by reason.
     refusals_by_reason: BTreeMap<&'static str, u64>,
-    /// The latency of each message's first delivery.
-    latency: Latency,
+    /// The latency of each message's first delivery, by its class.
+    latencies: SortedMap<&'static str, Latency>,
+    /// The actions whose messages are not of the class `packet`.
+    pub classes: SortedMap<ActionId, &'static str>,
     /// Their messages are meant to wait, so they have no part in the latency.
     drills: SortedSet<ActionId>,
     /// `None` unless the run reports its topics.
@@ -60,7 +62,8 @@ impl ProgramMonitor {
             timed: PagedMap::default(),
             backlog: Explained::default(),
             refusals_by_reason: BTreeMap::new(),
-            latency: Latency::default(),
+            latencies: [("packet", Latency::default())].into(),
+            classes: SortedMap::new(),
             drills: drills::actions_of(plan),
             tested_topics,
         }
@@ -74,7 +77,8 @@ impl ProgramMonitor {
                 let is_first_delivery = self.timed.insert(message, ()).is_none();
                 if is_first_delivery && !self.drills.contains(&message.action) {
                     let SimTime(now_ns) = at;
-                    self.latency.record(now_ns - intended_ns, now_ns - sent_ns);
+                    let class = self.classes.get(&message.action).unwrap_or(&"packet");
+                    self.latencies.entry(class).or_default().record(now_ns - intended_ns, now_ns - sent_ns);
                 }
             }
             Some(NodeEvent::Refused { why, .. }) => {
@@ -139,7 +143,7 @@ impl Monitor for ProgramMonitor {
         violations.append(&mut self.unreported);
         let mut outcome = self.totals.finish(at);
         // These two metrics come first in reports.
-        let latency = Shape::Latency([("packet", take(&mut self.latency))].into_iter().collect());
+        let latency = Shape::Latency(take(&mut self.latencies).into_iter().collect());
         outcome.figures.shift_insert(0, "latency", Figure::new("Latency", "messages", latency));
         let refused = Shape::Counts(take(&mut self.refusals_by_reason));
         outcome.figures.shift_insert(1, "refused", Figure::new("Refused packets", "packets", refused));

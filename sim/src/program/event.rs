@@ -97,7 +97,7 @@ impl Reported for NodeEvent {
 
 /// Maps events to the sender and receiver (the [`Subject`]) of their message, for `replay --stream`.
 #[derive(Debug, Default)]
-pub(super) struct MessageRoutes {
+pub(crate) struct MessageRoutes {
     routes: SortedMap<MessageId, Subject>,
     /// The result for the latest event, which is stored so that it can be returned as a slice.
     latest: Option<Subject>,

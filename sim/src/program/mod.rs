@@ -11,7 +11,7 @@
 mod abilities;
 mod adapter;
 pub(crate) mod attacks;
-mod checkers;
+pub(crate) mod checkers;
 mod checks;
 pub(crate) mod event;
 pub(crate) mod guarantee;
@@ -26,7 +26,7 @@ pub(crate) mod service_events;
 pub(crate) mod settle_time;
 pub(crate) mod survey;
 pub(crate) mod tested_topics;
-mod transport;
+pub(crate) mod transport;
 mod work;
 mod workload;
 

@@ -69,7 +69,7 @@ struct NodeHistory {
 }
 
 /// The topics that one run has exercised so far.
-pub(super) struct TestedTopics {
+pub(crate) struct TestedTopics {
     is_disk_strict: bool,
     is_signed: bool,
     /// The age beyond which a replay may be accepted, and so tests nothing. 0 if there is none.

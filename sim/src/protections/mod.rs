@@ -3,6 +3,8 @@
 //! A scenario or plan holds its protection as a value, and a run uses only that value. Tests can therefore run different
 //! protections in parallel without registering them. The process-wide list is for commands, which read ids from files.
 
+#[cfg(all(feature = "streams", feature = "guard", feature = "registry", feature = "receipts"))]
+mod calls;
 #[cfg(any(feature = "guard", feature = "registry", feature = "receipts"))]
 mod edge_calls;
 #[cfg(any(feature = "registry", feature = "receipts"))]
@@ -29,6 +31,10 @@ pub use registered::{all, register};
 pub use registered::{bring, bug, bugs, coverage, detected_by, deviations, invariants};
 
 use crate::protection::Protected;
+
+/// The id of the protection that makes random calls of the engines.
+#[doc(hidden)]
+pub const RANDOM_CALLS: &str = "calls";
 
 /// The protections enabled in this build.
 pub fn built_in() -> Vec<Protected> {

@@ -11,8 +11,16 @@ use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 static REGISTERED: OnceLock<Mutex<&'static [Protected]>> = OnceLock::new();
 
+fn default_list() -> Vec<Protected> {
+    let calls = [
+        #[cfg(all(feature = "streams", feature = "guard", feature = "registry", feature = "receipts"))]
+        super::calls::Calls::default().into(),
+    ];
+    built_in().into_iter().chain(calls).collect()
+}
+
 fn lock_list() -> MutexGuard<'static, &'static [Protected]> {
-    let list = REGISTERED.get_or_init(|| Mutex::new(built_in().leak()));
+    let list = REGISTERED.get_or_init(|| Mutex::new(default_list().leak()));
     list.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -55,7 +63,7 @@ pub fn register(protection: Protected) {
     *current = list.leak();
 }
 
-/// The registered protections. By default these are the [built-in](built_in) ones.
+/// The registered protections. By default these are the [built-in](built_in) ones, and the random calls of their engines.
 pub fn all() -> &'static [Protected] {
     *lock_list()
 }

@@ -29,7 +29,7 @@ pub(in crate::program) struct Inbox {
 }
 
 /// A queue with a single waiting task.
-pub(in crate::program) struct Queue<T> {
+pub(crate) struct Queue<T> {
     waiting: VecDeque<T>,
     waker: Option<Waker>,
 }

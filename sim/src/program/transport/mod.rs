@@ -15,7 +15,7 @@ pub(super) mod arrivals;
 mod decisions;
 pub(crate) mod drills;
 mod frames;
-mod inboxes;
+pub(crate) mod inboxes;
 pub(super) mod late_crashes;
 pub(super) mod replays;
 

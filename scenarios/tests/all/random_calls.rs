@@ -1,0 +1,87 @@
+//! Random calls find injected bugs without a model, and their plans are validated and compared like any other.
+
+use crate::common::exit;
+use crate::common::folder::Folder;
+use serde_json::{Value, json};
+
+/// A folder whose `plan.json` has these calls of node 0, a second apart, and a power failure after the second call.
+fn folder_with(calls: &[Value]) -> Folder {
+    let folder = Folder::with("plan.json", "");
+    let mut plan = folder.json("plan random-calls --seed 0");
+    let action = |(id, call): (usize, &Value)| {
+        let mut action = json!({"id": id, "at_us": id * 1_000_000, "node": 0});
+        action.as_object_mut().unwrap().extend(call.as_object().unwrap().clone());
+        action
+    };
+    plan["actions"] = calls.iter().enumerate().map(action).collect();
+    plan["faults"] = json!([
+        {"id": 0, "at": {"time_us": 1_500_000}, "kind": "crash", "node": 0, "death": "power", "down_us": 0, "until_us": null}
+    ]);
+    plan["profile"]["disk_capacity_bytes"] = 0.into();
+    plan["quiesce_us"] = 5_000_000.into();
+    plan["end_us"] = 5_000_000.into();
+    folder.write("plan.json", plan.to_string());
+    folder
+}
+
+#[test]
+fn a_message_or_a_sequence_that_a_restart_forgets_is_a_violation() {
+    let receive = json!({"do": "receive", "name": "m", "with": {"sequence": 1}});
+    let repeat = json!({"do": "repeat", "name": "m", "with": {}});
+    let send = json!({"do": "send", "with": {}});
+    for open in ["open-streams", "open-guard"] {
+        for (first, second) in [(&receive, &repeat), (&send, &send)] {
+            let folder = folder_with(&[json!({"do": open, "with": {}}), first.clone(), second.clone()]);
+            folder.run("run plan.json", exit::SUCCESS);
+            let with_bug = "run plan.json --bug no-directory-flush --no-shrink";
+            folder.assert_prints(with_bug, exit::FAILED, "calls/at-most-once");
+        }
+    }
+}
+
+#[test]
+fn an_engine_in_memory_may_forget_a_message_only_at_a_restart() {
+    let receive = json!({"do": "receive", "name": "m", "with": {"ahead_ms": 60_000}});
+    let repeat = json!({"do": "repeat", "name": "m", "with": {}});
+    let open = json!({"do": "open-registry", "with": {}});
+    let across_restart = folder_with(&[open.clone(), receive.clone(), repeat.clone()]);
+    across_restart.assert_prints("run plan.json", exit::SUCCESS, "1 duplicate");
+    let other = json!({"do": "receive", "with": {}});
+    let within_boot = folder_with(&[open, other, receive, repeat]);
+    within_boot.run("run plan.json", exit::SUCCESS);
+    let with_bug = "run plan.json --bug registry-per-connection --no-shrink";
+    within_boot.assert_prints(with_bug, exit::FAILED, "calls/at-most-once");
+}
+
+#[test]
+fn a_wrong_call_is_rejected() {
+    for (call, expected) in [
+        (json!({"do": "repeat", "name": "m", "with": {}}), "needs the name of an earlier `receive`"),
+        (json!({"do": "tend", "with": {"bytes": 1}}), "`bytes` is too large, or no argument"),
+        (json!({"do": "send", "with": {"account": 8}}), "`account` is too large"),
+        (json!({"do": "open-guard", "with": {}}), "in its first action, and in no other"),
+    ] {
+        let folder = folder_with(&[json!({"do": "open-guard", "with": {}}), call]);
+        folder.assert_prints("run plan.json", exit::ERROR, expected);
+    }
+}
+
+#[test]
+#[cfg(unix)]
+fn a_slower_restart_than_in_the_older_build_is_a_finding() {
+    use std::os::unix::fs::PermissionsExt;
+    let receive = json!({"do": "receive", "with": {}});
+    let folder = folder_with(&[json!({"do": "open-streams", "with": {}}), receive]);
+    let mut plan: Value = serde_json::from_str(&folder.read("plan.json")).unwrap();
+    plan["profile"]["disk_latency"]["flush_directory_ns"] = 4_000_000.into();
+    folder.write("plan.json", plan.to_string());
+    let build = env!("CARGO_BIN_EXE_groundhog");
+    // The older build gets a faster disk.
+    let older = tempfile::NamedTempFile::new().unwrap().into_temp_path();
+    let edit = r#"s/"flush_directory_ns":4000000/"flush_directory_ns":1/"#;
+    std::fs::write(&older, format!("#!/bin/sh\nsed -u '{edit}' | '{build}' \"$@\"\n")).unwrap();
+    std::fs::set_permissions(&older, PermissionsExt::from_mode(0o755)).unwrap();
+    folder.run(&format!("compare plan.json --with {build}"), exit::SUCCESS);
+    let line = format!("compare plan.json --with {}", older.display());
+    folder.assert_prints(&line, exit::METRIC_MISSED, "has a time until ready of");
+}
