@@ -101,7 +101,7 @@ impl Ending {
         let tight = checks.iter().find(|check| check.holds(metrics) && !check.holds(&later))?;
         let needed = tight.describe_value(&later);
         Some(format!(
-            "{} has no headroom for a higher peak than the log's ({needed} with it)",
+            "{} has no headroom for a higher peak: the log meets it, but with the headroom the value is {needed}",
             tight.requirement.text
         ))
     }

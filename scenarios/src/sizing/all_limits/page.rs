@@ -17,7 +17,13 @@ const TIGHT_SHARE: f64 = 0.5;
 /// A rise is drawn up to this multiple of the time at which it exceeds the limit. Any more would dwarf the log.
 const MAX_RISE_LENGTHS: f64 = 1.25;
 
-pub fn new(rows: &[Row], limits: &[SizedLimit], measured: &Runs, scenario: &Scenario) -> TableReport {
+pub fn new(
+    rows: &[Row],
+    limits: &[SizedLimit],
+    measured: &Runs,
+    scenario: &Scenario,
+    is_excerpt: bool,
+) -> TableReport {
     let mut page = TableReport::default();
     page.headings = &HEADINGS;
     page.rows = rows.iter().map(Row::cells).collect();
@@ -35,7 +41,12 @@ pub fn new(rows: &[Row], limits: &[SizedLimit], measured: &Runs, scenario: &Scen
         page.times.push(vec![row.key.to_owned(), exceeded, peak]);
     }
     let log = Log::of(scenario);
-    page.load = log.as_deref().map(describe_log);
+    let caveat = if is_excerpt {
+        " Only its busiest parts were simulated, so the charts are too low elsewhere."
+    } else {
+        ""
+    };
+    page.load = log.as_deref().map(|log| describe_log(log) + caveat);
 
     let log_length_s = log.map(|log| log.length_us as f64 / 1e6);
     let Some(offered) = measured.series.first().map(|series| &series.offered) else { return page };
@@ -47,7 +58,8 @@ pub fn new(rows: &[Row], limits: &[SizedLimit], measured: &Runs, scenario: &Scen
         chart.repeated_from_s = log_length_s.filter(|length_s| length_s + history.slice_s < until_s);
         chart
     };
-    let title = format!("Offered messages per second, as means over {}", duration(page.slice_ns));
+    let messages = if is_excerpt { "Simulated messages" } else { "Offered messages" };
+    let title = format!("{messages} per second, as means over {}", duration(page.slice_ns));
     let mut load = new_chart(&title, offered, traffic_s);
     load.levels.iter_mut().for_each(|(_, messages)| *messages /= offered.slice_s);
     page.charts.push(load);

@@ -5,7 +5,7 @@ use super::study::{Runs, Study};
 use crate::input::steady_state::{cycle_after_script, has_script};
 use crate::sizing::bottleneck::most_frequent;
 use crate::sizing::limit::{
-    DISK, FLOOR, HEADROOM_PERCENT, STREAMS, SizedLimit, find, refusing, with_headroom,
+    DISK, FLOOR, HEADROOM_PERCENT, SLOTS, STREAMS, SizedLimit, find, refusing, with_headroom,
 };
 use crate::sizing::objections::fault_name;
 use crate::sizing::rise::elapsed;
@@ -167,9 +167,14 @@ impl Study<'_> {
             format!("{} cannot exceed {}, which is less than is needed.", limit.path, count(limit.highest))
         }));
         if !shares.is_empty() {
+            let (risk, other_remedy) = if shares.iter().any(|limit| limit.path == SLOTS) {
+                ("the recommended value is lower, and further senders may get no slot", "")
+            } else {
+                ("a flood could lock out honest senders", ", or lower config.slots")
+            };
             warnings.push(format!(
-                "The needed {} would not fit into the largest {STREAMS} beside the other floors and shares, so a flood \
-                 could lock out honest senders. Spread the senders over more relays or receivers, or lower config.slots.",
+                "The needed {} would not fit into the largest {STREAMS} beside the other floors and shares, so {risk}. \
+                 Spread the senders over more relays or receivers{other_remedy}.",
                 Vec::from_iter(shares.iter().map(|limit| limit.path)).join(" and ")
             ));
         }

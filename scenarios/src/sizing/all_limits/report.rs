@@ -105,7 +105,8 @@ impl Report {
                 report.settings = Some(study.changes().iter().map(assignment).collect());
             }
             report.answer += &crate::input::traffic_log::doubts(&study.scenario);
-            report.page = page::new(&report.limits, &study.limits, measured, &study.scenario);
+            report.page =
+                page::new(&report.limits, &study.limits, measured, &study.scenario, study.excerpt.is_some());
             report.headroom = Some(study.describe_headroom());
             report.assumes = assumptions::describe(&measured.scenario, &measured.metrics);
             report.confirmed = study.describe_confirmation();

@@ -150,15 +150,15 @@ impl Excerpt {
         let mut parts = Vec::new();
         for periods in self.periods.chunk_by(|one, next| one.kept == next.kept) {
             let messages = match periods[0].kept {
-                Kept::All => "all",
-                Kept::LastOfEachSender => "the last of each sender",
-                Kept::BusiestSender => "those of the busiest sender",
+                Kept::All => "every message",
+                Kept::LastOfEachSender => "the last message of each sender",
+                Kept::BusiestSender => "the messages of the busiest sender",
             };
             parts.push(format!("{messages} in {}", Vec::from_iter(periods.iter().map(span)).join(", ")));
         }
         format!(
-            "{} of the log's {} messages, which fill its limits most. From the log's start, these are {}; and the first \
-             of each sender. To play everything, add --set traffic.warmup_ms=0.",
+            "{} of the log's {} messages, which fill its limits most. They are {}; and the first message of each \
+             sender. Times count from the log's start. To play everything, add --set traffic.warmup_ms=0.",
             count(self.messages),
             count(self.log_messages),
             parts.join("; ")
