@@ -26,10 +26,12 @@ fn folder_with(calls: &[Value]) -> Folder {
 
 #[test]
 fn a_message_or_a_sequence_that_a_restart_forgets_is_a_violation() {
-    let receive = json!({"do": "receive", "name": "m", "with": {"sequence": 1}});
-    let repeat = json!({"do": "repeat", "name": "m", "with": {}});
     let send = json!({"do": "send", "with": {}});
-    for open in ["open-streams", "open-guard"] {
+    // A guard quarantines a new peer that shows a durable counter.
+    for (open, with) in [("open-streams", json!({})), ("open-guard", json!({"shows_nothing": 1}))] {
+        let mut receive = json!({"do": "receive", "name": "m", "with": with});
+        receive["with"]["sequence"] = 1.into();
+        let repeat = json!({"do": "repeat", "name": "m", "with": with});
         for (first, second) in [(&receive, &repeat), (&send, &send)] {
             let folder = folder_with(&[json!({"do": open, "with": {}}), first.clone(), second.clone()]);
             folder.run("run plan.json", exit::SUCCESS);
@@ -57,8 +59,8 @@ fn an_engine_in_memory_may_forget_a_message_only_at_a_restart() {
 fn a_wrong_call_is_rejected() {
     for (call, expected) in [
         (json!({"do": "repeat", "name": "m", "with": {}}), "needs the name of an earlier `receive`"),
-        (json!({"do": "tend", "with": {"bytes": 1}}), "`bytes` is too large, or no argument"),
-        (json!({"do": "send", "with": {"account": 8}}), "`account` is too large"),
+        (json!({"do": "tend", "with": {"bytes": 1}}), "`bytes` is no argument of this call; use"),
+        (json!({"do": "send", "with": {"account": 8}}), "`account` can be at most 7"),
         (json!({"do": "open-guard", "with": {}}), "in its first action, and in no other"),
     ] {
         let folder = folder_with(&[json!({"do": "open-guard", "with": {}}), call]);

@@ -87,8 +87,8 @@ pub struct Step {
     pub at: SimTime,
     /// What the node's wall clock reads at that time.
     pub wall: WallMs,
-    /// The action that has created the messages, and its `wall`.
-    created: (ActionId, WallMs),
+    /// The earlier call whose messages it repeats.
+    original: Option<Arc<Step>>,
     with: BTreeMap<String, u64>,
 }
 
@@ -137,8 +137,13 @@ impl Step {
         bytes.into()
     }
 
+    /// The call that has created the messages.
+    pub fn creator(&self) -> &Self {
+        self.original.as_deref().unwrap_or(self)
+    }
+
     pub fn inputs(self: &Arc<Self>) -> impl Iterator<Item = Input> {
-        let (action, wall) = self.created;
+        let Step { action, wall, .. } = *self.creator();
         let accounts = self.get("more_accounts") + 1;
         (0..=self.get("more")).map(move |ordinal| Input {
             step: Arc::clone(self),
@@ -180,21 +185,26 @@ pub fn steps(plan: &Plan) -> Result<Vec<Arc<Step>>, PlanError> {
             .arguments(engine)
             .ok_or_else(|| PlanError::wrong(&location, "the node's engine has no such call"))?;
         for (name, value) in &with {
-            let is_valid = arguments.iter().any(|(known, unit)| known == name && *value <= unit.largest());
-            ensure(is_valid, &location, format_args!("`{name}` is too large, or no argument of this call"))?;
+            let Some((_, unit)) = arguments.iter().find(|(known, _)| known == name) else {
+                let known = Vec::from_iter(arguments.iter().map(|(known, _)| *known)).join(", ");
+                return Err(PlanError::wrong(
+                    &location,
+                    format!("`{name}` is no argument of this call; use {known}"),
+                ));
+            };
+            let largest = unit.largest();
+            ensure(*value <= largest, &location, format_args!("`{name}` can be at most {largest}"))?;
         }
-        let original = by_name.get(&(node, name.clone()));
+        let original = by_name.get(&(node, name.clone())).cloned();
         let problem = "a `repeat` needs the name of an earlier `receive`, and no other call may use that";
         ensure(original.is_some() == (verb == Verb::Repeat), &location, problem)?;
         let wall = wall_at(plan, node, action.at_us);
-        let mut created = (action.id, wall);
-        if let Some(original) = original {
-            created = original.created;
+        if let Some(original) = &original {
             let content = MESSAGES.iter().chain(engine.content).chain([&SEQUENCE]);
             with.extend(content.map(|&(name, _)| (name.to_owned(), original.get(name))));
         }
         let at = SimTime::from_us(action.at_us);
-        let step = Arc::new(Step { action: action.id, node, verb, at, wall, created, with });
+        let step = Arc::new(Step { action: action.id, node, verb, at, wall, original, with });
         if verb == Verb::Receive && !name.is_empty() {
             by_name.insert((node, name), Arc::clone(&step));
         }

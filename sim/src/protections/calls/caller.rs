@@ -126,14 +126,13 @@ impl Caller {
         self.peer.observe(&Case(Rule::Authentic, violation));
         let copy = u32::from(step.verb == Verb::Repeat);
         let life = self.peer.life();
-        let SimTime(sent_ns) = step.at;
         self.peer.record_event(&NodeEvent::Acted {
             message: *message,
             node: step.node,
             life,
             copy,
-            intended_ns: sent_ns,
-            sent_ns,
+            intended_ns: step.creator().at.0,
+            sent_ns: step.at.0,
         });
     }
 
@@ -163,7 +162,10 @@ impl Caller {
         let is_reused = nearest.is_some_and(|(_, earlier_last)| *earlier_last >= first);
         history.issued.insert((counter, first), last);
         drop(history);
-        let violation = is_reused.then(|| format!("issued a sequence from {first} to {last} twice"));
+        let violation = is_reused.then(|| match last - first {
+            0 => format!("issued sequence {first} twice"),
+            _ => format!("issued one of the sequences {first} to {last} twice"),
+        });
         self.peer.observe(&Case(Rule::AtMostOnce, violation));
         self.delivered(input, /* is_forged */ false);
     }

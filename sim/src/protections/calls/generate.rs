@@ -11,6 +11,7 @@
 
 use super::call::{Call, Verb};
 use super::engine::{Engine, Unit};
+use crate::plan::keys::TIME;
 use crate::plan::{Action, ClockFault, Death, Dice, DiskFault, DiskOperation, Draft, Entry, FaultKind, When};
 use crate::units::{ActionId, NodeId};
 use std::collections::BTreeMap;
@@ -39,6 +40,8 @@ const MAGNITUDES: [(Unit, u64, u64); 3] =
     [(Unit::Count, 64, 10_000), (Unit::Bytes, 16_384, 4 << 20), (Unit::Ms, u64::MAX, u64::MAX)];
 
 pub fn add_calls_and_faults(draft: &mut Draft) {
+    draft.report_unused(&[TIME.chaos_ms.path], "the random calls decide how long faults last");
+    let settle_us = draft.end_us - draft.chaos_us;
     draft.chaos_us = 0;
     for node in 0..draft.scenario.nodes as u16 {
         let mut dice = draft.dice("calls", node.into());
@@ -60,7 +63,7 @@ pub fn add_calls_and_faults(draft: &mut Draft) {
         add_action(draft, NodeId(node), 0, &Call { verb: opening, name: String::new(), with });
         generator.add_steps(draft, NodeId(node));
     }
-    draft.end_us = draft.chaos_us;
+    draft.end_us = draft.chaos_us + settle_us;
 }
 
 fn add_action(draft: &mut Draft, node: NodeId, at_us: u64, call: &Call) {

@@ -16,7 +16,10 @@ mod streams;
 use super::built_in;
 use crate::invariants::{Invariant, InvariantSelection, NoPanic, PerBoot};
 use crate::ledger::{Readers, event::Event, mask::EventMask, names::Names};
-use crate::plan::{Draft, Plan, PlanError, keys::MachineKeys};
+use crate::plan::{
+    Draft, Plan, PlanError,
+    keys::{MachineKeys, TimeKeys},
+};
 use crate::program::{Found, Judge, checkers::ProgramMonitor, event::MessageRoutes, judged};
 use crate::protection::{Protection, Setup, Vocabulary};
 use crate::units::{Lane, NodeId};
@@ -43,7 +46,8 @@ const RULES: [(&str, &str); 3] = [
     ("calls/authentic", "No engine accepts a forged message."),
     (
         "calls/at-most-once",
-        "No sequence is issued twice, and no message is acted on twice unless the guarantee allows it.",
+        "No sequence is issued twice, and no message is acted on twice unless its engine may forget it: after a restart or an \
+         eviction if it has no store, or if the clock is set back after the message has expired.",
     ),
     ("calls/ends", "Every call returns and every frame is released, unless the node crashes."),
 ];
@@ -75,6 +79,17 @@ fn invariants() -> Vec<Box<dyn Invariant>> {
     vec![judged(RuleJudge::<0>), judged(RuleJudge::<1>), judged(RuleJudge::<2>), no_panic]
 }
 
+/// Mail waits for a drain and a relayed message for nothing, so each route has a latency of its own.
+const CLASSES: [&str; 3] = ["packet", "mail", "relay"];
+
+fn lane_of(step: &Step) -> Lane {
+    match (step.has("mail"), step.has("for_other_node")) {
+        (false, false) => Lane(0),
+        (true, _) => Lane(1),
+        (false, true) => Lane(2),
+    }
+}
+
 struct Run {
     /// By the index of the action.
     steps: Vec<Arc<Step>>,
@@ -88,7 +103,12 @@ impl Default for Calls {
     fn default() -> Self {
         let invariants = invariants().iter().map(|invariant| *invariant.about()).collect();
         let bugs = built_in().iter().flat_map(|protection| protection.vocabulary().bugs.clone()).collect();
-        Self(Vocabulary { sections: vec![MachineKeys::SECTION], invariants, bugs, ..Vocabulary::default() })
+        Self(Vocabulary {
+            sections: vec![TimeKeys::SECTION, MachineKeys::SECTION],
+            invariants,
+            bugs,
+            ..Vocabulary::default()
+        })
     }
 }
 
@@ -118,12 +138,10 @@ impl Protection for Calls {
         invariants.retain(|invariant| selection.takes(invariant.about().id, invariant.about().kind));
         let steps = call::steps(plan)?;
         let mut monitor = Box::new(ProgramMonitor::new(plan, invariants, None));
-        // Mail waits for a drain and a relay for nothing, so each route has a latency of its own.
-        let route = |step: &Step| ["mail", "for_other_node"].into_iter().find(|route| step.has(route));
-        monitor.classes.extend(steps.iter().filter_map(|step| Some((step.action, route(step)?))));
+        monitor.classes.extend(steps.iter().map(|step| (step.action, CLASSES[usize::from(lane_of(step).0)])));
         let readers = Readers {
             monitor,
-            names: Names::new(Box::new(|_| None), &["packet"], plan),
+            names: Names::new(Box::new(|_| None), &CLASSES, plan),
             subjects: Box::new(MessageRoutes::default()),
         };
         let histories = plan.nodes.iter().map(|_| Arc::default()).collect();
@@ -140,7 +158,7 @@ impl Protection for Calls {
         let step = Arc::clone(&world.protection_state::<Run>().steps[index as usize]);
         if matches!(step.verb, Verb::Receive | Verb::Send) {
             for input in step.inputs() {
-                world.record(&Event::Intended { message: input.id, node, to: node, lane: Lane(0) });
+                world.record(&Event::Intended { message: input.id, node, to: node, lane: lane_of(&step) });
             }
         }
         if step.verb.engine().is_none() {
