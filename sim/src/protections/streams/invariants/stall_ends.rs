@@ -30,7 +30,8 @@ fn check_refusal(node: NodeId, life: Life, now: &Now<'_>) -> Option<String> {
     let mut possibly_held = 0;
     let mut has_overstayed = false;
     let mut possibly_held_in_stream = 0;
-    let deliveries = now.custody.of_node(node);
+    // The engine refuses mail when it arrives, but the answer can wait for a batch in which other mail is taken.
+    let deliveries = now.custody.before_takes_since(node, now.transaction());
     for delivery in deliveries.filter(|delivery| delivery.may_have_entered(life, current.wall)) {
         possibly_held += 1;
         possibly_held_in_stream += usize::from(delivery.stream == current.stream);

@@ -74,6 +74,27 @@ fn a_refusal_needs_64_deliveries_that_may_be_in_custody() {
 }
 
 #[test]
+fn a_refusal_is_judged_by_the_custody_at_its_arrival() {
+    // An answer can wait for a batch, during which the application takes a mail.
+    for (admitted, arrives_again, expected) in [(64, false, 0), (63, false, 1), (64, true, 1)] {
+        let mut ledger = Ledger::checking(StallEnds::ID, Ledger::plan());
+        for sequence in 1..=admitted {
+            deliver(&mut ledger, 0, &mail(sequence, 2_000), Answer::Verdict(VerdictKind::Advance));
+        }
+        let refused = mail(EXTRA_SEQUENCE, 2_000);
+        ledger.arrived_at(RECEIVER, WallMs(0), &refused, INBOX);
+        for step in [MailStep::Taking, MailStep::Taken] {
+            ledger.mail_step(&mail(2, 2_000), step);
+        }
+        ledger.answered(RECEIVER, &refused, INBOX, Answer::Refused(CUSTODY_FULL));
+        if arrives_again {
+            deliver(&mut ledger, 0, &refused, Answer::Refused(CUSTODY_FULL));
+        }
+        assert_eq!(ledger.finish().len(), expected, "{admitted} {arrives_again}");
+    }
+}
+
+#[test]
 fn a_65th_mail_may_not_enter_custody() {
     let admission = Answer::Verdict(VerdictKind::First);
     assert_eq!(violations(ONE_FREE, admission), 0);

@@ -136,6 +136,10 @@ pub struct ReferenceCustody {
     /// Whether each transaction has also arrived by a path other than the inbox. Such a copy is admitted
     /// without entering custody, so the node may then refuse the mail as a replay.
     pub other_way: DenseMap<TransactionNumber, bool>,
+    /// The mails that each application has taken, in that order.
+    takes: PerNode<Vec<TransactionNumber>>,
+    /// The length of `takes` at the latest arrival of each mail.
+    takes_at_arrival: PerNode<FxHashMap<TransactionNumber, usize>>,
 }
 
 impl ReferenceCustody {
@@ -161,7 +165,10 @@ impl ReferenceCustody {
             Event::Seen(Observed::Mail { node, step, .. }) => {
                 if let Some(delivery) = self.nodes.at(*node).get_mut(&numbers.transaction()) {
                     delivery.taking |= *step == MailStep::Taking;
-                    delivery.taken |= *step == MailStep::Taken;
+                    if *step == MailStep::Taken && !delivery.taken {
+                        delivery.taken = true;
+                        self.takes.at(*node).push(numbers.transaction());
+                    }
                 }
             }
             _ => {}
@@ -179,6 +186,24 @@ impl ReferenceCustody {
         delivery.unanswered |= delivery.pending;
         delivery.wall = wall;
         delivery.pending = true;
+        self.takes_at_arrival.at(node).insert(numbers.transaction(), self.takes.at(node).len());
+    }
+
+    /// Like [`Self::of_node`], but without the effect of the takes that have ended since the latest arrival of `mail`.
+    pub(crate) fn before_takes_since(
+        &self,
+        node: NodeId,
+        mail: TransactionNumber,
+    ) -> impl Iterator<Item = Delivery> {
+        let earlier_takes = self.takes_at_arrival.get(node).and_then(|arrivals| arrivals.get(&mail));
+        let later_takes = match (self.takes.get(node), earlier_takes) {
+            (Some(takes), Some(&earlier_takes)) => &takes[earlier_takes..],
+            _ => &[],
+        };
+        self.nodes.get(node).into_iter().flatten().map(move |(number, delivery)| Delivery {
+            taken: delivery.taken && !later_takes.contains(number),
+            ..*delivery
+        })
     }
 
     /// The node's deliveries, in no particular order.
