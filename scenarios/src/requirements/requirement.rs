@@ -11,8 +11,7 @@ use groundhog_sim::program::RequiredMemory;
 use groundhog_sim::quantity::{self, Number, QuantityError};
 use std::cmp::Ordering::{self, Equal, Greater, Less};
 
-/// Each operator with the orderings that satisfy it. `=` is another spelling of `==`. Longer operators come
-/// first, because they are matched as prefixes.
+/// Each operator with the orderings that satisfy it. `=` is another spelling of `==`.
 const OPERATORS: [(&str, &[Ordering]); 6] = [
     ("<=", &[Less, Equal]),
     (">=", &[Greater, Equal]),
@@ -21,6 +20,9 @@ const OPERATORS: [(&str, &[Ordering]); 6] = [
     (">", &[Greater]),
     ("=", &[Equal]),
 ];
+
+/// `!` is included so that `a!=1` is rejected, instead of being read as the metric `a!`.
+const OPERATOR_CHARACTERS: [char; 4] = ['<', '>', '=', '!'];
 
 /// The decimals of a nanosecond, in milliseconds.
 const NS_DECIMALS: usize = 6;
@@ -149,13 +151,13 @@ impl Requirement {
             Some(start) => start + text[start..].find('}').ok_or("expected `}` at the end of the scope")?,
             None => 0,
         };
-        // `!` is included so that `a!=1` is rejected, instead of being read as the metric `a!`.
         let offset =
-            text[scope_end..].find(['<', '>', '=', '!']).filter(|index| *index > 0).ok_or(EXPECTED)?;
+            text[scope_end..].find(OPERATOR_CHARACTERS).filter(|index| *index > 0).ok_or(EXPECTED)?;
         let (name, rest) = text.split_at(scope_end + offset);
-        let (operator, accepted) =
-            OPERATORS.into_iter().find(|(operator, _)| rest.starts_with(operator)).ok_or(EXPECTED)?;
-        let written = rest[operator.len()..].replace("/S", "/s");
+        let written = rest.trim_start_matches(OPERATOR_CHARACTERS);
+        let operator = &rest[..rest.len() - written.len()];
+        let (_, accepted) = OPERATORS.into_iter().find(|(known, _)| *known == operator).ok_or(EXPECTED)?;
+        let written = written.replace("/S", "/s");
         // The suffix is first read as it was written, because `M` is a million and `m` a minute.
         let (threshold, unit) = parse_threshold(name, operator, &written)
             .or_else(|error| parse_threshold(name, operator, &written.to_ascii_lowercase()).or(Err(error)))?;
@@ -452,6 +454,13 @@ mod tests {
             let requirement = Requirement::parse(text).expect("it is valid");
             assert!(requirement.accepts(accepted), "{text}");
             assert!(!requirement.accepts(rejected), "{text}");
+        }
+    }
+
+    #[test]
+    fn the_error_for_an_unknown_operator_lists_the_known_ones() {
+        for text in ["p99 =< 20ms", "goodput=>5/s", "refused<>0", "refused===0", "refused!=0"] {
+            assert!(Requirement::parse(text).unwrap_err().contains("one of < <= == >= >"), "{text}");
         }
     }
 
