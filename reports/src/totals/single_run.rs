@@ -134,7 +134,11 @@ fn remedy_for_missed_faults(
         return "no node wrote to its disk; disk faults need a protection that keeps records".to_owned();
     }
     let mut remedy = "the others found their node down, or met no trigger or disk operation".to_owned();
-    if traffic::receiver(plan).is_none() && 2 * effective_faults <= faults.len() && !plan.is_fixed() {
+    let sections = &plan.protection.vocabulary().sections;
+    let can_add_traffic = sections.iter().any(|section| section.name == traffic::SECTION.name)
+        && traffic::receiver(plan).is_none()
+        && !plan.is_fixed();
+    if can_add_traffic && 2 * effective_faults <= faults.len() {
         remedy += "; set traffic.rate_per_s=100 to aim faults at steady traffic";
     }
     remedy

@@ -56,6 +56,22 @@ fn an_engine_in_memory_may_forget_a_message_only_at_a_restart() {
 }
 
 #[test]
+fn a_minimal_case_names_only_the_arguments_that_matter() {
+    let receive = json!({"do": "receive", "name": "m", "with": {"sequence": 1, "bytes": 9}});
+    let repeat = json!({"do": "repeat", "name": "m", "with": {"handler_ms": 3}});
+    let folder = folder_with(&[json!({"do": "open-streams", "with": {}}), receive, repeat]);
+    let line = "run plan.json --bug no-directory-flush";
+    let text = folder.assert_prints(line, exit::FAILED, "node 0 receives a repeat of m");
+    assert!(!text.contains("handler_ms"), "{text}");
+}
+
+#[test]
+fn missed_faults_suggest_no_key_that_the_scenario_rejects() {
+    let folder = Folder::with("empty", "");
+    folder.assert_prints("run random-calls --seed 6 -v", exit::SUCCESS, "met no trigger or disk operation)");
+}
+
+#[test]
 fn a_wrong_call_is_rejected() {
     for (call, expected) in [
         (json!({"do": "repeat", "name": "m", "with": {}}), "needs the name of an earlier `receive`"),

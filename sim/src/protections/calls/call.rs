@@ -8,7 +8,7 @@ use crate::units::{ActionId, EPOCH_MS, MessageId, NodeId, SimTime};
 use groundhog_engine::{identity::NetworkId, units::WallMs};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::{fmt, sync::Arc};
 
 /// Which messages a call has, in every engine.
 const MESSAGES: &[Argument] = &[
@@ -77,6 +77,31 @@ pub struct Call {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub name: String,
     pub with: BTreeMap<String, u64>,
+}
+
+/// A sentence without its subject. The shrinker sets arguments to 0 instead of removing them, so those are left out.
+impl fmt::Display for Call {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match self.verb {
+            Verb::OpenStreams => "opens a streams node",
+            Verb::OpenGuard => "opens a guard",
+            Verb::OpenRegistry => "opens a registry",
+            Verb::OpenReceipts => "opens an engine for receipts",
+            Verb::Receive => "receives",
+            Verb::Repeat => "receives a repeat of",
+            Verb::Send => "sends",
+            Verb::Tend => "tends its engine",
+        })?;
+        if !self.name.is_empty() {
+            write!(formatter, " {}", self.name)?;
+        }
+        let mut separator = " with";
+        for (name, value) in self.with.iter().filter(|(_, value)| **value > 0) {
+            write!(formatter, "{separator} {name}={value}")?;
+            separator = ",";
+        }
+        Ok(())
+    }
 }
 
 /// A valid call. One that repeats messages has their content among its arguments.

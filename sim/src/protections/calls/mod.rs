@@ -17,14 +17,14 @@ use super::built_in;
 use crate::invariants::{Invariant, InvariantSelection, NoPanic, PerBoot};
 use crate::ledger::{Readers, event::Event, mask::EventMask, names::Names};
 use crate::plan::{
-    Draft, Plan, PlanError,
+    Draft, Entry, Plan, PlanError,
     keys::{MachineKeys, TimeKeys},
 };
 use crate::program::{Found, Judge, checkers::ProgramMonitor, event::MessageRoutes, judged};
 use crate::protection::{Protection, Setup, Vocabulary};
 use crate::units::{Lane, NodeId};
 use crate::world::{DATA_DIRECTORY, Node, World, network::Frame};
-use call::{Step, Verb};
+use call::{Call, Step, Verb};
 use caller::{History, locked};
 use futures_util::future::BoxFuture;
 use groundhog_engine::host::disk::DiskPath;
@@ -131,6 +131,13 @@ impl Protection for Calls {
 
     fn check(&self, plan: &Plan) -> Result<(), PlanError> {
         call::steps(plan).map(drop)
+    }
+
+    fn told(&self, node: NodeId, action: &Entry) -> String {
+        match action.read::<Call>() {
+            Ok(call) => format!("{node} {call}"),
+            Err(_) => format!("{node}: {}", action.describe_fields()),
+        }
     }
 
     fn set_up(&self, plan: &Arc<Plan>, selection: &InvariantSelection) -> Result<Setup, PlanError> {
