@@ -95,7 +95,7 @@ fn an_excerpt_has_the_peaks_of_the_log_at_their_times() {
     assert!(guard["excerpt"]["messages"].as_u64() < Some(1_000), "{guard}");
     assert_eq!(limit(&guard, "machines.disk_capacity_bytes")["basis"], "lower-bound");
 
-    let expected = "11:06:39-11:06:42; and the first of each sender";
+    let expected = "11:06:39-11:06:42; and the first message of each sender";
     let text = folder.assert_prints(&format!("size steady-streams {LOG}"), SUCCESS, expected);
     assert!(text.contains("config.quota_message_burst 32 100"), "{text}");
 }
