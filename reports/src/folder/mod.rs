@@ -38,7 +38,10 @@ pub enum ReportError {
     #[error("cannot write to folder {}: {}", .0.display(), .1)]
     Folder(PathBuf, #[source] io::Error),
     /// The folder contains files that Groundhog did not write. It was not modified.
-    #[error("{} contains files that groundhog did not write; use a new or empty folder", .0.display())]
+    #[error(
+        "{} contains files that groundhog did not write, or the folders of other runs; use a new or empty folder",
+        .0.display()
+    )]
     Foreign(PathBuf),
     /// Another process has locked the folder. It was not modified.
     #[error("another groundhog process is writing to {}; wait for it or use a different folder", .0.display())]
