@@ -17,6 +17,10 @@ use groundhog_engine::streams::quota::QuotaError;
 use groundhog_engine::streams::{AdmitError, Refusal};
 use groundhog_engine::units::WallMs;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// The longest that a pass may wait for a token of the message quota.
+const TOKEN_WAIT_MAX: Duration = Duration::from_millis(10);
 
 /// The result of a pass's attempt to deliver one mail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,6 +77,10 @@ impl DrainedMail {
     /// clock. If `clock_at_start` is `None`, that cannot be ruled out.
     fn is_skipped_although_due(&self, clock_at_start: Option<WallMs>) -> bool {
         self.is_skipped() && clock_at_start.is_some_and(|now| !is_held_ahead(&self.bytes, now))
+    }
+
+    pub(crate) const fn was_throttled(&self) -> bool {
+        self.was_throttled
     }
 
     fn is_skipped(&self) -> bool {
@@ -155,6 +163,16 @@ pub fn check_pass(
     mails.iter().map(wait_of).collect()
 }
 
+/// The number of an idle node's `unfinished` passes and takes that hang. If the quota has refused mail, each short
+/// sleep of the node may be that of a pass that waits for a token.
+pub(crate) fn hanging_calls(unfinished: u32, has_throttled_mail: bool, sleeps_left: &[Duration]) -> u32 {
+    if !has_throttled_mail {
+        return unfinished;
+    }
+    let token_waits = sleeps_left.iter().filter(|left| **left <= TOKEN_WAIT_MAX).count();
+    unfinished.saturating_sub(token_waits as u32)
+}
+
 /// The origins that have more skipped mail than reasons to skip one. Copies of a sequence count once.
 fn neglected_origins(mails: &[&DrainedMail], clock_at_start: Option<WallMs>) -> Vec<Option<PublicKey>> {
     let mut skipped = BTreeMap::<_, usize>::new();
@@ -217,6 +235,17 @@ mod tests {
             retried.note(&Step::TimedOut, 1);
             assert_eq!(is_violation(&[retried]), !may_retry);
         }
+    }
+
+    #[test]
+    fn only_a_short_wait_for_a_token_excuses_an_unfinished_call() {
+        let short = [TOKEN_WAIT_MAX];
+        let long = [TOKEN_WAIT_MAX + Duration::from_nanos(1)];
+        assert_eq!(hanging_calls(1, true, &short), 0);
+        assert_eq!(hanging_calls(1, true, &long), 1);
+        assert_eq!(hanging_calls(1, true, &[]), 1);
+        assert_eq!(hanging_calls(1, false, &short), 1);
+        assert_eq!(hanging_calls(2, true, &short), 1);
     }
 
     #[test]

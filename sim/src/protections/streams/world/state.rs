@@ -146,9 +146,11 @@ pub(super) struct VolatileState {
     /// The hostile actions that are due to attack this node with mail. A task of the node removes each entry,
     /// generates the mail and passes it to the engine.
     pub hostile_mail: Queue<ActionId>,
-    /// The number of unfinished calls of the engine's `drain_inbox` and `take_mail`. It must be 0 for an idle
-    /// node at the end of the run, which detects a call that hangs.
+    /// The number of unfinished calls of the engine's `drain_inbox` and `take_mail`. The end of the run uses it
+    /// to detect a call that hangs.
     pub unfinished_mail_calls: u32,
+    /// Whether the quota has refused a mail, so that a pass may wait for a token.
+    pub has_throttled_mail: bool,
     /// Signals a ring member to drain its inbox, and any other node to resume its regular passes.
     pub drain_requests: Queue<()>,
     /// Whether mail was waiting at the node's previous periodic maintenance of the ring. If so, the node
