@@ -51,7 +51,7 @@ impl TrueRefusal {
         let is_justified = match reason {
             Replay | Floor => return assess_replay_refusal(decision, reason, found),
             // The peer table can be full only if the receiver may remember enough other senders to fill it.
-            Full => decision.other_senders >= limits.max_peers,
+            Full => decision.other_entries >= limits.max_peers,
             Own => signed.sender == Account::own(node),
             Stale => now_ms > signed.stamped_ms + limits.max_age_ms && self.is_age_explained(decision, found),
             Future => signed.stamped_ms > now_ms + limits.max_skew_ms,
@@ -92,7 +92,7 @@ impl TrueRefusal {
     fn needs_reference_model(&self, decision: &Decision) -> bool {
         let config = &self.history.config;
         let inherits = config.inherits(decision.node, decision.signed.sender.node);
-        let free_entries = config.limits.max_peers.saturating_sub(decision.other_senders);
+        let free_entries = config.limits.max_peers.saturating_sub(decision.other_entries);
         match decision.refusal.and_then(RefusalKind::of) {
             Some(Full) => {
                 config.makes_edge_calls(decision.node)

@@ -35,8 +35,9 @@ pub struct Decision {
     /// Whether the receiver's first verdict on this message was `replay`, and was given in this boot. If that
     /// was a false positive of the Bloom filter, later copies test the same bits and are refused too.
     pub was_refused_as_replay: bool,
-    /// The number of other senders that may be in the peer table. Enough of them justify a `full` refusal.
-    pub other_senders: usize,
+    /// The number of other senders and damaged aliases that may be in the peer table. Enough of them justify a
+    /// `full` refusal.
+    pub other_entries: usize,
     /// When the receiver's current boot became ready. It equals `damaged_at` if this boot found the damage.
     pub ready_at: SimTime,
     /// The receiver's previous acceptance of this message, if any.

@@ -20,7 +20,7 @@ use crate::ledger::paged_map::PagedMap;
 use crate::plan::traffic::ExtraAccounts;
 use crate::program::event::EventContext;
 use crate::program::prelude::*;
-use crate::protections::guard::format::{decode, regime_tag, storage_keys};
+use crate::protections::guard::format::{canonical_key, decode, regime_tag, storage_keys};
 use crate::protections::guard::{Config, Observed};
 use crate::world::network::REPLAYED;
 use decision::Signed;
@@ -88,8 +88,10 @@ impl History {
             Event::Ready { node, life } => {
                 let receiver = self.receivers.entry(node).or_default();
                 receiver.record_ready(node, life, &self.record_names, at, view);
+                let inherited = (0..self.config.inherited_peers).map(NodeId);
+                receiver.damaged_aliases =
+                    inherited.clone().map(|peer| damaged_aliases(view, node, account(self.seed, peer))).sum();
                 receiver.inherited_durable.get_or_insert_with(|| {
-                    let inherited = (0..self.config.inherited_peers).map(NodeId);
                     inherited
                         .filter(|peer| has_durable_record(view, node, account(self.seed, *peer)))
                         .collect()
@@ -140,6 +142,13 @@ impl History {
         let verdict = Verdict { at, node, life, message, signed, record, refusal, is_replayed };
         self.receivers.entry(node).or_default().record_verdict(&verdict, &self.config, view)
     }
+}
+
+/// The number of bad records that the current boot has loaded under other spellings of the name of `peer`.
+fn damaged_aliases(view: &dyn View, node: NodeId, peer: Did) -> usize {
+    let canonical = canonical_key(peer);
+    let aliases = storage_keys(peer).into_iter().filter(|key| *key != canonical);
+    aliases.filter(|key| view.loaded_record(node, record_name(key)).is_bad()).count()
 }
 
 /// Whether the current boot has loaded a record which says that `peer` has declared a durable counter.

@@ -50,6 +50,9 @@ pub(super) struct Receiver {
     life: Life,
     /// The peers whose inherited records declare a durable counter. `None` until the first boot is ready.
     pub inherited_durable: Option<Vec<NodeId>>,
+    /// The bad records that the current boot found under other spellings of a peer's name. If the key in one is
+    /// illegible, the guard cannot merge it with its peer, so it takes an entry of its own.
+    pub damaged_aliases: usize,
     /// When the wall clock was last set.
     pub clock_set_at: Option<SimTime>,
     /// Whether a disk operation has failed in this boot.
@@ -193,6 +196,7 @@ impl Receiver {
         let may_be_in_upgrade_quarantine = self.may_be_in_upgrade_quarantine(verdict, config);
         let may_be_evicted = self.may_have_evicted_peers(node, config);
         let overlaps_other_counter = self.overlaps_other_counter(verdict, config);
+        let other_entries = self.possible_entries().saturating_sub(1);
         let sequences = self.counters.entry((signed.sender, signed.legacy_boot)).or_default();
         let copies = self.messages.get_or_default(message);
         copies.undecided = copies.undecided.saturating_sub(1);
@@ -208,7 +212,7 @@ impl Receiver {
             // `None`, for a clock that was never set, is less than any `Some`.
             was_clock_set: self.clock_set_at >= Some(copies.arrived_at),
             was_refused_as_replay: copies.was_refused_as_replay,
-            other_senders: self.arrivals_by_sender.len().saturating_sub(1),
+            other_entries,
             ready_at: self.ready_at,
             previous_acceptance: copies.last_acceptance,
             is_accepted_or_pending: copies.is_accepted || copies.undecided > 0,
@@ -237,10 +241,15 @@ impl Receiver {
         (sender_may_migrate || receiver_may_have_upgraded) && !arrived_after_quarantine
     }
 
+    /// The entries of the peer table that arrivals and damage can explain.
+    fn possible_entries(&self) -> usize {
+        self.arrivals_by_sender.len() + self.damaged_aliases
+    }
+
     /// Whether the node may have had more dormant peers than it keeps.
     fn may_have_evicted_peers(&self, node: NodeId, config: &Config) -> bool {
         // Edge calls and inherited records add peers that never appear as arrivals.
-        let possible_peers = self.arrivals_by_sender.len() + config.unobserved_peers(node);
+        let possible_peers = self.possible_entries() + config.unobserved_peers(node);
         config.checks_counters(node, self.life) && possible_peers > config.limits.max_dormant_peers
     }
 

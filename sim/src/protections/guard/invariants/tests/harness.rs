@@ -185,12 +185,16 @@ fn emit_history(steps: &[Step], mut emit: impl FnMut(SimTime, &Event<'_>)) -> Si
 
 /// Runs all invariants over a history, on disks whose records have suffered `effect`.
 pub(super) fn check_history(effect: Option<Effect>, steps: &[Step]) -> Findings {
+    check_history_with(&plan(), effect, steps)
+}
+
+/// [`check_history`] with the settings of `plan`.
+pub(super) fn check_history_with(plan: &Plan, effect: Option<Effect>, steps: &[Step]) -> Findings {
     let view = FakeDisks { effect };
-    let plan = plan();
     let mut violations = Vec::new();
     let mut tolerated = BTreeMap::new();
     for mut invariant in all() {
-        invariant.begin(&plan);
+        invariant.begin(plan);
         let now = emit_history(steps, |now, event| invariant.event(now, event, &view, &mut violations));
         invariant.end(now, &view, &mut violations);
         invariant.deviations(&mut tolerated);

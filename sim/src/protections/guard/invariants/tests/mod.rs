@@ -10,7 +10,9 @@ pub(super) use harness::plan;
 use crate::invariants::{Effect, EffectCause, EffectKind, FileChange, FileVersion};
 use disks::{COVERED, record_up_to, rollback};
 use harness::Step::{Accepts, ActsOnOwn, Blames, DiskFails, Refuses, Restarts, SecondsPass, Signs};
-use harness::{Findings, NO_FAULT, assert_satisfies, assert_violates, check_history, refuses, signs};
+use harness::{
+    Findings, NO_FAULT, assert_satisfies, assert_violates, check_history, check_history_with, refuses, signs,
+};
 
 const ACTED_ONCE: &str = "guard/acted-once";
 const TRUE_REFUSAL: &str = "guard/true-refusal";
@@ -175,4 +177,21 @@ fn a_quarantine_needs_a_boot_that_read_the_record_damaged() {
     // A running guard does not read its records.
     let while_running = [signs(10), signs(11), Accepts(10), refuses(11, "quarantined")];
     assert_eq!(check_history(damage(EffectCause::BadSector), &while_running).violated, [TRUE_REFUSAL]);
+}
+
+#[test]
+fn each_damaged_alias_may_take_one_entry_of_the_peer_table() {
+    let violations = |max_peers: u64, effect| {
+        let mut plan = plan();
+        plan.config.change(|config: &mut serde_json::Value| {
+            config["inherited_peers"] = 1.into();
+            config["max_peers"] = max_peers.into();
+        });
+        check_history_with(&plan, effect, &[signs(10), refuses(10, "full")]).violated
+    };
+    let damage = || rollback(EffectCause::BadSector, record_up_to(10), FileVersion::Unreadable);
+    // The inherited peer has a canonical record and two aliases.
+    assert!(violations(3, damage()).is_empty());
+    assert_eq!(violations(4, damage()), [TRUE_REFUSAL]);
+    assert_eq!(violations(3, NO_FAULT), [TRUE_REFUSAL]);
 }
