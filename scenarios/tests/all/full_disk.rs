@@ -64,6 +64,16 @@ fn the_losses_count_under_the_flood_that_filled_the_disk() {
     assert!(!output.contains("cost unknown") && !output.contains("reached no limit"), "{output}");
 }
 
+#[test]
+fn boots_that_fail_to_write_their_counter_do_not_fill_the_disk() {
+    let keys = "nodes = 2\npeers.namespace_bursts = 1\n\
+                machines = { disk_capacity_bytes = '64KiB', block_bytes = 4096 }";
+    let failed_flushes = "{ at_us = 0, lasts_us = '1s', do = 'failed-flush', node = 0 }".to_owned();
+    let output = run(keys, &[failed_flushes, send(2, 1, 0)], "");
+    assert_passed(&output);
+    assert!(!output.contains("machines.disk_capacity_bytes"), "{output}");
+}
+
 /// Thirty peers fill the disk of the guard at node 0, and are idle an hour after its latest start.
 fn run_crowded(store: &str, script: &[String]) -> String {
     let capacity = if store == "files" { 20_000 } else { 8_800 };

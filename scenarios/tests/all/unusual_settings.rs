@@ -196,7 +196,7 @@ fn damaged_records_can_crowd_out_a_slot_floor() {
 fn a_node_with_a_damaged_boot_counter_refuses_to_start() {
     let settings = "nodes=3 crypto=keyed-hash time.chaos_ms=1000 time.settle_ms=1500 crashes.at_time=4 \
         crashes.power_per_mille=1000 crashes.down_us=20000 disks.misdirected=8 disks.write_backs=8";
-    let summary = assert_passes("link-generations", "3", settings);
+    let summary = assert_passes("link-generations", "0", settings);
     let refusals = &summary["figures"]["refusals"]["counts"];
     assert!(refusals["disk"].as_u64() > Some(0), "{refusals}");
 }

@@ -17,8 +17,13 @@ const CHECKSUM_DOMAIN: &[u8] = b"groundhog:boot-counter";
 
 /// Increments the counter in `directory` and returns its new value, starting at 1, once that is durable.
 ///
-/// The parent of `directory` must exist. No crash or power failure makes a value repeat. A value can repeat
-/// if the file is deleted or restored from a backup.
+/// The parent of `directory` must exist and be durable, and calls for one directory must not overlap. Once the
+/// directory is durable, no crash or power failure makes a value repeat, even after a failed call. A value can
+/// repeat if the file is deleted or restored from a backup.
+///
+/// A missing `directory` is created. Until it is durable, a file `groundhog-creating-*` exists beside it, and
+/// makes the next call replace it. Whoever else creates the directory, or locks it exclusively or puts files in
+/// it before a call has succeeded, must make it durable.
 ///
 /// # Errors
 /// The [`DiskError`] of the first operation that fails. A damaged counter is an error of kind `Io`, and its
@@ -32,21 +37,78 @@ pub fn next_incarnation<'a>(
         if bugs.has(Bug::NamespaceForgetsAtRestart) {
             return Ok(1);
         }
-        ignore_error_kind(DiskErrorKind::AlreadyExists, host.create_directory(directory).await)?;
-        // Flush the parent even if the directory existed. An earlier boot may have created it and crashed before
-        // making it durable.
+        let path = directory.join("epoch");
+        let previous = read_counter(host, &path).await?;
+        let incarnation = previous.checked_add(1).ok_or_else(|| damaged_counter_error(&path))?;
         if let Some(parent) = directory.parent() {
+            if previous == 0 {
+                create_durably(host, &parent, directory).await?;
+            }
+            // The caller may have created the directory without making it durable.
             host.flush_directory(&parent).await?;
         }
-        let path = directory.join("epoch");
-        let incarnation =
-            read_counter(host, &path).await?.checked_add(1).ok_or_else(|| damaged_counter_error(&path))?;
         let temporary = directory.join("epoch.new");
-        write_counter(host, &temporary, incarnation).await?;
+        if ignore_error_kind(DiskErrorKind::NotFound, host.remove(&temporary).await)?.is_some() {
+            // A file system may reuse blocks only once their removal is durable. Without this flush, each boot
+            // that fails below would take one more block, until the disk is too full for any boot.
+            host.flush_directory(directory).await?;
+        }
+        host.write_file(temporary.clone(), encode(incarnation)).await?;
         host.rename(&temporary, &path).await?;
         host.flush_directory(directory).await?;
         Ok(incarnation)
     })
+}
+
+/// Creates `directory`, unless the caller or an earlier call has done so.
+///
+/// If a flush of the parent fails, the directory stays visible, but no later flush makes it durable. Only a new
+/// entry can be. A marker therefore exists from before the creation until the flush has succeeded, and a call
+/// that finds it starts again. A directory without a marker stays, so that it keeps its owner and mode.
+async fn create_durably(host: &Host, parent: &DiskPath, directory: &DiskPath) -> Result<(), DiskError> {
+    let marker = parent.join(&marker_name(directory));
+    let entries = host.list(parent).await?;
+    let exists = |path: &DiskPath| entries.iter().any(|entry| entry.name == path.name());
+    match (exists(&marker), exists(directory)) {
+        (false, true) => return Ok(()),
+        (false, false) => host.close(host.create(&marker).await?),
+        (true, true) => match remove_unused_directory(host, directory).await {
+            // Whoever has locked or filled it since then must make it durable.
+            Err(error) if matches!(error.kind, DiskErrorKind::Locked | DiskErrorKind::WrongKind) => {
+                return host.remove(&marker).await;
+            }
+            removed => removed?,
+        },
+        (true, false) => {}
+    }
+    let mut created = host.create_directory(directory).await;
+    if lacks_space(&created) {
+        // A removed directory holds its space until the removal is durable.
+        host.flush_directory(parent).await?;
+        created = host.create_directory(directory).await;
+    }
+    if lacks_space(&created) {
+        // Otherwise the next call would replace a directory that an operator creates in the meantime.
+        host.remove(&marker).await?;
+    }
+    ignore_error_kind(DiskErrorKind::AlreadyExists, created)?;
+    host.flush_directory(parent).await?;
+    host.remove(&marker).await
+}
+
+/// The name holds a checksum, because the directory's own name may leave no room for a suffix.
+fn marker_name(directory: &DiskPath) -> String {
+    format!("groundhog-creating-{:08x}", crc32fast::hash(directory.name().as_bytes()))
+}
+
+/// Takes the lock first, because a removal would silently release one that the caller holds.
+async fn remove_unused_directory(host: &Host, directory: &DiskPath) -> Result<(), DiskError> {
+    let _lock = host.own(host.lock_directory(directory).await?);
+    host.remove_directory(directory).await
+}
+
+fn lacks_space(result: &Result<(), DiskError>) -> bool {
+    result.as_ref().is_err_and(|error| error.kind == DiskErrorKind::NoSpace)
 }
 
 /// Returns 0 if the file does not exist yet.
@@ -76,12 +138,6 @@ fn decode(content: &[u8]) -> Option<u64> {
     let value = u64::from_be_bytes(*value);
     let is_intact = checksum.is_empty() || encode(value) == content;
     (is_intact && value > 0).then_some(value)
-}
-
-/// Writes and flushes a new file at `path`, replacing any that an interrupted boot has left.
-async fn write_counter(host: &Host, path: &DiskPath, value: u64) -> Result<(), DiskError> {
-    ignore_error_kind(DiskErrorKind::NotFound, host.remove(path).await)?;
-    host.write_file(path.clone(), encode(value)).await
 }
 
 /// Turns an error of the expected kind into `None`.
@@ -114,6 +170,37 @@ mod tests {
     async fn a_counter_resumes_with_or_without_a_checksum() {
         assert_eq!(next_after(&encode(7)).await, Ok(8));
         assert_eq!(next_after(&7_u64.to_be_bytes()).await, Ok(8));
+    }
+
+    #[tokio::test]
+    async fn a_directory_is_created_again_after_its_flush_has_failed() {
+        let machine = TestMachine::new();
+        let directory = DiskPath::new("namespace");
+        machine.fail_at("flush directory", &DiskPath::root(), DiskErrorKind::Io);
+        assert!(next_incarnation(&machine.host(), &directory, Bugs::NONE).await.is_err());
+        machine.take_disk_log();
+        assert_eq!(next_incarnation(&machine.host(), &directory, Bugs::NONE).await, Ok(1));
+        let log = machine.take_disk_log();
+        assert!(log.iter().any(|line| line.contains("remove directory")), "{log:?}");
+        assert_eq!(machine.content(&DiskPath::new(&marker_name(&directory))), None);
+    }
+
+    #[tokio::test]
+    async fn the_caller_keeps_its_lock_with_or_without_a_marker() {
+        for has_marker in [false, true] {
+            let machine = TestMachine::new();
+            let host = machine.host();
+            let directory = DiskPath::new("namespace");
+            if has_marker {
+                machine.fail_at("flush directory", &DiskPath::root(), DiskErrorKind::Io);
+                assert!(next_incarnation(&host, &directory, Bugs::NONE).await.is_err());
+            } else {
+                host.create_directory(&directory).await.unwrap();
+            }
+            host.lock_directory(&directory).await.unwrap();
+            assert_eq!(next_incarnation(&host, &directory, Bugs::NONE).await, Ok(1));
+            assert_eq!(host.lock_directory(&directory).await.unwrap_err().kind, DiskErrorKind::Locked);
+        }
     }
 
     #[tokio::test]
