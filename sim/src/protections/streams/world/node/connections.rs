@@ -24,6 +24,7 @@ pub struct Connections {
 
 #[derive(Debug)]
 struct OpenConnection {
+    account: Did,
     generation: LinkGeneration,
     /// The engine's handle. Dropping it frees the slot.
     connection: Connection,
@@ -66,10 +67,13 @@ impl Process {
         let account = self.with_world(|world| world.account_of(peer));
         let mut connections = self.connections();
         if let ChangeKind::Closed { lost } = kind {
-            self.reassembly_model().disconnect(account);
             if let Some(OpenConnection { connection, .. }) = connections.open.remove(&peer) {
                 let freed = Freed { slot: connection.slot(), under_way: lost };
                 self.record(&Observed::ConnectionRetired { node, life, peer, freed });
+            }
+            // A second runtime of the same account has a connection of its own.
+            if !connections.open.values().any(|open| open.account == account) {
+                self.reassembly_model().disconnect(account);
             }
             return;
         }
@@ -89,7 +93,7 @@ impl Process {
         self.record(&Observed::ConnectionAdmitted { node, life, peer, slot: connection.slot() });
         let registration = Registration { slot: connection.slot(), source: connection.source() };
         connections.registrations.insert((peer, generation), registration);
-        connections.open.insert(peer, OpenConnection { generation, connection });
+        connections.open.insert(peer, OpenConnection { account, generation, connection });
     }
 
     fn connections(&self) -> MutexGuard<'_, Connections> {
