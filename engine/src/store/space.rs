@@ -118,24 +118,19 @@ impl FileStore {
     }
 
     /// A marker that is not visible may still be on the disk, if the flush of its removal has failed. Only a new
-    /// marker can replace it, and that needs space. The note has left enough for the first record, and each group
-    /// leaves enough for one of twice the size.
-    async fn delete_unmarked(&mut self, mut names: &[RecordName]) -> Result<(), DiskError> {
-        let mut group_size = 1;
-        while !names.is_empty() {
-            let (group, later) = names.split_at(names.len().min(group_size));
-            match self.make_durable(group).await {
+    /// marker can replace it, and that needs space. The note has left enough for one record, and each deletion
+    /// returns at least what it took. Several copies at once could fill the disk for good, because a failed flush
+    /// may hold the space of the files that they replace.
+    async fn delete_unmarked(&mut self, names: &[RecordName]) -> Result<(), DiskError> {
+        for &name in names {
+            match self.make_durable(&[name]).await {
                 // After a failed flush, an earlier copy and the file that it replaced both take space. This attempt
                 // has reused and flushed the copy's name, which frees the replaced file.
-                Err(error) if error.kind == DiskErrorKind::NoSpace => self.make_durable(group).await?,
+                Err(error) if error.kind == DiskErrorKind::NoSpace => self.make_durable(&[name]).await?,
                 result => result?,
             }
-            for &name in group {
-                self.create_marker(&marker_path(&self.root, name)).await?;
-            }
-            self.delete_marked(group).await?;
-            names = later;
-            group_size = DELETED_AT_ONCE.min(2 * group_size);
+            self.create_marker(&marker_path(&self.root, name)).await?;
+            self.delete_marked(&[name]).await?;
         }
         Ok(())
     }
